@@ -6,7 +6,9 @@ others need and `dns-api get` starts quickly. Each module has `register(app)`, w
 
 from __future__ import annotations
 
+import atexit
 import errno
+import gc
 import importlib
 import os
 import signal
@@ -18,6 +20,7 @@ from typing import Annotated, Final, NoReturn
 import typer
 
 from cli.options.command_line import CommandLine
+from cli.run.process import THRESHOLDS
 
 COMMANDS: Final = {
     "up": ("cli.run.up", "Run API server, manager and name server in one process."),
@@ -111,6 +114,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Run the command line of the process, or the one given."""
     if os.getpid() == 1:  # who is first in a container gets no signal that nobody handles yet
         signal.signal(signal.SIGTERM, _end)
+    if arguments is None:  # the process is ours: avoid traversing every module during imports and again at exit
+        gc.set_threshold(*THRESHOLDS)
+        atexit.register(gc.freeze)
     words = list(sys.argv[1:] if arguments is None else arguments)
     try:
         build(next((word for word in words or _half_written() if not word.startswith("-")), None))(

@@ -1,8 +1,33 @@
-"""A machine that is busy makes no test of hypothesis fail: those that are about time measure it themselves."""
+"""Settings for the whole test suite: the Hypothesis profile, logging and the garbage collector."""
 
 from __future__ import annotations
 
+import gc
+from collections.abc import Generator
+
+import pytest
+import structlog
 from hypothesis import HealthCheck, settings
 
-settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("unhurried")
+# A busy machine must not fail a property test.
+settings.register_profile("no-deadline", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.load_profile("no-deadline")
+
+
+def pytest_runtest_setup() -> None:
+    """Log plain tracebacks, as the product does. The default renders source code and locals, which is very slow."""
+    if not structlog.is_configured():
+        renderer = structlog.dev.ConsoleRenderer(colors=False, exception_formatter=structlog.dev.plain_traceback)
+        structlog.configure(processors=[*structlog.get_config()["processors"][:-1], renderer])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Keep the garbage collector from repeatedly traversing the imported modules and the collected tests."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.set_threshold(20_000, 10, 10)
+        gc.enable()

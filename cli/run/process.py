@@ -12,6 +12,5 @@ THRESHOLDS: Final = (100_000, 50, 100)
 
 def relax_collector() -> None:
     """Leave what is loaded so far out of collections, and make collections rare."""
-    gc.collect()
     gc.freeze()
     gc.set_threshold(*THRESHOLDS)

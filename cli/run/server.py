@@ -13,7 +13,6 @@ from cli.run.process import relax_collector
 from cli.run.server_options import BoundOptions, IdentityOptions, ListenOptions, ObservationOptions, ZoneOptions
 from cli.run.transfer_options import TransferOptions
 from kube.client import Client
-from kube.config import connect
 from kube.errors import ConfigError
 from server.config import ServerConfig
 from server.process import run
@@ -66,6 +65,8 @@ def server_command(
 
 
 def _connect(kubeconfig: Path | None) -> Client:
+    from kube.config import connect  # slow to import, and not needed to serve zone files
+
     try:
         return connect(kubeconfig, field_manager="dns-api-server")
     except ConfigError as error:

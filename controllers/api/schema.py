@@ -5,7 +5,9 @@ Owns the translation: references inlined, nullable unions folded, titles dropped
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
+from functools import cache
 from typing import Any, Final
 
 from zonemodel.model import Model
@@ -43,8 +45,14 @@ def structural_schema(model: type[Model], *, strict: bool) -> dict[str, Any]:
     With `strict` off, value constraints and required fields are left to admission, which can then name every fault of a
     manifest in one refusal; types, list semantics and map keys stay.
     """
-    document = model.model_json_schema(by_alias=True)
+    document = json.loads(_json_schema(model))
     return _translate(document, document.get("$defs", {}), strict)
+
+
+@cache
+def _json_schema(model: type[Model]) -> str:
+    """Generate the JSON Schema once. It is cached as text because callers modify their copy."""
+    return json.dumps(model.model_json_schema(by_alias=True))
 
 
 def _translate(node: Mapping[str, Any], defs: Mapping[str, Any], strict: bool) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import pairwise
 from typing import Final
 
@@ -50,6 +51,7 @@ def join_entries(texts: Iterable[bytes]) -> bytes:
     return b"[%b]" % b",".join(texts)
 
 
+@lru_cache(maxsize=256)  # every publish and resync reads the same immutable pages again
 def decode_page(value: bytes) -> Page:
     """Return the page of a TXT value; raises FormatError."""
     content = expand(unwrap(PAGE_PREFIX, value, "page"), EXPANDED_MAX_BYTES, "page")

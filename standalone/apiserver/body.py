@@ -6,6 +6,7 @@ Owns decoding and its refusals. Never looks inside an object.
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Any
 
 import orjson
@@ -36,6 +37,8 @@ def decode_json(content: bytes) -> Any:
 
 def decode_yaml(content: bytes) -> Any:
     """Raises ApiError 400."""
+    with suppress(orjson.JSONDecodeError):  # most clients send apply patches as JSON, which parses much faster
+        return json_value(orjson.loads(content))
     try:
         objection = object_to_aliases(content)
         if objection is None:

@@ -9,6 +9,7 @@ import ipaddress
 from collections.abc import Callable
 from datetime import date
 from email.utils import parseaddr
+from functools import cache
 from typing import Final
 
 from standalone.schema.pattern import Pattern
@@ -98,9 +99,15 @@ def _is_email(text: str) -> bool:
     return bool(at and local and domain) and not domain.startswith(".") and not domain.endswith(".")
 
 
+@cache
+def _hostname_pattern() -> Pattern:
+    """Compile on first use: the repeated Unicode classes take over 100 ms."""
+    return Pattern(_HOSTNAME)
+
+
 def _is_hostname(text: str) -> bool:
     labels_fit = all(len(label.encode()) <= 63 for label in text.split("."))
-    return len(text.encode()) <= 255 and labels_fit and _HOSTNAME.matches(text)
+    return len(text.encode()) <= 255 and labels_fit and _hostname_pattern().matches(text)
 
 
 def _is_isbn10(text: str) -> bool:
@@ -133,7 +140,7 @@ def _is_duration(text: str) -> bool:
 
 _DATE_SHAPE: Final = Pattern(r"^[0-9]{4}-[0-9]{2}-[0-9]{2}$")
 _TIME_OF_DAY: Final = Pattern(r"^([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?(z|[+-][0-9]{2}:[0-9]{2})$")
-_HOSTNAME: Final = Pattern(
+_HOSTNAME: Final = (
     r"^([a-zA-Z0-9\p{S}\p{L}]((-?[a-zA-Z0-9\p{S}\p{L}]{0,62})?)"
     r"|([a-zA-Z0-9\p{S}\p{L}](([a-zA-Z0-9\p{S}\p{L}-]{0,61}[a-zA-Z0-9\p{S}\p{L}])?)\.)+[a-zA-Z\p{L}]{2,63})$"
 )

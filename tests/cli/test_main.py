@@ -14,6 +14,7 @@ import pytest
 import structlog
 
 from cli.main import COMMANDS, main
+from tests.cli.command import Cli
 
 
 @pytest.fixture(autouse=True)
@@ -42,11 +43,7 @@ finally:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_every_command_has_a_help(name: str) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "cli.main", name, "--help"], capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stderr
-    assert f"dns-api {name}" in done.stdout or "Usage" in done.stdout
+    assert f"dns-api {name}" in Cli({}).ok(name, "--help")
 
 
 def test_the_version_and_the_short_help_are_told(capsys: pytest.CaptureFixture[str]) -> None:

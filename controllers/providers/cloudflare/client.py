@@ -6,6 +6,8 @@ nothing, and shows the token to nobody. The SDK is asked for raw answers, since 
 
 from __future__ import annotations
 
+import functools
+import ssl
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -67,12 +69,21 @@ class ZoneListing:
     at: datetime
 
 
+@functools.cache
+def _tls_context() -> ssl.SSLContext:
+    """Load the CA bundle once for all clients, because parsing it blocks the event loop."""
+    return httpx.create_ssl_context()
+
+
 class CloudflareClient:
     """Calls the API with one token. Every method raises CloudflareError; close it when it is no longer needed."""
 
     def __init__(self, token: str, address: ApiAddress, pace: Pace) -> None:
         timeout = httpx.Timeout(TIMEOUT_S, connect=CONNECT_TIMEOUT_S)
-        self._sdk = AsyncCloudflare(api_token=token, base_url=address.url, max_retries=0, timeout=timeout)
+        http = cloudflare.DefaultAsyncHttpxClient(verify=_tls_context())
+        self._sdk = AsyncCloudflare(
+            api_token=token, base_url=address.url, max_retries=0, timeout=timeout, http_client=http
+        )
         # The SDK would add credentials that it finds in the environment, which are nobody's here.
         self._sdk.api_key = self._sdk.api_email = self._sdk.user_service_key = None
         self._per_page = address.records_per_page

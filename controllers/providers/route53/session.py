@@ -13,9 +13,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import boto3
+import botocore.session
 import structlog
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError, UnknownRegionError
@@ -47,6 +48,8 @@ RENEW_BEFORE: Final = timedelta(minutes=5)
 SESSION_NAME_LIMIT: Final = 64
 CHANGE_ANSWERED: Final = "before-parse.route-53.ChangeResourceRecordSets"
 SDK_ERRORS: Final = (BotoCoreError, ClientError, ResponseParserError)
+
+_LOADER: Final = create_loader()
 
 # Retries are ours: the SDK's own would repeat a submission whose outcome is not known.
 SDK_CONFIG: Final = Config(
@@ -140,7 +143,7 @@ class Sessions:
         else:
             answer = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name)
         found = answer["Credentials"]
-        following = boto3.Session(
+        following = _new_session(
             aws_access_key_id=found["AccessKeyId"],
             aws_secret_access_key=found["SecretAccessKey"],
             aws_session_token=found["SessionToken"],
@@ -167,7 +170,7 @@ def session_name(identity: ObjectKey, index: int, role: Role) -> str:
 @functools.cache
 def _partitions() -> EndpointResolver:
     # From the SDK's own data, without a session: that would look for profiles, which have nothing to do with it.
-    return EndpointResolver(create_loader().load_data("endpoints"))
+    return EndpointResolver(_LOADER.load_data("endpoints"))
 
 
 def is_region(name: str) -> bool:
@@ -196,10 +199,18 @@ def told_in_our_words() -> Iterator[None]:
         raise Failure(UNKNOWN) from None
 
 
+def _new_session(**options: Any) -> boto3.Session:
+    """Return a session that shares the parsed service models, several megabytes of JSON, with all other sessions."""
+    core = botocore.session.get_session()
+    session = boto3.Session(botocore_session=core, **options)
+    core.register_component("data_loader", _LOADER)  # last, because boto3 appends to the loader's search path
+    return session
+
+
 def _base(region: str) -> boto3.Session:
     """Return a session with the runtime's own credential, which is there."""
     try:
-        session = boto3.Session(region_name=region)
+        session = _new_session(region_name=region)
         credentials = session.get_credentials()
         if credentials is not None:
             credentials.get_frozen_credentials()
