@@ -1,17 +1,28 @@
-"""Settings for the whole test suite: the Hypothesis profile, logging and the garbage collector."""
+"""Settings for the whole test suite: the Hypothesis profile, workers, logging and the garbage collector."""
 
 from __future__ import annotations
 
 import gc
+import os
 from collections.abc import Generator
 
 import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 
+from tests.effort import effort
+
 # A busy machine must not fail a property test.
-settings.register_profile("no-deadline", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("no-deadline")
+settings.register_profile(
+    "dns-api", max_examples=effort(30, full=200), deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.load_profile("dns-api")
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    """Use two workers per core for `-n auto`, because controller tests spend much of their time waiting."""
+    return 2 * (os.cpu_count() or 1)
 
 
 def pytest_runtest_setup() -> None:

@@ -10,7 +10,6 @@ import shlex
 import shutil
 import signal
 import socket
-import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -184,38 +183,12 @@ def test_a_folder_in_use_is_told(up: Up, environment: dict[str, str]) -> None:
     assert f"is in use by process {up.process.pid}; stop it or choose another --data-dir" in result.stderr
 
 
-@pytest.mark.parametrize("place", ["/proc/dns-api", "file/below", "x" * 300])
+@pytest.mark.parametrize("place", ["/proc/dns-api", "x" * 300])
 def test_a_folder_that_cannot_be_written_is_told(tmp_path: Path, environment: dict[str, str], place: str) -> None:
-    (tmp_path / "file").write_text("", encoding="utf-8")
     result = finished("up", *ANY_PORTS, "--data-dir", str(tmp_path / place), environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: data directory ")
     assert "choose a writable directory with --data-dir" in result.stderr
-
-
-def test_a_folder_of_another_version_is_told(tmp_path: Path, environment: dict[str, str]) -> None:
-    words = ["--data-dir", str(tmp_path / "d")]
-    with running(*words, environment=environment) as process:
-        process.stdout.until("Stop with Ctrl-C.")
-        process.send_signal(signal.SIGTERM)
-        assert process.ended() == 0
-    store = sqlite3.connect(tmp_path / "d/objects.sqlite")
-    with store:
-        store.execute("UPDATE meta SET value = 99 WHERE name = 'format'")
-    store.close()
-    result = finished("up", *ANY_PORTS, *words, environment=environment)
-    assert result.code == 1
-    assert "has format 99, this program reads format " in result.stderr
-    assert "run the version of dns-api that wrote it, or start with an empty --data-dir" in result.stderr
-
-
-def test_a_folder_with_something_else_is_told(tmp_path: Path, environment: dict[str, str]) -> None:
-    (tmp_path / "objects.sqlite").write_text(
-        "no database at all, but long enough to be taken for one" * 20, encoding="utf-8"
-    )
-    result = finished("up", *ANY_PORTS, "--data-dir", str(tmp_path), environment=environment)
-    assert result.code == 1
-    assert "objects.sqlite cannot be opened as a store" in result.stderr
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from kube.informer import Informer, WatchPolicy
 from kube.object import ObjectKey
 from kube.resource import ResourceRef
 from kube.store import Change
+from tests.effort import effort
 from tests.kube.fake_api import FakeApi, refuse
 from tests.kube.virtual_loop import VirtualTimeLoop, eventually
 
@@ -126,7 +127,7 @@ async def play(steps: list[tuple[str, str]]) -> None:
             await task
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=effort(15, full=60), deadline=None)
 @example([("lose data", ""), *[("put", "a")] * 3, ("wait", "1"), ("lose data", ""), *[("put", "a")] * 3])
 @given(st.lists(STEP, max_size=30))
 def test_the_copy_converges_and_the_changes_add_up(steps: list[tuple[str, str]]) -> None:

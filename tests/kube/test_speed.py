@@ -1,9 +1,8 @@
-"""Bounds on processor time, several times over what an idle machine needs: they catch accidents of order, not noise."""
+"""Bounds on the work that the client and the informer do for each object."""
 
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -15,12 +14,13 @@ from kube.informer import Informer
 from kube.object import ObjectMeta
 from kube.resource import ResourceRef
 from kube.store import Change
+from tests.cost import CallCounter
 from tests.kube.fake_api import FakeApi
 from tests.kube.virtual_loop import eventually
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 COLLECTION = "/apis/x.io/v1/things"
-COUNT = 5000
+COUNT = 1000
 
 
 def thing(number: int) -> dict[str, Any]:
@@ -47,16 +47,16 @@ def decode(obj: Mapping[str, Any]) -> tuple[ObjectMeta, str]:
     return ObjectMeta.parse(obj), obj["spec"]["name"]
 
 
-async def test_five_thousand_objects_are_listed_quickly(api: FakeApi, client: Client) -> None:
+async def test_listing_does_bounded_work_per_object(api: FakeApi, client: Client) -> None:
     for number in range(COUNT):
         api.put(COLLECTION, thing(number))
-    started = time.process_time()
-    listing = await client.list(THINGS)
+    with CallCounter() as counter:
+        listing = await client.list(THINGS)
     assert len(listing.items) == COUNT
-    assert time.process_time() - started < 1.0  # the fake server's part included
+    assert counter.calls / COUNT < 10  # includes the fake server
 
 
-async def test_an_event_costs_less_than_a_tenth_of_a_millisecond(api: FakeApi, client: Client) -> None:
+async def test_the_informer_does_bounded_work_per_event(api: FakeApi, client: Client) -> None:
     informer = Informer(client, THINGS, decode)
     informer.add_index("namespace", lambda value: [value[0].namespace])
     told = 0
@@ -77,16 +77,10 @@ async def test_an_event_costs_less_than_a_tenth_of_a_millisecond(api: FakeApi, c
         obj = thing(number)
         obj["metadata"] |= {"uid": f"u{number}", "resourceVersion": str(1000 + number)}
         events.append(orjson.dumps({"type": "ADDED", "object": obj}) + b"\n")
-    started = time.process_time()
-    for event in events:
-        orjson.loads(event)
-    decoding_s = time.process_time() - started
-
-    started = time.process_time()
-    api.send_raw(b"".join(events))
-    await all_told.wait()
-    spent_s = time.process_time() - started - decoding_s
-    assert spent_s / COUNT < 100e-6
+    with CallCounter() as counter:
+        api.send_raw(b"".join(events))
+        await all_told.wait()
+    assert counter.calls / COUNT < 200
     assert len(informer.by_index("namespace", "team-3")) == COUNT // 5
 
     task.cancel()

@@ -18,6 +18,7 @@ from ownership.entry import Entry, claim, claims, sorted_entries
 from ownership.error import FormatError, SnapshotTooLargeError
 from ownership.member import Https, Member, MemberType, Srv
 from ownership.naming import OwnerID
+from tests.effort import effort
 from tests.ownership import golden
 from zonemodel.name import Fqdn
 from zonemodel.record import ABody, CAABody, CAARecord, MXBody, MXRecord, RecordBodies
@@ -250,7 +251,7 @@ def test_the_pages_of_other_programs_stay_as_they_are() -> None:
     assert len(after.pages) == len(before.pages)
 
 
-@settings(max_examples=60)
+@settings(max_examples=effort(15, full=60))
 @given(st.lists(st.lists(st.integers(0, 400), max_size=12), max_size=12), st.sampled_from([400, 700, 2000]))
 def test_any_history_of_changes_keeps_every_claim(changes: list[list[int]], limit: int) -> None:
     everything = many(401)

@@ -16,6 +16,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, shared_state_name
 from ownership.publish import Commit, Publisher
 from ownership.state import StateFault, read_state
+from tests.effort import effort
 from tests.ownership import golden
 from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, Fate, run, run_until
 from zonemodel.name import Fqdn
@@ -262,7 +263,7 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
     assert arrived
 
 
-@settings(max_examples=120)
+@settings(max_examples=effort(30, full=120))
 @given(
     st.lists(st.integers(0, 2), max_size=400),
     st.sampled_from(SETTINGS),

@@ -23,6 +23,7 @@ from server.zone.index import Changes, ZoneIndex
 from server.zone.judge import UnservableError, judge_zone
 from server.zone.recompile import recompile
 from server.zone_files import read_zone
+from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from zonemodel.canonical import encode_canonical
@@ -174,7 +175,9 @@ def test_random_zones(tmp_path: Path, zone: ZoneData) -> None:
 
 
 @settings(
-    deadline=None, max_examples=300, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    deadline=None,
+    max_examples=effort(75, full=300),
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(RECORDS)
 def test_random_records(tmp_path: Path, records: list[str]) -> None:
@@ -184,7 +187,9 @@ def test_random_records(tmp_path: Path, records: list[str]) -> None:
 
 
 @settings(
-    deadline=None, max_examples=300, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    deadline=None,
+    max_examples=effort(75, full=300),
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(LINES, st.booleans())
 def test_random_text(tmp_path: Path, lines: list[str], ends: bool) -> None:
@@ -266,7 +271,7 @@ SETS = st.lists(
 )
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=effort(50, full=200))
 @given(SETS)
 def test_random_snapshots(record_sets: list[dict[str, object]]) -> None:
     servers = (
@@ -411,7 +416,9 @@ def common(zone: ZoneData) -> ZoneData:
 
 
 @settings(
-    deadline=None, max_examples=300, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    deadline=None,
+    max_examples=effort(75, full=300),
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(zone_strategy.zones.map(common), st.lists(zone_strategy.rrsets(), max_size=4))
 def test_cuts_aliases_and_wildcards_are_finished_as_python_does(
@@ -450,7 +457,7 @@ def test_ordinary_names_of_all_kinds_are_finished_natively(tmp_path: Path) -> No
     assert not bulk.bare()
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=effort(50, full=200))
 @given(zone_strategy.zones, st.randoms(use_true_random=False))
 def test_zones_that_come_by_transfer(zone: ZoneData, order: Random) -> None:
     index = ZoneIndex.of(zone)
@@ -471,7 +478,9 @@ def test_records_that_only_python_understands_are_left_to_it() -> None:
 
 
 @settings(
-    deadline=None, max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    deadline=None,
+    max_examples=effort(15, full=60),
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(zone_strategy.zones.map(common), st.lists(zone_strategy.rrsets(), max_size=4))
 def test_what_was_finished_natively_is_answered_alike(tmp_path: Path, zone: ZoneData, edits: list[RRset]) -> None:

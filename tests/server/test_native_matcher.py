@@ -22,6 +22,7 @@ from server.transport import Later, Reply, Transport
 from server.zone.compile import Zone, compile_zone
 from server.zone.index import Changes, ZoneIndex
 from server.zone.recompile import recompile
+from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
@@ -131,7 +132,7 @@ def test_every_name_and_type_of_the_suite_zones(suite: Both) -> None:
     assert suite.answered - before > asked // 2
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=effort(100, full=400), deadline=None)
 @given(packet=st.one_of(queries(), st.binary(max_size=600)))
 def test_any_packet(suite: Both, packet: bytes) -> None:
     suite.hold(packet)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import time
+import sys
+import tracemalloc
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -45,15 +46,15 @@ def test_a_mapping_that_grows_is_divided_up_anew() -> None:
     assert len(mapping.pages) > len(Persistent[int, int].sized(0).pages)
 
 
-def test_an_edit_takes_about_as_long_in_a_large_mapping() -> None:
-    small, large = (Persistent.of({number: number for number in range(size)}) for size in (1_000, 200_000))
-
-    def took_s(mapping: Persistent[int, int]) -> float:
-        started = time.perf_counter()
-        for number in range(50):
-            later = mapping.edit()
-            later[number * 7] = -1
-            mapping = later.finish()
-        return time.perf_counter() - started
-
-    assert min(took_s(large) for _ in range(3)) < 40 * min(took_s(small) for _ in range(3))
+def test_an_edit_copies_only_a_small_part_of_a_large_mapping() -> None:
+    entries = {number: number for number in range(50_000)}
+    mapping = Persistent.of(entries)
+    tracemalloc.start()
+    try:
+        later = mapping.edit()
+        later[7] = -1
+        assert later.finish()[7] == -1
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < sys.getsizeof(entries) / 20

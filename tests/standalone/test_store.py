@@ -17,6 +17,7 @@ from standalone.store.failure import CommitError, ObjectTooLargeError, VersionTo
 from standalone.store.limits import Limits
 from standalone.store.record import Event, EventType, Key
 from standalone.store.store import Store
+from tests.effort import effort
 
 KEY = Key("", "things", "default", "one")
 
@@ -196,7 +197,9 @@ States = dict[int, dict[str, int]]
 
 
 @settings(
-    max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    max_examples=effort(10, full=25),
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(steps=STEPS, kept_events=st.integers(1, 50))
 async def test_every_kept_version_can_be_listed_and_resumed_from(

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.effort import effort
 from zonemodel.name import WireName, from_labels, to_wire
 from zonemodel.record import MXBody, MXRecord, RecordBodies, encode_bodies, encode_text
 from zonemodel.rrset import RRset, ZoneData
@@ -329,7 +330,7 @@ SETS = st.builds(
 )
 
 
-@settings(max_examples=200)
+@settings(max_examples=effort(50, full=200))
 @given(st.lists(SETS, max_size=8, unique_by=lambda each: (each.owner, each.rdtype)))
 def test_a_zone_survives_its_text(sets: list[RRset]) -> None:
     soa = next(each for each in parse("").rrsets if each.rdtype == SOA)

@@ -20,6 +20,7 @@ from controllers.core.question import questions
 from tests.controllers.core.build import TYPES, WEBHOOK, deleting, inputs, meta, record_set, schema, two_versions, zone
 from tests.controllers.core.test_pairs import BODIES, FLATTENING
 from tests.controllers.core.test_payload import RAW
+from tests.effort import effort
 
 MODE = schema(mode={"type": "string", "enum": ["raw", "plain"]})
 GRANTS = [
@@ -101,7 +102,7 @@ steps = st.lists(
 )
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=effort(15, full=60), deadline=None)
 @given(steps)
 def test_a_memory_changes_nothing(sequence: list[Step]) -> None:
     scene, memory, parser, units = Scene(), ZoneMemory(), ZoneUnitParser(), list[ZoneUnit]()

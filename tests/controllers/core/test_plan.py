@@ -39,6 +39,7 @@ from tests.controllers.core.build import (
     zone,
     zone_class,
 )
+from tests.effort import effort
 
 OTHER_TEAM = {"namespaces": {"selector": {"matchLabels": {"team": "other"}}}}
 ANY_HOST = {**OTHER_TEAM, "records": [{"name": {"pattern": ".*"}, "types": ["A"]}]}
@@ -330,7 +331,7 @@ claims = st.builds(
 claim_sets = st.lists(claims, max_size=6, unique_by=lambda claim: claim.key)
 
 
-@settings(deadline=None, max_examples=150)
+@settings(deadline=None, max_examples=effort(35, full=150))
 @given(first=claim_sets, second=claim_sets, granted=st.booleans())
 def test_a_plan_is_what_composition_then_does(first: list[RecordSet], second: list[RecordSet], granted: bool) -> None:
     here = zone(allowedRecordSets=[ANY_HOST] if granted else [])

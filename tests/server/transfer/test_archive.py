@@ -22,6 +22,7 @@ from server.transfer.journal import LIMIT_BYTES
 from server.transfer.secondary.version import kept_zone
 from server.transfer.serial import serial_of
 from server.zone.index import ZoneIndex
+from tests.effort import effort
 from tests.server.running import ANY_PORT, running, until
 from tests.server.transfer.serving import query, stream
 from tests.server.zone_strategy import APEX, apex_ns, soa
@@ -101,7 +102,7 @@ def test_serials_go_round(tmp_path: Path) -> None:
     assert serials(history) == [2**32 - 1]
 
 
-@settings(max_examples=60)
+@settings(max_examples=effort(15, full=60))
 @given(data=st.data())
 def test_a_journal_cut_or_changed_anywhere_tells_nothing_wrong(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject

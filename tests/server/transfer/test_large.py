@@ -6,7 +6,7 @@ import asyncio
 import gc
 import struct
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -53,12 +53,11 @@ def version(serial: int) -> Zone:
 
 
 @pytest.fixture(scope="module")
-def versions() -> Iterator[tuple[Zone, Zone]]:
+def versions() -> tuple[Zone, Zone]:
     found = version(1), version(2)
     gc.collect()
     gc.freeze()  # as the process of a server does: collecting would look at every record again and again
-    yield found
-    gc.unfreeze()
+    return found
 
 
 @asynccontextmanager

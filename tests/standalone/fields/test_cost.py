@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from time import process_time
 from typing import Any
 
 from standalone.fields.apply import track_update
 from standalone.patch import json_patch
 from standalone.schema.structural import StructuralSchema
+from tests.cost import CallCounter
 
 ITEMS = 1_000
-LIMIT_S = 0.025
+MAX_CALLS_PER_ITEM = 180  # processing every item in full takes about 460
 SCHEMA = StructuralSchema.parse(
     {
         "type": "object",
@@ -72,13 +72,10 @@ def _write(new: dict[str, Any], old: dict[str, Any]) -> None:
     assert SCHEMA.validate(new, old) == []
 
 
-def _best_s(work: Callable[[], None]) -> float:
-    times = []
-    for _ in range(5):
-        start = process_time()
+def _calls_per_item(work: Callable[[], None]) -> float:
+    with CallCounter() as counter:
         work()
-        times.append(process_time() - start)
-    return min(times)
+    return counter.calls / ITEMS
 
 
 def test_patching_one_item_of_a_large_object_is_cheap() -> None:
@@ -88,14 +85,11 @@ def test_patching_one_item_of_a_large_object_is_cheap() -> None:
         edited = json_patch(live, [{"op": "replace", "path": "/spec/records/500/ttl", "value": 60}])
         _write({**edited, "metadata": {**edited["metadata"]}}, live)
 
-    assert _best_s(patch) < LIMIT_S
+    assert _calls_per_item(patch) < MAX_CALLS_PER_ITEM
 
 
 def test_replacing_a_large_object_with_one_change_is_cheap() -> None:
     live = _large()
-    received = json.dumps(live)
-    bodies = [json.loads(received) for _ in range(5)]
-    for number, body in enumerate(bodies):
-        body["spec"]["records"][number]["ttl"] = 60
-    waiting = iter(bodies)
-    assert _best_s(lambda: _write(next(waiting), live)) < LIMIT_S
+    body = json.loads(json.dumps(live))
+    body["spec"]["records"][0]["ttl"] = 60
+    assert _calls_per_item(lambda: _write(body, live)) < MAX_CALLS_PER_ITEM

@@ -11,6 +11,7 @@ from controllers.providers.hosted.content import as_written
 from controllers.providers.hosted.layout import Layout, lay_out, page_count_of
 from tests.controllers.providers.hosted.build import DOMAIN, head, items_of
 from tests.controllers.providers.hosted.world import item
+from tests.effort import effort
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef
 from zonemodel.snapshot import Snapshot, assemble
 
@@ -48,7 +49,7 @@ def reassembled(layout: Layout) -> Snapshot:
     return snapshot
 
 
-@settings(max_examples=30, deadline=None)
+@settings(max_examples=effort(10, full=30), deadline=None)
 @given(numbers=st.sets(st.integers(0, 400), max_size=120), count=st.sampled_from([0, 1, 2, 4]))
 def test_server_accepts_every_layout(numbers: set[int], count: int) -> None:
     layout = laid_out([text(number) for number in sorted(numbers)], count)

@@ -1,0 +1,13 @@
+"""A measure of work that does not depend on the speed or the load of the machine."""
+
+from __future__ import annotations
+
+import cProfile
+
+
+class CallCounter(cProfile.Profile):
+    """A context manager that counts calls of Python and built-in functions."""
+
+    @property
+    def calls(self) -> int:
+        return sum(entry.callcount for entry in self.getstats())
