@@ -9,7 +9,17 @@ BIN := $(VENV)/bin
 # As many processes as there are cores, up to four: the products that tests start want their share too.
 PYTEST := $(BIN)/python -m pytest -q -n auto --maxprocesses=4 --dist worksteal
 CRATES := server/native bench/generator
-READY := $(VENV)/.ready
+UV := $(BIN)/uv
+INSTALL := $(UV) pip install --quiet --python $(BIN)/python --constraints constraints.txt --build-constraints constraints.txt
+LOCK := $(UV) pip compile --quiet pyproject.toml --all-extras --group build --group sbom --universal --python-version 3.11 \
+	--no-annotate --custom-compile-command 'make lock' --output-file constraints.txt
+# Empty without a working toolchain: rustup puts a cargo on PATH even when it has none.
+CARGO_VERSION := $(word 2,$(shell cargo --version 2>/dev/null))
+NATIVE_SOURCES := $(shell find server/native -name target -prune -o \( -name '*.rs' -o -name 'Cargo.*' \) -print)
+HAS_NATIVE := compgen -G 'server/_native*.so' >/dev/null
+# Stamp files. Installing or upgrading Rust renames PRODUCT, which rebuilds the extension.
+PRODUCT := $(VENV)/.product$(CARGO_VERSION)
+DEV := $(VENV)/.dev
 SYSTEM := $(VENV)/.system
 API ?= 127.0.0.1:6443
 DNS ?= 127.0.0.1:5353
@@ -17,29 +27,51 @@ DATA ?= .dns-api
 # The tests start hundreds of processes: each finds the modules compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
+.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
 help: ## Say what there is
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-setup: $(READY) ## Make .venv with everything, system packages too
+setup: $(PRODUCT) $(SYSTEM) tools ## Install everything that development needs, including system packages
+	@if [[ -n "$(CARGO_VERSION)" ]] && ! $(HAS_NATIVE); then rm $(PRODUCT); \
+		echo "error: The Rust extension failed to build. For details, run: cargo build --locked --manifest-path server/native/Cargo.toml" >&2; \
+		exit 1; fi
 
-$(SYSTEM): docs/system-packages.txt
-	@echo "==> system packages ($$(grep -vc '^#' docs/system-packages.txt))"
-	@tools/system-packages docs/system-packages.txt
-	@mkdir -p $(VENV) && touch $@
+tools: $(DEV) ## Install kubectl, helm, a control plane and actionlint; binaries in DNS_API_TOOLS take precedence
+	@$(BIN)/python tools/conda_tools.py
 
-$(READY): pyproject.toml server/native/Cargo.toml $(wildcard server/native/src/*.rs) tests/tools/kubectl.py | $(SYSTEM)
+$(UV): constraints.txt
 	@echo "==> Python environment in $(VENV)"
-	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade pip
-	@echo "==> Python packages"
-	@$(BIN)/python -m pip install -qq --disable-pip-version-check -e '.[dev]'
-	@echo "==> kubectl and helm"
-	@$(BIN)/python -m tests.tools.kubectl $(BIN)
+	@tools/create-venv $(PYTHON) $(VENV)
 	@touch $@
 
-run: setup ## Run everything on this machine with the example zone
+# The extension is optional, so a failed build would otherwise leave the previous one in use.
+$(PRODUCT): pyproject.toml $(UV) $(NATIVE_SOURCES)
+	@echo "==> dns-api$(if $(CARGO_VERSION), and its Rust extension)"
+	@rm -f $(VENV)/.product* server/_native*.so
+	@$(INSTALL) --reinstall-package dns-api --editable '.[standalone]'
+	@touch $@
+
+$(DEV): pyproject.toml $(UV)
+	@echo "==> development packages"
+	@$(INSTALL) --requirements pyproject.toml --extra dev
+	@touch $@
+
+$(SYSTEM): docs/system-packages.txt | $(UV)
+	@echo "==> system packages"
+	@tools/system-packages $<
+	@touch $@
+
+lock: $(UV) ## Update constraints.txt after editing pyproject.toml, keeping existing pins
+	@$(LOCK)
+
+upgrade: $(UV) ## Upgrade every pin in constraints.txt
+	@$(LOCK) --upgrade
+
+run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
+	@$(HAS_NATIVE) || printf '%s\n' \
+		"note: The Rust extension is not built. The name server gives the same answers in Python, at a much lower query rate." \
+		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
 	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
 
 test: setup ## The fast tests
@@ -58,13 +90,11 @@ fuzz: setup ## Random input at the name server and the API
 	@echo "==> fuzz"
 	@$(PYTEST) -m 'slow and not endurance' -k fuzz --timeout=900 --durations=10
 
-test-kube: setup ## The product on a real kube-apiserver and etcd (needs go)
-	@echo "==> kube-apiserver, kube-controller-manager and etcd in .kube-real (built once, some minutes)"
-	@$(BIN)/python -m tests.cluster .kube-real
+test-kube: setup ## The product on a real kube-apiserver and etcd
+	@$(BIN)/python -m tests.cluster
 
 test-kube-short: setup ## The part of test-kube that takes minutes only
-	@echo "==> kube-apiserver, kube-controller-manager and etcd in .kube-real (built once, some minutes)"
-	@$(BIN)/python -m tests.cluster .kube-real --short
+	@$(BIN)/python -m tests.cluster --short
 
 test-pure: setup ## The name server's tests again, without the native data plane
 	@echo "==> tests in Python alone"
@@ -76,7 +106,7 @@ lint: setup ## Style, types and layers
 	@$(BIN)/ruff format --check .
 	@echo "==> mypy"
 	@$(BIN)/mypy
-	@if command -v cargo >/dev/null; then $(MAKE) --no-print-directory lint-native; else echo "==> no cargo: Rust is not checked"; fi
+	@if [[ -n "$(CARGO_VERSION)" ]]; then $(MAKE) --no-print-directory lint-native; else echo "==> no cargo: Rust is not checked"; fi
 	@echo "==> layers and manifests"
 	@$(BIN)/python -m pytest -q tests/rules
 
@@ -91,15 +121,15 @@ lint-native: # Style of the Rust code, and its own tests
 format: setup ## Write the code in house style
 	@$(BIN)/ruff check --fix .
 	@$(BIN)/ruff format .
-	@if command -v cargo >/dev/null; then for crate in $(CRATES); do cargo fmt --manifest-path $$crate/Cargo.toml; done; fi
+	@if [[ -n "$(CARGO_VERSION)" ]]; then for crate in $(CRATES); do cargo fmt --manifest-path $$crate/Cargo.toml; done; fi
 
 manifests: setup ## Write crds/, the chart's generated files, config/ and the runbooks
 	@$(BIN)/python -m controllers.manifests crds
 	@$(BIN)/python -m tests.helm.generate
 
 sbom: setup ## Write sbom.json (CycloneDX) of what .venv holds
-	@$(PYTHON) -m venv build/sbom && build/sbom/bin/pip install -qq --disable-pip-version-check cyclonedx-bom==7.5.0
-	@build/sbom/bin/cyclonedx-py environment $(VENV) --pyproject pyproject.toml --mc-type application --of JSON -o sbom.json
+	@$(UV) tool run --quiet --python $(BIN)/python --constraints constraints.txt --from cyclonedx-bom \
+		cyclonedx-py environment $(VENV) --pyproject pyproject.toml --mc-type application --of JSON -o sbom.json
 
 bench-qps: setup ## Queries a second beside NSD, Knot, BIND and PowerDNS, where they are installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
@@ -114,5 +144,5 @@ bench: setup ## Every benchmark, with its figures and bars
 	@$(BIN)/python -m bench
 
 clean: ## Remove what the other commands made
-	rm -rf $(VENV) $(DATA) build dist *.egg-info server/native/target bench/generator/target server/*.so .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) .tools $(DATA) build dist *.egg-info server/native/target bench/generator/target server/*.so .mypy_cache .ruff_cache .pytest_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +

@@ -37,7 +37,7 @@ POD_ADDRESS: Final = "192.0.2.53"
 """What the name server's endpoint says: kube-apiserver takes no loopback address there, and nobody asks at it."""
 POLL_S: Final = 2.0
 """A listing of everything costs the API server a second, which is not to be measured."""
-PROGRAMS: Final = Path(os.environ.get("DNS_API_KUBE_PROGRAMS", ".kube-real/bin"))
+PROGRAMS: Final = Path(os.environ.get("DNS_API_KUBE_PROGRAMS", Path(sys.prefix) / "bin"))
 MANAGER: Final = (
     "manager",
     "--hosted-controller-enabled",
@@ -50,9 +50,7 @@ ENTRY: Final = (sys.executable, "-m", "cli.main")
 def measure() -> Iterator[Figure]:
     """Yield the figures; none where the programs are not there."""
     if not (PROGRAMS / "kube-apiserver").exists():
-        print(
-            f"  nothing is measured: there is no {PROGRAMS / 'kube-apiserver'}; `make test-kube` builds it", flush=True
-        )
+        print(f"  nothing is measured: there is no {PROGRAMS / 'kube-apiserver'}; run `make tools`", flush=True)
         return
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name, control_plane(PROGRAMS, Path(name)):
         yield from _figures(Path(name))

@@ -14,13 +14,14 @@ import os
 import signal
 import sys
 from collections.abc import Sequence
-from types import FrameType, ModuleType
+from types import FrameType
 from typing import Annotated, Final, NoReturn
 
 import typer
 
 from cli.options.command_line import CommandLine
 from cli.run.process import THRESHOLDS
+from zonemodel.extras import exit_on_missing_extra
 
 COMMANDS: Final = {
     "up": ("cli.run.up", "Run API server, manager and name server in one process."),
@@ -44,7 +45,8 @@ COMMANDS: Final = {
 }
 
 INTERRUPTED: Final = 128 + signal.SIGINT
-OWN_PACKAGES: Final = frozenset({"zonemodel", "ownership", "kube", "server", "controllers", "standalone", "cli"})
+COMMAND_EXTRAS: Final = {"up": "standalone", "manager": "standalone"}
+"""Commands that use several extras, and the extra that installs all of them."""
 
 
 def build(called: str | None) -> typer.Typer:
@@ -61,7 +63,7 @@ def build(called: str | None) -> typer.Typer:
     app.callback()(_options)
     for name, (module, text) in COMMANDS.items():
         if name == called:
-            _load(name, module).register(app)
+            importlib.import_module(module).register(app)
         else:
             app.command(name, help=text)(_elsewhere)
     return app
@@ -81,19 +83,6 @@ def _options(
     ] = False,
 ) -> None:
     """DNS declared as Kubernetes resources, answered by an authoritative name server."""
-
-
-def _load(name: str, module: str) -> ModuleType:
-    """Import a command's module; says which extra brings what is missing."""
-    try:
-        return importlib.import_module(module)
-    except ModuleNotFoundError as error:
-        missing = (error.name or "").split(".")[0]
-        if missing in OWN_PACKAGES:
-            raise
-        typer.echo(f"error: dns-api {name} needs the package {missing}, which is not installed", err=True)
-        typer.echo("  install what it needs with: pip install 'dns-api[standalone]'", err=True)
-        raise SystemExit(1) from error
 
 
 def _elsewhere() -> None:
@@ -118,10 +107,10 @@ def main(arguments: Sequence[str] | None = None) -> None:
         gc.set_threshold(*THRESHOLDS)
         atexit.register(gc.freeze)
     words = list(sys.argv[1:] if arguments is None else arguments)
+    called = next((word for word in words or _half_written() if not word.startswith("-")), "")
     try:
-        build(next((word for word in words or _half_written() if not word.startswith("-")), None))(
-            words, prog_name="dns-api"
-        )
+        with exit_on_missing_extra(f"dns-api {called}", COMMAND_EXTRAS.get(called)):
+            build(called)(words, prog_name="dns-api")
     except KeyboardInterrupt:  # before a command minds signals itself
         raise SystemExit(INTERRUPTED) from None
     except OSError as error:

@@ -19,6 +19,7 @@ from controllers.ledger.binding import Binding
 from controllers.ledger.surroundings import Surroundings
 from controllers.runtime.controller import Controller
 from kube.informer import Informer
+from zonemodel.extras import missing_extra_message
 
 SettingValue = str | int | float | bool
 
@@ -115,11 +116,7 @@ class Registration:
 
     def enable(self, choice: Choice) -> EnabledProvider:
         """Return the provider, ready to be attached. Raises MissingLibraryError, SettingError."""
-        missing = [name for name in self.libraries if find_spec(name) is None]
-        if missing:
-            raise MissingLibraryError(
-                f"the {self.title} provider needs {', '.join(missing)}, which is not installed: "
-                f"pip install 'dns-api[{self.name}]', or switch the provider off"
-            )
+        if any(find_spec(name) is None for name in self.libraries):
+            raise MissingLibraryError(missing_extra_message(f"The {self.title} provider is enabled and", self.name))
         enabled = self.configure(choice)
         return replace(enabled, endpoint=self.endpoint) if choice.endpoint_conversion else enabled

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
+from zonemodel.extras import missing_extra_message
+
 if TYPE_CHECKING:
     from opentelemetry.sdk.trace.export import SpanExporter
     from opentelemetry.trace import Tracer
@@ -52,8 +54,7 @@ def send_spans(endpoint: str) -> Stop:
     try:
         from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
     except ModuleNotFoundError as error:
-        message = f"tracing needs {error.name}, which is not installed: pip install 'dns-api[tracing]'"
-        raise MissingTracingError(message) from error
+        raise MissingTracingError(missing_extra_message("Tracing", "tracing")) from error
     return export_spans(OTLPSpanExporter(endpoint, timeout=SEND_S))
 
 

@@ -20,6 +20,7 @@ from server.network import address_octets
 from server.observe.exchange import Exchange
 from server.observe.frame_stream import FrameSender, FrameStreamError
 from server.transport import Transport
+from zonemodel.extras import missing_extra_message
 
 CONTENT_TYPE: Final = b"protobuf:dnstap.Dnstap"
 
@@ -166,4 +167,4 @@ def _library() -> ModuleType:
     try:
         return importlib.import_module("dnstap_pb.dnstap_pb2")
     except ImportError as error:
-        raise DnstapMissingError("dnstap needs a library more: pip install 'dns-api[dnstap]'") from error
+        raise DnstapMissingError(missing_extra_message("dnstap", "dnstap")) from error

@@ -15,8 +15,11 @@ from pathlib import Path
 import structlog
 
 from kube.log_stream import standard_error
-from standalone.apiserver.server import ApiServer, ListenError
-from standalone.store.failure import DataDirError
+from zonemodel.extras import exit_on_missing_extra
+
+with exit_on_missing_extra("standalone.apiserver"):
+    from standalone.apiserver.server import ApiServer, ListenError
+    from standalone.store.failure import DataDirError
 
 
 async def serve(server: ApiServer) -> None:

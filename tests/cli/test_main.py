@@ -100,21 +100,6 @@ def test_the_first_process_of_a_container_ends_while_it_starts(monkeypatch: pyte
         signal.signal(signal.SIGTERM, before)
 
 
-def test_a_missing_package_is_told_with_the_way_to_get_it(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    def missing(name: str) -> ModuleType:
-        raise ModuleNotFoundError(f"No module named 'engine.{name}'", name="engine.part")
-
-    monkeypatch.setattr(importlib, "import_module", missing)
-    with pytest.raises(SystemExit) as ended:
-        main(["up"])
-    assert ended.value.code == 1
-    told = capsys.readouterr().err
-    assert "dns-api up needs the package engine" in told
-    assert "pip install 'dns-api[standalone]'" in told
-
-
 def test_a_module_of_ours_that_is_missing_is_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
     def missing(name: str) -> ModuleType:
         raise ModuleNotFoundError(f"No module named {name!r}", name="cli.lost")

@@ -154,5 +154,5 @@ def test_without_the_library_spans_are_refused_with_what_to_install(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "opentelemetry.exporter.otlp.proto.http.trace_exporter", None)
-    with pytest.raises(MissingTracingError, match=r"pip install 'dns-api\[tracing\]'"):
+    with pytest.raises(MissingTracingError, match=r"pip install .*\[tracing\]'"):
         send_spans("http://127.0.0.1:1/v1/traces")

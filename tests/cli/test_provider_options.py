@@ -104,8 +104,8 @@ def test_missing_library_is_one_line_that_says_what_to_install(monkeypatch: pyte
     monkeypatch.setattr(provider_options, "REGISTRATIONS", there)
     code, told = run()
     assert (code, told.count("\n")) == (1, 1)
-    assert told.startswith("error: the Cloud provider needs no_such_library_anywhere, which is not installed: ")
-    assert "pip install 'dns-api[cloud]'" in told
+    assert told.startswith('error: The Cloud provider is enabled and requires the "cloud" extra')
+    assert "[cloud]'" in told
     assert run("--no-cloud-controller-enabled")[0] == 0, "a provider that is off needs nothing"
 
 

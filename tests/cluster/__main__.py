@@ -1,6 +1,6 @@
-"""Runs the suites on a real control plane: `python -m tests.cluster DIRECTORY [pytest argument ...]`.
+"""Runs the suites on a real control plane: `python -m tests.cluster [pytest argument ...]`.
 
-Builds the programs into DIRECTORY when they are not there yet. Without further arguments: the API-behaviour suite and the installation of
+Uses the binaries from `make tools`, or those in DNS_API_KUBE_PROGRAMS. Without arguments: the API-behaviour suite and the installation of
 the chart on one API server, then the product's suites, each on a control plane of its own, and at last the judgement on the rights that
 they needed. With `--short`: the API-behaviour suite, the table of condition reasons and a life of every provider, which is minutes. With
 other arguments: pytest with these, in the same surroundings.
@@ -19,7 +19,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from tests.cluster.build import BuildError, build
+from tests.cluster.control_plane import programs as configured_programs
 from tests.cluster.control_plane import running
 from tests.cluster.installation import host_address
 from tests.cluster.program import ROOT
@@ -60,19 +60,16 @@ SHORT_RIGHTS: Final = (*RIGHTS, "-k", "without_a_right")
 
 
 def main() -> int:
-    """Build, run, judge.
-
-    The exit code is 0 when everything passed, `os.EX_UNAVAILABLE` when this machine cannot build or run a control plane.
-    """
-    directory, arguments = Path(sys.argv[1]).absolute(), sys.argv[2:]
+    """Run the suites. A missing control plane is a failure."""
+    programs = configured_programs() or Path(sys.prefix) / "bin"
+    for name in ("etcd", "kube-apiserver", "kube-controller-manager"):
+        if not (programs / name).is_file():
+            print(f"error: {programs / name} does not exist. Run `make tools`.", file=sys.stderr)
+            return 1
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        return _run(build(directory), arguments)
-    except BuildError as error:
-        print(f"error: {error}", file=sys.stderr)
-        return os.EX_UNAVAILABLE
+        return _run(programs, sys.argv[1:])
     except KeyboardInterrupt:
-        print("error: interrupted; programs that are whole stay and are not built again", file=sys.stderr)
         return 130
 
 
@@ -82,7 +79,7 @@ def _run(programs: Path, arguments: list[str]) -> int:
     except OSError as error:
         told = "this host has no address but the loopback's, which a real API takes for no endpoint"
         print(f"error: {told}: {error}", file=sys.stderr)
-        return os.EX_UNAVAILABLE
+        return 1
     with tempfile.TemporaryDirectory(prefix="dns-api-audit-") as audit:
         environment = os.environ | {"DNS_API_KUBE_PROGRAMS": str(programs), "DNS_API_KUBE_AUDIT": audit}
         is_short = arguments == ["--short"]

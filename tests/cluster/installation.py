@@ -20,7 +20,6 @@ from tests.helm.chart import PROVIDERS, Manifest, container, one, only, render
 from tests.helm.place import BIN, CHART, NAMESPACE
 from tests.helm.rights import Right, rights_of
 from tests.standalone.kubectl.command import Command
-from tests.tools import kubectl as binaries
 
 SETTINGS: Final = (*only(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
 WEBHOOK: Final = "dns-api-webhook"
@@ -35,7 +34,6 @@ class Installation:
     """The chart with all providers and sources on one control plane."""
 
     def __init__(self, plane: ControlPlane, settings: Iterable[str] = SETTINGS) -> None:
-        binaries.install(BIN)
         self.plane = plane
         self.manifests = render(*settings)
         self.kubectl = Command(BIN / "kubectl", plane.folder)

@@ -224,4 +224,5 @@ def _references(manifests: list[Manifest]) -> Iterator[Place]:
                 service = hook["clientConfig"]["service"]
                 yield "Service", service["namespace"], service["name"]
         if _INJECTED in (annotations := each["metadata"].get("annotations", {})):
-            yield "Certificate", *annotations[_INJECTED].split("/")
+            namespace, name = annotations[_INJECTED].split("/")
+            yield "Certificate", namespace, name

@@ -10,9 +10,8 @@ from pathlib import Path
 
 from tests.helm.chart_file import chart_files
 from tests.helm.kustomization import kustomize_files
-from tests.helm.place import BIN, CHART, KUSTOMIZE, ROOT
+from tests.helm.place import CHART, KUSTOMIZE, ROOT
 from tests.helm.runbook import page
-from tests.tools import kubectl as binaries
 
 
 def files() -> Iterator[tuple[Path, str]]:
@@ -26,7 +25,6 @@ def files() -> Iterator[tuple[Path, str]]:
 
 def write() -> None:
     """Write them all."""
-    binaries.install(BIN)
     for path, text in files():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")

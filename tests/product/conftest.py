@@ -17,7 +17,6 @@ from tests.product.product import Product
 from tests.product.run import running
 from tests.product.stage import Stage
 from tests.standalone.kubectl.command import Command
-from tests.tools import kubectl as binaries
 
 
 @pytest.fixture(scope="session")
@@ -47,7 +46,6 @@ async def client(product: Product) -> AsyncIterator[Client]:
 def cluster(product: Product, tmp_path_factory: pytest.TempPathFactory) -> Command:
     """The real kubectl on the product, with a home directory that holds its kubeconfig and nothing else."""
     folder = Path(sys.prefix) / "bin"
-    binaries.install(folder)
     home = tmp_path_factory.mktemp("home")
     shutil.copy(product.kubeconfig, home / "kubeconfig")
     return Command(folder / "kubectl", home)

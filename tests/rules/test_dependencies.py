@@ -10,6 +10,7 @@ from importlib.metadata import packages_distributions
 import pytest
 
 from tests.rules.source import PACKAGES, ROOT, sources
+from zonemodel.extras import EXTRA_BY_MODULE
 
 # The extras of pyproject.toml that each package may count on; the distribution itself is a name server and its tools.
 CLOUD = ("manager", "route53", "cloudflare")
@@ -18,8 +19,9 @@ EXTRAS = {
     "standalone": CLOUD,
     "tests": (*CLOUD, "dnstap", "tracing", "test"),
     "bench": CLOUD,
+    "tools": ("dev",),
 }
-OURS = {*PACKAGES, "tests", "bench"}
+OURS = {*PACKAGES, "tests", "bench", "tools"}
 # What a declared library brings along on purpose: its core, its exceptions, its transport.
 PART_OF = {"pydantic-core": "pydantic", "botocore": "boto3", "httpx": "cloudflare"}
 
@@ -28,13 +30,17 @@ def canonical(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
+def requirement_name(line: str) -> str:
+    return canonical(re.split(r"[\[<>=!~ ;]", line, maxsplit=1)[0])
+
+
 def declared(package: str) -> set[str]:
     """The distributions that are there wherever the package is."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     lines = [*project["dependencies"]]
     for extra in EXTRAS.get(package, ()):
         lines += project["optional-dependencies"][extra]
-    return {canonical(re.split(r"[\[<>=!~ ;]", line, maxsplit=1)[0]) for line in lines}
+    return {requirement_name(line) for line in lines}
 
 
 def third_party(module: str) -> bool:
@@ -55,3 +61,26 @@ def test_a_package_imports_only_libraries_that_are_declared_for_it(package: str)
                 f"{source.path}:{each.line} imports {top}, which pyproject.toml does not declare for {package}"
             )
     assert faults == []
+
+
+def test_every_requirement_is_pinned_without_urls() -> None:
+    config = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    constraints = (ROOT / "constraints.txt").read_text(encoding="utf-8")
+    groups = [
+        config["build-system"]["requires"],
+        config["project"]["dependencies"],
+        *config["project"]["optional-dependencies"].values(),
+        *config["dependency-groups"].values(),
+    ]
+    required = {requirement_name(line) for group in groups for line in group} - {"dns-api"}
+    assert required <= set(re.findall(r"^(\S+)==", constraints, re.MULTILINE)), "run `make lock`"
+    assert "://" not in constraints
+
+
+def test_every_optional_dependency_has_an_install_hint() -> None:
+    extras = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["optional-dependencies"]
+    providers = packages_distributions()
+    hinted = {(extra, canonical(name)) for module, extra in EXTRA_BY_MODULE.items() for name in providers[module]}
+    runtime_extras = extras.keys() - {"dev", "docs", "lint", "test"}
+    optional = {(extra, requirement_name(line)) for extra in runtime_extras for line in extras[extra]}
+    assert {name for _, name in optional - hinted} <= {"dns-api"}, "extend EXTRA_BY_MODULE"

@@ -159,7 +159,7 @@ async def test_what_is_applied_says_what_it_is(rest: Rest, widgets: Widgets) -> 
     for kind in (None, "", "Gadget"):
         reply = await rest.apply(widgets.at("one"), widgets.make("one", size=7) | {"kind": kind}, "me")
         assert "invalid object type" in reply.refused(400, "BadRequest")
-    nameless = widgets.make("new") | {"metadata": {}}
+    nameless = {**widgets.make("new"), "metadata": {}}
     assert "name must be provided" in (await rest.apply(widgets.at("new"), nameless, "me")).refused(400, "BadRequest")
 
 

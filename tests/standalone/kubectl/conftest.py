@@ -20,7 +20,6 @@ import pytest
 from standalone.apiserver.server import ApiServer
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import DEFINITION
-from tests.tools import kubectl as binaries
 
 TARGET = os.environ.get("KUBE_TARGET")
 _KUBECONFIG = """\
@@ -37,10 +36,8 @@ _counter = itertools.count(1)
 
 @pytest.fixture(scope="session")
 def bin_dir() -> Path:
-    """Where the environment's own kubectl and helm are; fetched when the set-up did not."""
-    directory = Path(sys.prefix) / "bin"
-    binaries.install(directory)
-    return directory
+    """The directory into which `make tools` links kubectl and helm."""
+    return Path(sys.prefix) / "bin"
 
 
 @pytest.fixture(scope="session")

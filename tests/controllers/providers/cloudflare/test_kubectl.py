@@ -30,7 +30,6 @@ from tests.controllers.providers.cloudflare.world import (
 )
 from tests.product.run import running
 from tests.standalone.kubectl.command import Command
-from tests.tools import kubectl as binaries
 
 MAIL = {"records": [{"preference": 10, "exchange": "mail.example.net"}]}
 ISSUERS = {"records": [{"flags": 0, "tag": "issue", "value": "ca.example.net"}]}
@@ -67,7 +66,6 @@ def cloudflare() -> Iterator[FakeCloudflare]:
 def kubectl(cloudflare: FakeCloudflare, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Command]:
     folder, home = tmp_path_factory.mktemp("product"), tmp_path_factory.mktemp("home")
     programs = Path(sys.prefix) / "bin"
-    binaries.install(programs)
     with running(folder, "--cloudflare", "--cloudflare-api-url", cloudflare.url, "--log-level", "debug") as product:
         shutil.copy(product.kubeconfig, home / "kubeconfig")
         command = Command(programs / "kubectl", home)

@@ -37,7 +37,6 @@ from tests.controllers.providers.route53.world import (
 from tests.product.product import Product
 from tests.product.run import running
 from tests.standalone.kubectl.command import Command
-from tests.tools import kubectl as binaries
 
 MOTO_ACCOUNT = "123456789012"
 ACCOUNT = "111111111111"
@@ -88,7 +87,6 @@ def aws_url(request: pytest.FixtureRequest) -> Iterator[tuple[str, str, str]]:
 def stack(aws_url: tuple[str, str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stack]:
     name, url, account = aws_url
     folder = Path(sys.prefix) / "bin"
-    binaries.install(folder)
     with pytest.MonkeyPatch.context() as patch:
         for key, value in {**runtime_credentials(), "AWS_ENDPOINT_URL": url}.items():
             patch.setenv(key, value)

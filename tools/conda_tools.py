@@ -1,0 +1,58 @@
+"""Install the pinned Kubernetes and lint binaries from conda-forge: `make tools`.
+
+The packages go to `.tools` in the checkout. Their binaries are linked into the virtual environment, where tests and
+benchmarks look for them. To use other builds, set `DNS_API_TOOLS` to a directory: each binary in it replaces the
+pinned binary of the same name.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+PREFIX: Final = Path(__file__).resolve().parents[1] / ".tools"
+PACKAGES: Final = {
+    "actionlint": "actionlint==1.7.12",
+    "etcd": "etcd==3.4.16",
+    "helm": "kubernetes-helm==4.2.0",
+    "kube-apiserver": "kubernetes-server==1.34.3",
+    "kube-controller-manager": "kubernetes-server==1.34.3",
+    "kubectl": "kubernetes-client==1.34.3",
+}
+"""The conda-forge package that provides each binary."""
+
+
+async def download(specs: Sequence[str], prefix: Path) -> None:
+    """Install the packages and their dependencies into the prefix."""
+    import rattler  # Slow to import, and most runs download nothing.
+
+    records = await rattler.solve(["conda-forge"], specs, virtual_packages=rattler.VirtualPackage.detect())
+    await rattler.install(records, prefix, show_progress=False)
+
+
+def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
+    """Link every binary into `bin_dir`, downloading those that are neither overridden nor up to date."""
+    overrides = {name: override_dir / name for name in PACKAGES if override_dir and (override_dir / name).is_file()}
+    if override_dir and not overrides:
+        sys.exit(f"error: DNS_API_TOOLS={override_dir} contains none of {', '.join(PACKAGES)}. Correct or unset it.")
+    specs = sorted({spec for name, spec in PACKAGES.items() if name not in overrides})
+    if not all(any(prefix.glob(f"conda-meta/{spec.replace('==', '-')}-*.json")) for spec in specs):
+        print(f"==> conda-forge packages in {prefix.name}: {' '.join(specs)}", flush=True)
+        try:
+            asyncio.run(download(specs, prefix))
+        except Exception as error:  # noqa: BLE001 - rattler's exceptions have no common base class
+            sys.exit(f"error: Cannot install from conda-forge: {error}\nTo use your own binaries, set DNS_API_TOOLS.")
+    for name in PACKAGES:
+        link, target = bin_dir / name, overrides.get(name, prefix / "bin" / name).resolve()
+        if link.resolve() != target:
+            link.unlink(missing_ok=True)
+            link.symlink_to(target)
+
+
+if __name__ == "__main__":
+    override = os.environ.get("DNS_API_TOOLS")
+    install(PREFIX, Path(sys.prefix) / "bin", Path(override).expanduser() if override else None)
