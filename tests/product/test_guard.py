@@ -81,7 +81,8 @@ async def until_zone_free(stage: Stage) -> None:
 
 
 def raw(obj: Object, kind: str) -> Object:
-    return next(each for each in obj["status"]["conditions"] if each["type"] == kind)
+    found: Object = next(each for each in obj["status"]["conditions"] if each["type"] == kind)
+    return found
 
 
 async def test_a_mass_deletion_is_held_until_it_is_confirmed(stage: Stage) -> None:

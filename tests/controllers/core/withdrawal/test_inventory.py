@@ -128,7 +128,7 @@ def test_a_zone_that_the_class_does_not_let_in_is_not_allowed() -> None:
 def test_both_the_served_and_the_storage_version_must_support_withdrawals(version: str) -> None:
     support = {"recordWithdrawal": provider().spec.versions[0].record_withdrawal.dump()}  # type: ignore[union-attr] # it is there
     claim = withdrawal()
-    versions = {"served": support, "storage": support} | {version: {}}
+    versions = {"served": support, "storage": support, version: {}}
     found = build.two_versions(versions["served"], versions["storage"])
     assert acceptance(inputs(claim, provider=found), claim).reason is WithdrawalReason.UNSUPPORTED_PROVIDER
 
