@@ -202,7 +202,8 @@ async def test_owner_references_have_to_be_complete(rest: Rest, widgets: Widgets
         "one", metadata={"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "x"}]}
     )
     message = (await rest.post(widgets.path, manifest)).refused(422, "Invalid")
-    assert "metadata.ownerReferences[0].uid: Required value" in message
+    # Kubernetes 1.34 omits the index and uses another error type.
+    assert "metadata.ownerReferences[0].uid: Required value" in message or "ownerReferences.uid: Invalid" in message
 
 
 async def test_values_of_nothing_are_empty_text(rest: Rest, namespace: str) -> None:

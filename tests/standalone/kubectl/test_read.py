@@ -91,7 +91,10 @@ def test_get_over_all_namespaces_shows_the_namespace(three: Command) -> None:
     ],
 )
 def test_built_in_kinds_have_columns_of_their_own(kubectl: Command, kind: str, header: list[str]) -> None:
-    assert columns(kubectl.ok("get", kind).splitlines()[0]) == header
+    found = columns(kubectl.ok("get", kind).splitlines()[0])
+    if "SCOPE" not in found and int(json.loads(kubectl.ok("get", "--raw", "/version"))["minor"]) < 37:
+        header = [name for name in header if name not in {"SCOPE", "VERSIONS"}]  # Older releases lack these columns.
+    assert found == header
 
 
 def test_secrets_and_services_are_printed_in_short(kubectl: Command) -> None:
@@ -263,8 +266,11 @@ def test_the_served_resources_and_versions_are_listed(kubectl: Command) -> None:
     assert "v1" in versions
 
 
-def test_the_version_is_told_and_near_enough_to_the_clients(kubectl: Command) -> None:
-    told = json.loads(kubectl.ok("version", "-o", "json"))
+def test_kubectl_reads_the_server_version(kubectl: Command) -> None:
+    result = kubectl.run("version", "-o", "json")
+    assert result.code == 0
+    assert all("version skew" in line for line in result.stderr.splitlines())
+    told = json.loads(result.stdout)
     assert told["serverVersion"]["major"] == told["clientVersion"]["major"]
 
 
