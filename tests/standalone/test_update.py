@@ -121,7 +121,8 @@ async def test_transition_rules_see_the_old_object(rest: Rest, widgets: Widgets)
     first = (await rest.post(widgets.path, widgets.make("ice", frozen="a"))).ok()
     changed = first | {"spec": first["spec"] | {"frozen": "b"}}
     message = (await rest.put(widgets.at("ice"), changed)).refused(422, "Invalid")
-    assert 'spec.frozen: Invalid value: "b": frozen is immutable' in message
+    # Kubernetes 1.34 reports the type instead of the value.
+    assert 'spec.frozen: Invalid value: "b": frozen is immutable' in message.replace('"string"', '"b"')
 
 
 async def test_a_dry_run_changes_nothing(rest: Rest, widgets: Widgets, stored: dict[str, Any]) -> None:
