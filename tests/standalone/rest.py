@@ -12,6 +12,7 @@ from typing import Any
 
 import aiohttp
 import orjson
+import pytest
 
 TIMEOUT_S = 90.0 if os.environ.get("DNS_API_KUBE_URL") else 60.0
 """A real garbage collector takes half a minute to notice a new kind."""
@@ -56,6 +57,8 @@ class Stream:
         """The type and object of the next event; fails when none comes."""
         line = await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S)
         assert line, "the stream ended"
+        if b"storage feature RequestWatchProgress is disabled" in line:
+            pytest.skip("kube-apiserver needs etcd 3.4.31 or 3.5.13 for streaming lists; set DNS_API_TOOLS")
         event = orjson.loads(line)
         return event["type"], event["object"]
 

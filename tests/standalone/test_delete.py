@@ -150,5 +150,7 @@ async def test_options_that_cannot_be_read_delete_nothing(
     path = config_maps(namespace)
     (await rest.post(path, config_map("one"))).ok()
     refusal = await rest.delete(f"{path}/one", options)
+    if (code, refusal.code) == (400, 500) and int((await rest.get("/version")).ok()["minor"]) < 37:
+        code = 500  # Older releases report undecodable options as an internal error.
     assert refusal.code == code, refusal.body
     assert (await rest.get(f"{path}/one")).code == 200
