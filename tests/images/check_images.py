@@ -1,0 +1,119 @@
+"""Run the images that `make test-images` builds. The file name keeps these tests out of a plain pytest run."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import dns.message
+import dns.query
+import pytest
+
+from tests.cli.command import Process, started
+from tests.helm.chart import EVERYTHING, container, one, render
+from tests.server.beside import ZONES
+from tests.server.process import free_port
+
+# `buildah run` ignores ENTRYPOINT and has no read-only mode, so the image is entered directly.
+ENTER = """
+root=$1 volume=$2 user=$3; shift 3
+mount --bind -o ro "$root" "$root"
+mount --bind -o ro "$volume" "$root/mnt"
+mount --rbind /dev "$root/dev"
+mount --rbind /proc "$root/proc"
+exec setpriv --no-new-privs chroot --userspec="$user" --groups= "$root" "$@"
+"""
+
+
+@dataclass(frozen=True)
+class Image:
+    """A mounted image, its OCI configuration, and a directory that its processes see as /mnt."""
+
+    root: Path
+    config: dict[str, Any]
+    volume: Path
+
+    @contextmanager
+    def run(self, *arguments: str) -> Iterator[Process]:
+        """Run the default command with extra arguments, then check that SIGTERM stops it cleanly."""
+        config = self.config
+        command = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", self.root, self.volume, config["User"]]
+        command += ["env", "-i", "-C", config["WorkingDir"], *config["Env"]]
+        command += [*config["Entrypoint"], *config["Cmd"], *arguments]
+        process = Process(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        try:
+            yield process
+        finally:
+            process.stop()
+        assert process.ended() == 0, process.stderr.rest()
+
+
+def buildah(*arguments: str) -> str:
+    return subprocess.check_output(["buildah", *arguments], text=True).strip()
+
+
+def get(port: int, path: str) -> bytes:
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=30) as response:
+        return bytes(response.read())
+
+
+@pytest.fixture
+def image(target: str, tmp_path: Path) -> Iterator[Image]:
+    tmp_path.chmod(0o755)
+    name = buildah("from", "--pull-never", f"localhost/dns-api-{target}")
+    yield Image(Path(buildah("mount", name)), json.loads(buildah("inspect", name))["OCIv1"]["config"], tmp_path)
+    buildah("rm", name)
+
+
+@pytest.mark.parametrize("target", ["server", "manager"])
+def test_image_matches_the_chart(image: Image, target: str) -> None:
+    chart = render(*EVERYTHING)
+    security = one(chart, "Deployment", f"dns-api-{target}")["spec"]["template"]["spec"]["securityContext"]
+    assert image.config["User"] == f"{security['runAsUser']}:{security['runAsGroup']}"
+    assert image.config["Cmd"][0] == container(chart, target)["args"][0]
+
+
+@pytest.mark.parametrize("target", ["server", "manager"])
+def test_image_contains_only_what_it_needs(image: Image, target: str) -> None:
+    packages = {path.name for path in (image.root / "opt/dns-api/lib/python3.13/site-packages").iterdir()}
+    extras = {"boto3", "cloudflare", "cel_expr_python", "re2", "jsonschema", "opentelemetry"}
+    assert packages & extras == (extras if target == "manager" else set())
+    assert not [path for path in ("usr/bin/gcc", "usr/bin/cargo", "opt/uv", "source") if (image.root / path).exists()]
+
+
+@pytest.mark.parametrize("target", ["server"])
+def test_server_answers_with_the_native_data_plane(image: Image) -> None:
+    shutil.copy(ZONES / "ent.test.zone", image.volume)
+    port, http = free_port(), free_port()
+    image.config["Cmd"] = [{":5353": f":{port}", ":8080": f":{http}"}.get(word, word) for word in image.config["Cmd"]]
+    with image.run("--zonefile", "/mnt/ent.test.zone") as server:
+        server.stderr.until("name server answers")
+        query = dns.message.make_query("short.ent.test.", "A")
+        assert dns.query.udp(query, "127.0.0.1", 30, port).answer
+        assert dns.query.tcp(query, "::1", 30, port).answer
+        assert b"dns_api_server_queries_total" in get(http, "/metrics")
+        threads = Path(f"/proc/{server.pid}/task").glob("*/comm")
+        assert any(name.read_text().startswith("dns-udp-") for name in threads)
+
+
+@pytest.mark.parametrize("target", ["manager"])
+def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path) -> None:
+    # The embedded API server uses TLS only on an address other than loopback.
+    up = ["up", "--data-dir", str(tmp_path / "data"), "--api", "0.0.0.0:0", "--dns", "127.0.0.1:0"]
+    with started(*up, environment={"HOME": str(tmp_path)}) as api:
+        api.stdout.until("Ctrl-C")
+        kubeconfig = (tmp_path / "data/kubeconfig").read_text()
+        assert "https://" in kubeconfig
+        (image.volume / "kubeconfig").write_text(kubeconfig)
+        port = free_port()
+        providers = [f"--{name}-controller-enabled=true" for name in ("hosted", "external", "route53", "cloudflare")]
+        with image.run("--kubeconfig=/mnt/kubeconfig", f"--metrics-listen=127.0.0.1:{port}", *providers) as manager:
+            manager.stderr.until("caches are complete")
+            assert get(port, "/readyz")
