@@ -20,6 +20,7 @@ from kubernetes.aio.config import ConfigException, incluster_config, kube_config
 from kube.access import Access
 from kube.client import Client
 from kube.errors import ConfigError
+from kube.tls import set_verify_flags
 from kube.transport import Warn
 
 HOME_KUBECONFIG: Final = Path(".kube/config")
@@ -177,7 +178,7 @@ def _access(credentials: _Credentials) -> Access:
     tls = configuration.host.startswith("https:")
     return Access(
         url=configuration.host,
-        ssl_context=RESTClientObject(configuration).ssl_context if tls else None,
+        ssl_context=set_verify_flags(RESTClientObject(configuration).ssl_context) if tls else None,
         tls_server_name=configuration.tls_server_name if tls else None,
         proxy=configuration.proxy,
         proxy_headers=configuration.proxy_headers,

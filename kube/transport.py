@@ -23,6 +23,7 @@ from yarl import URL
 from kube import errors
 from kube.access import Access
 from kube.leadership import assert_leading
+from kube.tls import client_context
 
 Query = Mapping[str, str]
 Warn = Callable[[str], None]
@@ -45,10 +46,9 @@ class Transport:
         self._base = access.url.rstrip("/")
         self._renewal: asyncio.Task[bool] | None = None
         self._warned: set[str] = set()
+        tls = access.ssl_context or (client_context() if access.url.startswith("https:") else True)
         self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(
-                limit=connections, ssl=access.ssl_context or True, socket_factory=_keep_alive_socket
-            ),
+            connector=aiohttp.TCPConnector(limit=connections, ssl=tls, socket_factory=_keep_alive_socket),
             request_class=_FencedRequest,
             headers={"Accept": "application/json", "Accept-Encoding": "identity", "User-Agent": user_agent},
             cookie_jar=aiohttp.DummyCookieJar(),

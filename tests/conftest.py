@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import gc
 import os
-from collections.abc import Generator
+import ssl
+from collections.abc import Generator, Iterator
+from typing import Any
+from unittest.mock import patch
 
 import pytest
 import structlog
@@ -42,3 +45,17 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.freeze()
         gc.set_threshold(20_000, 10, 10)
         gc.enable()
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _strict_tls_defaults() -> Iterator[None]:
+    """Use the strict certificate validation default of Python 3.13, which the images ship, on every version."""
+    create = ssl.create_default_context
+
+    def create_strict(*args: Any, **kwargs: Any) -> ssl.SSLContext:
+        context = create(*args, **kwargs)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        return context
+
+    with patch.object(ssl, "create_default_context", create_strict):
+        yield

@@ -21,6 +21,7 @@ import yaml
 from kube.access import Access, with_token
 from kube.errors import ConfigError
 from kube.quantity import kind_of
+from kube.tls import client_context
 
 UP_KUBECONFIG: Final = Path(".dns-api/kubeconfig")
 HOME_KUBECONFIG: Final = Path(".kube/config")
@@ -140,9 +141,9 @@ def _access(server: str, cluster: Mapping[str, Any], user: Mapping[str, Any], fi
 
 def _trust(authority: object, files: Files) -> ssl.SSLContext:
     if not authority:
-        return ssl.create_default_context()
+        return client_context()
     try:
-        return ssl.create_default_context(cadata=base64.b64decode(str(authority), validate=True).decode("ascii"))
+        return client_context(cadata=base64.b64decode(str(authority), validate=True).decode("ascii"))
     except (binascii.Error, UnicodeDecodeError, ssl.SSLError) as error:
         raise ConfigError(
             f"kubeconfig {files.origin}: certificate-authority-data: holds no certificate: {error}"

@@ -18,6 +18,7 @@ import dns.message
 import dns.query
 
 from cli.dns.question import Question
+from kube.tls import client_context
 
 _PORTS = {"tls": 853}
 _PORT = 53
@@ -129,7 +130,7 @@ def _send(query: dns.message.Message, server: Server, manner: Manner) -> tuple[d
 
 def _tls(trust: Path | None) -> ssl.SSLContext:
     """Return a client's context; without certificates to trust any is taken, as for a look from this side only."""
-    context = ssl.create_default_context(cafile=None if trust is None else str(trust))
+    context = client_context(cafile=trust)
     context.check_hostname = False
     context.set_alpn_protocols(["dot"])
     if trust is None:

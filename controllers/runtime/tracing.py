@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import logging
 import os
+import ssl
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
+from kube.tls import set_verify_flags
 from zonemodel.extras import missing_extra_message
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.trace.export import SpanExporter
     from opentelemetry.trace import Tracer
+    from requests import Session
 
 _log = structlog.get_logger(__name__)
 
@@ -55,7 +58,20 @@ def send_spans(endpoint: str) -> Stop:
         from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
     except ModuleNotFoundError as error:
         raise MissingTracingError(missing_extra_message("Tracing", "tracing")) from error
-    return export_spans(OTLPSpanExporter(endpoint, timeout=SEND_S))
+    return export_spans(OTLPSpanExporter(endpoint, timeout=SEND_S, session=_session()))
+
+
+def _session() -> Session:
+    """Return an HTTP session that verifies a collector's certificate by the same rules as an API server's."""
+    from requests import Session
+    from requests.adapters import HTTPAdapter
+
+    # The context starts without CAs: requests loads OTEL_EXPORTER_OTLP_CERTIFICATE or its default bundle.
+    adapter = HTTPAdapter()
+    adapter.poolmanager.connection_pool_kw["ssl_context"] = set_verify_flags(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    session = Session()
+    session.mount("https://", adapter)
+    return session
 
 
 def export_spans(exporter: SpanExporter) -> Stop:

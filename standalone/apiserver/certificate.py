@@ -59,7 +59,8 @@ def server_context(authority: Authority, directory: Path, host: str) -> ssl.SSLC
     builder = builder.add_extension(x509.SubjectAlternativeName(list(_names(host))), critical=False)
     builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-    certificate = builder.sign(authority.key, hashes.SHA256())
+    issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
+    certificate = builder.add_extension(issuer_id, critical=False).sign(authority.key, hashes.SHA256())
     path = directory / "server.pem"
     write_private(path, _key_pem(key) + certificate.public_bytes(serialization.Encoding.PEM) + authority.pem)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -82,7 +83,18 @@ def _new_authority() -> Authority:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "dns-api")])
     builder = _builder("dns-api", key, name, AUTHORITY_LIFE)
     builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-    return Authority(builder.sign(key, hashes.SHA256()), key)
+    usage = x509.KeyUsage(
+        digital_signature=True,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=True,
+        crl_sign=True,
+        encipher_only=False,
+        decipher_only=False,
+    )
+    return Authority(builder.add_extension(usage, critical=True).sign(key, hashes.SHA256()), key)
 
 
 def _builder(
@@ -97,6 +109,7 @@ def _builder(
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - _CLOCK_SKEW)
         .not_valid_after(now + life)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     )
 
 

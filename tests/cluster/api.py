@@ -28,6 +28,7 @@ from controllers.api.group import ZONES
 from kube.access import Access, with_token
 from kube.client import Client
 from kube.resource import ResourceRef
+from kube.tls import client_context
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.cluster.audit import fresh_log
@@ -113,7 +114,7 @@ class RealApi:
 
     @property
     def _context(self) -> ssl.SSLContext:
-        return ssl.create_default_context(cadata=self._plane.ca_pem.decode())
+        return client_context(cadata=self._plane.ca_pem.decode())
 
     @property
     def manager_access(self) -> Access:

@@ -23,6 +23,7 @@ from typing import Any, Final
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from kube.tls import client_context
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cluster.program import Program
 from tests.controllers.core.admission.authority import Authority, ServingPair
@@ -155,7 +156,7 @@ class ControlPlane:
         return True
 
     def _context(self) -> ssl.SSLContext:
-        return ssl.create_default_context(cadata=self.ca_pem.decode())
+        return client_context(cadata=self.ca_pem.decode())
 
     def _write_keys(self) -> None:
         (self.folder / "tokens.csv").write_text(f'{self.token},system:admin,0,"system:masters"\n')

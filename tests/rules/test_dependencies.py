@@ -23,7 +23,12 @@ EXTRAS = {
 }
 OURS = {*PACKAGES, "tests", "bench", "tools"}
 # What a declared library brings along on purpose: its core, its exceptions, its transport.
-PART_OF = {"pydantic-core": "pydantic", "botocore": "boto3", "httpx": "cloudflare"}
+PART_OF = {
+    "pydantic-core": "pydantic",
+    "botocore": "boto3",
+    "httpx": "cloudflare",
+    "requests": "opentelemetry-exporter-otlp-proto-http",
+}
 
 
 def canonical(name: str) -> str:

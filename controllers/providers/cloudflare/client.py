@@ -44,6 +44,7 @@ from controllers.providers.cloudflare.zone_fact import (
 from controllers.runtime.metrics import provider_call
 from kube.http_time import http_date, retry_after_s
 from kube.leadership import assert_leading
+from kube.tls import set_verify_flags
 
 TIMEOUT_S: Final = 30.0
 CONNECT_TIMEOUT_S: Final = 10.0
@@ -72,7 +73,7 @@ class ZoneListing:
 @functools.cache
 def _tls_context() -> ssl.SSLContext:
     """Load the CA bundle once for all clients, because parsing it blocks the event loop."""
-    return httpx.create_ssl_context()
+    return set_verify_flags(httpx.create_ssl_context())
 
 
 class CloudflareClient:

@@ -18,6 +18,7 @@ import pytest
 
 from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
 from controllers.registry import REGISTRATIONS
+from kube.tls import client_context
 from tests.cluster.control_plane import ControlPlane, programs
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
@@ -63,7 +64,7 @@ class Real:
         """Ask through the API server, as a pod with a ServiceAccount does."""
         token = self.plane.account_token("default", account)
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        trust = ssl.create_default_context(cadata=self.plane.ca_pem.decode())
+        trust = client_context(cadata=self.plane.ca_pem.decode())
         return send(f"{self.plane.url}{path}", headers, trust, method)
 
     def ask_directly(self, certificate: ServingPair | None) -> tuple[int, Any]:

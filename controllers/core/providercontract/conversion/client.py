@@ -24,6 +24,7 @@ from yarl import URL
 from controllers.core.providercontract.conversion.answer import read_answer
 from controllers.core.providercontract.conversion.outcome import Failed, Outcome, Unavailable
 from controllers.core.providercontract.conversion.request import ConversionRequest
+from kube.tls import client_context
 
 ANSWER_LIMIT_BYTES: Final = 256 * 1024
 DNS_CACHE_S: Final = 10
@@ -117,7 +118,7 @@ def _context(ca_bundle: str) -> ssl.SSLContext:
         raise ValueError("no PEM in base64") from error
     if not pem.strip():  # with nothing to trust, the standard library would trust the whole system
         raise ValueError("an empty bundle")
-    return ssl.create_default_context(cadata=pem)
+    return client_context(cadata=pem)
 
 
 def _cause(error: BaseException) -> str:

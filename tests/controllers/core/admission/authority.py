@@ -13,6 +13,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from kube.tls import client_context
+
 HASH = hashes.SHA256()
 VALIDITY = datetime.timedelta(days=1)
 
@@ -40,7 +42,7 @@ class ServingPair:
 
 
 class Authority:
-    """Signs certificates."""
+    """Signs certificates. Like those of many clusters, they lack the key identifiers that strict validation requires."""
 
     def __init__(self) -> None:
         self._key = ec.generate_private_key(ec.SECP256R1())
@@ -72,7 +74,7 @@ class Authority:
 
     def client_context(self) -> ssl.SSLContext:
         """Trust in this authority and no other."""
-        return ssl.create_default_context(cadata=self.pem.decode())
+        return client_context(cadata=self.pem.decode())
 
     def _builder(self, subject: x509.Name, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:
         now = datetime.datetime.now(datetime.UTC)

@@ -1,0 +1,22 @@
+"""TLS client contexts that verify certificates as kubectl does, on every Python version."""
+
+from __future__ import annotations
+
+import ssl
+from pathlib import Path
+
+
+def client_context(*, cafile: Path | None = None, cadata: str | None = None) -> ssl.SSLContext:
+    """Return a context that trusts the given PEM certificates, or the system trust store if there are none."""
+    return set_verify_flags(ssl.create_default_context(cafile=cafile, cadata=cadata))
+
+
+def set_verify_flags(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Apply the chain validation rules of Go clients to `context` and return it.
+
+    Python 3.13 enables VERIFY_X509_STRICT, which rejects the certificates of many working clusters, for example
+    those without an Authority Key Identifier. Earlier versions reject an intermediate CA as a trust anchor.
+    Signatures, validity periods and host names are still verified.
+    """
+    context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN
+    return context

@@ -1,0 +1,104 @@
+"""Every TLS client accepts a trusted certificate without key identifiers and rejects an untrusted one.
+
+The root conftest.py enables Python 3.13's strict validation on older versions too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import json
+import ssl
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from controllers.api.group import ZONES
+from controllers.providers.cloudflare.binding import ApiAddress
+from controllers.providers.cloudflare.client import CloudflareClient, _tls_context
+from controllers.providers.cloudflare.failure import CloudflareError
+from controllers.providers.cloudflare.pace import Pace, PacePolicy
+from controllers.runtime import tracing
+from kube.access import Access
+from kube.client import Client
+from kube.config import connect
+from kube.errors import BadRequest, Unavailable
+from tests.cli.command import Cli
+from tests.controllers.core.admission.authority import Authority, ServingPair
+
+
+def write_kubeconfig(address: str, ca: Path) -> Path:
+    cluster = {"server": f"https://{address}", "certificate-authority-data": base64.b64encode(ca.read_bytes()).decode()}
+    config = {
+        "current-context": "test",
+        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        "clusters": [{"name": "test", "cluster": cluster}],
+        "users": [{"name": "test", "user": {"token": "test"}}],
+    }
+    path = ca.with_name("kubeconfig")
+    path.write_text(json.dumps(config))
+    return path
+
+
+async def manager(address: str, ca: Path) -> None:
+    async with connect(write_kubeconfig(address, ca)) as client:
+        await client.list(ZONES)
+
+
+async def cli(address: str, ca: Path) -> None:
+    await asyncio.to_thread(Cli({"KUBECONFIG": str(write_kubeconfig(address, ca))}).run, "get", "zones")
+
+
+async def system_trust(address: str, ca: Path) -> None:
+    async with Client(Access(f"https://{address}")) as client:
+        await client.list(ZONES)
+
+
+async def dns_over_tls(address: str, ca: Path) -> None:
+    await asyncio.to_thread(Cli({}).run, "query", "example.test", f"@{address}", "--tls", "--tls-ca", str(ca))
+
+
+async def cloudflare(address: str, ca: Path) -> None:
+    _tls_context.cache_clear()
+    client = CloudflareClient("token", ApiAddress(f"https://{address}"), Pace(PacePolicy()))
+    try:
+        await client.verify_token()
+    finally:
+        _tls_context.cache_clear()
+        await client.close()
+
+
+async def collector(address: str, ca: Path) -> None:
+    stop = tracing.send_spans(f"https://{address}")
+    with tracing.span("test"):
+        pass
+    await asyncio.to_thread(stop)
+
+
+@pytest.mark.parametrize("trusted", [True, False])
+@pytest.mark.parametrize("client", [manager, cli, system_trust, dns_over_tls, cloudflare, collector])
+async def test_client_sends_a_request_only_to_a_trusted_server(
+    client: Callable[[str, Path], Awaitable[None]], trusted: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    authority, pair, ca = Authority(), ServingPair(tmp_path), tmp_path / "ca.crt"
+    authority.write(pair, 2, "127.0.0.1")
+    ca.write_bytes((authority if trusted else Authority()).pem)
+    monkeypatch.setenv("SSL_CERT_FILE", str(ca))
+    monkeypatch.setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", str(ca))
+    for name in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):
+        monkeypatch.delenv(name, raising=False)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.certificate, pair.key)
+    received = bytearray()
+
+    async def refuse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        received.extend(await reader.read(65536))
+        writer.write(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
+        writer.transport.abort()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1", 0, ssl=context) as server:
+        with suppress(BadRequest, Unavailable, CloudflareError):
+            await client(f"127.0.0.1:{server.sockets[0].getsockname()[1]}", ca)
+    assert bool(received) == trusted
