@@ -30,7 +30,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
 help: ## Say what there is
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 setup: $(PRODUCT) $(SYSTEM) tools ## Install everything that development needs, including system packages
 	@if [[ -n "$(CARGO_VERSION)" ]] && ! $(HAS_NATIVE); then rm $(PRODUCT); \
@@ -100,10 +100,29 @@ test-pure: setup ## The name server's tests again, without the native data plane
 	@echo "==> tests in Python alone"
 	@DNS_API_PURE_PYTHON=1 $(PYTEST) tests/server
 
+.PHONY: test-images test-py313
+test-images: tools ## Build both images with buildah and run their entry points (needs root)
+	@tools/test-images $(BIN)/python
+
+# CARGO=false skips a second Rust build: the extension in the checkout uses the stable ABI.
+PY313 := $(VENV)/py313
+$(PY313)/.ready: pyproject.toml constraints.txt | tools
+	@echo "==> Python 3.13 environment in $(PY313)"
+	@$(VENV)/bin/python -c 'import asyncio, tools.conda_tools as t; asyncio.run(t.download(["python 3.13.* *_cp313"], "$(abspath $(PY313))"))'
+	@CARGO=false $(UV) pip install --quiet --python $(PY313)/bin/python --constraints constraints.txt \
+		--build-constraints constraints.txt --editable '.[test]'
+	@touch $@
+
+test-py313: setup $(PY313)/.ready ## Run the fast tests, or those in TESTS, on the Python version of the images
+	@$(PY313)/bin/python tools/conda_tools.py
+	@$(subst $(BIN),$(PY313)/bin,$(PYTEST)) $(TESTS)
+
 lint: setup ## Style, types and layers
 	@echo "==> ruff"
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
+	@echo "==> actionlint"
+	@$(BIN)/actionlint
 	@echo "==> mypy"
 	@$(BIN)/mypy
 	@if [[ -n "$(CARGO_VERSION)" ]]; then $(MAKE) --no-print-directory lint-native; else echo "==> no cargo: Rust is not checked"; fi
