@@ -15,7 +15,7 @@ import aiohttp
 import pytest
 
 from standalone.apiserver.server import ApiServer
-from tests.standalone.rest import Rest
+from tests.standalone.rest import Reply, Rest
 from tests.standalone.widget import DEFINITIONS, NAMESPACES, Widgets
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
@@ -65,8 +65,23 @@ async def widgets(rest: Rest, namespace: str) -> AsyncIterator[Widgets]:
     kind = Widgets(group=f"g{secrets.token_hex(4)}.example.com", namespace=namespace)
     (await rest.post(DEFINITIONS, kind.definition)).ok()
     await rest.until(kind.path, lambda reply: reply.code == 200)
+    if REAL_URL:
+        await _backdate(rest, kind)
     yield kind
     await remove(rest, kind)
+
+
+async def _backdate(rest: Rest, kind: Widgets) -> None:
+    """Avoid the 2 s delay that kube-apiserver adds to creates during the first 5 s after a CRD is established."""
+
+    def established(reply: Reply) -> bool:
+        conditions = reply.body["status"].get("conditions") or ()
+        return any((each["type"], each["status"]) == ("Established", "True") for each in conditions)
+
+    status = (await rest.until(kind.definition_path, established))["status"]
+    conditions = [each | {"lastTransitionTime": "2020-01-01T00:00:00Z"} for each in status["conditions"]]
+    (await rest.patch(f"{kind.definition_path}/status", {"status": {"conditions": conditions}})).ok()
+    await rest.get(kind.path)  # One round trip usually lets the server's CRD cache catch up.
 
 
 async def remove(rest: Rest, kind: Widgets) -> None:
