@@ -78,17 +78,23 @@ test: setup ## The fast tests
 	@echo "==> tests"
 	@$(PYTEST)
 
-test-slow: setup ## The long suites; DNS_API_DATA names a folder of real zones for some of them
-	@echo "==> long tests"
-	@$(PYTEST) -m 'slow and not endurance' -k 'not fuzz' --timeout=900 --durations=10
+# Every worker collects its own tests, so pass only the files that contain slow ones.
+SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
+# Many slow tests wait for a lease or a TTL, so four workers are faster than two even on two cores.
+SLOW_WORKERS ?= 4
+PYTEST_SLOW = $(BIN)/python -m pytest -q --timeout=900 --durations=15 $(SLOW_FILES)
 
-test-endurance: setup ## The longest suites, for a quiet machine
+test-slow: setup ## Run the slow tests and a short fuzz run (some need real zones in DNS_API_DATA)
+	@echo "==> slow tests"
+	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist load --maxschedchunk=1
+
+test-endurance: setup ## Run the slow tests with full iteration counts, and the endurance tests
 	@echo "==> endurance tests"
-	@$(BIN)/python -m pytest -q -m endurance --durations=10
+	@DNS_API_ENDURANCE=1 $(PYTEST_SLOW) -m slow
 
-fuzz: setup ## Random input at the name server and the API
+fuzz: setup ## Fuzz the name server with full iteration counts
 	@echo "==> fuzz"
-	@$(PYTEST) -m 'slow and not endurance' -k fuzz --timeout=900 --durations=10
+	@DNS_API_ENDURANCE=1 $(PYTEST_SLOW) -m 'slow and not endurance' -k fuzz -n 2
 
 test-kube: setup ## The product on a real kube-apiserver and etcd
 	@$(BIN)/python -m tests.cluster
@@ -96,9 +102,13 @@ test-kube: setup ## The product on a real kube-apiserver and etcd
 test-kube-short: setup ## The part of test-kube that takes minutes only
 	@$(BIN)/python -m tests.cluster --short
 
-test-pure: setup ## The name server's tests again, without the native data plane
-	@echo "==> tests in Python alone"
-	@DNS_API_PURE_PYTHON=1 $(PYTEST) tests/server
+# These modules start no name server, so DNS_API_PURE_PYTHON has no effect on them.
+PLANE_INDEPENDENT := test_finished_answers test_fuzz test_guided_fuzz test_native_matcher test_persistent \
+	transfer/test_differences transfer/test_native_packing transfer/test_tsig
+
+test-pure: setup ## Run the name server tests without the native data plane
+	@echo "==> name server tests in pure Python"
+	@DNS_API_PURE_PYTHON=1 $(PYTEST) tests/server $(PLANE_INDEPENDENT:%=--ignore=tests/server/%.py)
 
 .PHONY: test-images test-py313
 test-images: tools ## Build both images with buildah and run their entry points (needs root)

@@ -13,6 +13,7 @@ import pytest
 
 from controllers.api.group import HOSTED_ZONES
 from kube.config import connect
+from tests.effort import effort
 from tests.product.aftermath import (
     assert_all_answered,
     assert_answers_are_recent,
@@ -26,7 +27,7 @@ from tests.product.product import READY, START_S, Product
 from tests.product.stage import Stage
 from tests.product.writer import Writer, make_slots
 
-KILLS = 50
+KILLS = effort(5, full=50)
 WRITERS = 4
 SLOTS_EACH = 10
 LONGEST_WRITING_S = 1.5
@@ -38,7 +39,7 @@ REPLY_S = 1.0
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-async def test_fifty_kills_under_writes(fragile: Product) -> None:
+async def test_repeated_kills_under_writes(fragile: Product) -> None:
     chance = random.Random(20261130)
     slots = make_slots(WRITERS * SLOTS_EACH)
     writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]

@@ -15,6 +15,7 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
+from tests.effort import effort
 from tests.product.conftest import fresh_stage
 from tests.product.lone_server import serving
 from tests.product.product import ROOT, Product
@@ -49,7 +50,7 @@ def test_a_master_file_is_answered_as_it_is_written(path: Path, tmp_path: Path) 
         assert server.stop() == 0
 
 
-@pytest.mark.parametrize("limit", [1000, None], ids=["the first 1000", "all"])
+@pytest.mark.parametrize("limit", [effort(100, full=1000), None], ids=["limited", "all"])
 async def test_a_master_file_is_imported_and_answered_as_it_is_written(
     fragile: Product, tmp_path: Path, limit: int | None
 ) -> None:

@@ -12,6 +12,7 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONES
 from kube.config import connect
 from kube.errors import RetryableError
+from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, claim
 from tests.product.conftest import fresh_stage
 from tests.product.product import Product
@@ -21,7 +22,7 @@ from tests.product.writes import moment, versions, writes_since
 SETTLED_S = 3
 MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(100)]
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(40)]
-KILLS_IN_DELETION = 8
+KILLS_IN_DELETION = effort(2, full=8)
 
 End = Callable[[Product], None]
 ENDS = [pytest.param(Product.stop, id="in order", marks=pytest.mark.slow), pytest.param(Product.kill, id="killed")]

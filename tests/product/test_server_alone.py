@@ -13,6 +13,7 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS
 from kube.client import Client
 from kube.config import connect
+from tests.effort import effort
 from tests.product.aftermath import (
     assert_all_answered,
     assert_answers_are_recent,
@@ -28,7 +29,7 @@ from tests.product.stage import Object, Stage
 from tests.product.writer import Writer, make_slots
 
 NAME = "alone"
-KILLS = 15
+KILLS = effort(4, full=15)
 WRITERS = 3
 LONGEST_WRITING_S = 1.0
 CLAIMS = [

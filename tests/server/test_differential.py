@@ -22,6 +22,7 @@ from hypothesis import strategies as st
 
 from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
+from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.beside import beside, config
 from tests.server.peer import PEERS, program, serving
@@ -182,7 +183,13 @@ def test_some_zones_are_answered_as_by_others(tmp_path_factory: pytest.TempPathF
 @needs_a_peer
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@settings(max_examples=40, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=unhurried)
+@settings(
+    max_examples=effort(4, full=40),
+    phases=[Phase.generate],
+    deadline=None,
+    database=None,
+    suppress_health_check=unhurried,
+)
 @given(many)
 def test_many_zones_are_answered_as_by_others(tmp_path_factory: pytest.TempPathFactory, zones: list[ZoneData]) -> None:
     compare(zones, tmp_path_factory.mktemp("zones"))

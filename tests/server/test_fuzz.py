@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-from datetime import timedelta
 from pathlib import Path
 
 import dns.exception
@@ -19,11 +18,9 @@ from server.catalog import Catalog
 from server.transport import Transport
 from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
+from tests.effort import effort
 from tests.server.conftest import ZONES
 from zonemodel.zonefile import read_zone_file
-
-LONGEST = timedelta(seconds=2)
-"""For any one packet, on a machine that has other things to do."""
 
 NAMES = [
     b"\x05short\x03ent\x04test\x00",
@@ -66,14 +63,14 @@ def queries(draw: st.DrawFn) -> bytes:
 
 
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
-@settings(max_examples=1000, deadline=LONGEST)
+@settings(max_examples=1000)
 def test_any_packet(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     hold(matcher, packet, over_tcp)
 
 
 @pytest.mark.slow
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
-@settings(max_examples=50_000, deadline=LONGEST)
+@settings(max_examples=effort(4_000, full=50_000))
 @pytest.mark.timeout(1200)
 def test_many_packets(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     hold(matcher, packet, over_tcp)

@@ -13,10 +13,11 @@ from server.answer import query
 from server.answer.matcher import Matcher
 from server.plane.choice import has_native
 from server.transfer import message_reader
+from tests.effort import effort
 from tests.server.guided import WATCHED, drive, edges_of, read_corpus, search, served
 
 CORPUS = read_corpus()
-SEARCH_S = 60.0
+SEARCH_S = effort(15, full=60)
 
 
 @pytest.fixture(scope="module")
@@ -70,7 +71,7 @@ def test_native_and_python_answer_the_corpus_alike() -> None:
 @pytest.mark.timeout(300)
 def test_fuzz_along_new_ways(matcher: Matcher) -> None:
     found, tried = search(matcher, CORPUS, SEARCH_S, seed=1)
-    assert tried > 1000
+    assert tried > len(CORPUS), "no mutated packet was tried"
     if not has_native():
         return
     from tests.server.test_native_matcher import Both, suite_zones

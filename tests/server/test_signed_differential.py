@@ -27,6 +27,7 @@ from hypothesis import strategies as st
 
 from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
+from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.beside import beside, config
 from tests.server.peer import PEERS, program, serving
@@ -214,7 +215,13 @@ def test_long_answers_of_signed_zones_are_as_those_of_others(tmp_path: Path) -> 
 @needs_a_signer
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@settings(max_examples=10, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=unhurried)
+@settings(
+    max_examples=effort(2, full=10),
+    phases=[Phase.generate],
+    deadline=None,
+    database=None,
+    suppress_health_check=unhurried,
+)
 @given(many)
 def test_many_signed_zones_are_answered_as_by_others(
     tmp_path_factory: pytest.TempPathFactory, zones: list[ZoneData]

@@ -123,6 +123,7 @@ async def test_acknowledged_writes_survive_a_kill(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.endurance
 @pytest.mark.timeout(600)
 async def test_acknowledged_writes_survive_many_kills(tmp_path: Path) -> None:
     await kill_repeatedly(tmp_path, rounds=100)

@@ -16,6 +16,7 @@ from kube.client import Client
 from kube.config import connect
 from kube.object import ObjectKey
 from kube.resource import ResourceRef
+from tests.effort import effort
 from tests.product.claim import ZONE, Claim, claim, zone, zone_class
 from tests.product.conftest import fresh_stage
 from tests.product.product import Product
@@ -28,7 +29,7 @@ OBJECT_LIMIT_BYTES = 3 * 2**20 // 2
 WRITERS = 16
 LIMIT_S = 600.0
 SETTLED_S = 5.0
-QUIET_S = 60.0
+QUIET_S = effort(20, full=60)
 SLACK = 60  # leases and events that are written while the watches begin and after they end
 MEMORY_LIMIT_MB = 1500
 

@@ -15,9 +15,10 @@ from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
 from server.transfer.config import TransferConfig
 from server.transfer.serial import serial_of
+from tests.effort import effort
 from tests.server.conftest import ZONES
 from tests.server.process import free_port
-from tests.server.running import running, until
+from tests.server.running import running
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, KINDS, Daemon, Role, running_daemon
 from tests.server.transfer.serving import ZONE, edit, primary
 from tests.server.transfer.zone import EditedZone, fetch, reaches
@@ -72,16 +73,15 @@ async def test_a_secondary_that_missed_edits_catches_up_in_one_step(kind: str, t
 @pytest.mark.slow
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_secondary_follows_a_minute_of_edits(kind: str, tmp_path: Path) -> None:
+async def test_a_secondary_follows_continuous_edits(kind: str, tmp_path: Path) -> None:
     zone = EditedZone().fill(2000)
     loop = asyncio.get_running_loop()
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
-        end_s = loop.time() + 60
-        while loop.time() < end_s:
+        end_s = loop.time() + effort(5, full=60)
+        while loop.time() < end_s or server.transfers.counters.sent["IXFR"] <= 10:
             await edit(server, zone, file, zone.random.randrange(1, 40))
             await asyncio.sleep(zone.random.uniform(0, 0.3))
         await ends_equal(server, daemon, zone)
-        await until(lambda: server.transfers.counters.sent["IXFR"] > 10, "transfers of differences")
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -26,6 +26,7 @@ from controllers.manifests import manifests
 from tests.controllers.core.admission.build import BODIES, TYPES, provider, record_set, zone, zone_class
 from tests.controllers.core.cel.grammar import SCHEMA, expressions, values
 from tests.controllers.core.cel.second_opinion import Answer, ask
+from tests.effort import effort
 
 ENVIRONMENT: Final = Environment({"self": shape_of(SCHEMA)})
 FEW, MANY = 150, 4000
@@ -63,7 +64,7 @@ def test_generated_expressions_are_answered_alike(text: str, several: list[dict[
 
 
 @pytest.mark.slow
-@settings(max_examples=MANY, deadline=None)
+@settings(max_examples=effort(400, full=MANY), deadline=None)
 @given(expressions(4), st.lists(values, min_size=2, max_size=4))
 def test_many_generated_expressions_are_answered_alike(text: str, several: list[dict[str, Any]]) -> None:
     for value in several:

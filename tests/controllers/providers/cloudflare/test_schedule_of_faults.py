@@ -18,6 +18,7 @@ from controllers.api.group import RECORD_SETS
 from kube.errors import Conflict, NotFound
 from tests.controllers.providers.cloudflare.fake.failure import Call, Kind
 from tests.controllers.providers.cloudflare.world import DOMAIN, PATIENCE, TEAM, Object, World, a, cname, txt
+from tests.effort import effort
 
 OWNERS = ("www", "mail", "@")
 LIMIT_S = 30.0
@@ -238,7 +239,7 @@ def test_schedules_of_faults_converge(installation: Path, steps: list[Step]) -> 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@settings(max_examples=300, **SETTINGS)
+@settings(max_examples=effort(20, full=300), **SETTINGS)
 @given(steps=SCHEDULES)
-def test_three_hundred_schedules_of_faults_converge(installation: Path, steps: list[Step]) -> None:
+def test_many_schedules_of_faults_converge(installation: Path, steps: list[Step]) -> None:
     asyncio.run(play(steps, installation))

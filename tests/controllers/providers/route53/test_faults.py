@@ -19,6 +19,7 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.fake.zone import HostedZone
 from tests.controllers.providers.route53.ledger import LoneLedger, item
 from tests.controllers.providers.route53.world import ACCOUNT, KEY_ID, SECRET, runtime_credentials, wire
+from tests.effort import effort
 
 OPERATIONS = (
     "",
@@ -219,7 +220,9 @@ def test_some_schedules_of_faults_converge(service: FakeAws, schedule: Schedule)
 @pytest.mark.timeout(900)
 @given(schedules)
 @settings(
-    max_examples=300, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    max_examples=effort(30, full=300),
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-def test_three_hundred_schedules_of_faults_converge(service: FakeAws, schedule: Schedule) -> None:
+def test_many_schedules_of_faults_converge(service: FakeAws, schedule: Schedule) -> None:
     check(service, schedule)

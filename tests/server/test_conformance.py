@@ -1,0 +1,39 @@
+"""Conformance suites from RFCs and other name servers, read from the directory in DNS_API_DATA."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.server.process import ROOT, free_port
+
+DATA = Path(os.environ.get("DNS_API_DATA", "/nonexistent"))
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not DATA.is_dir(), reason="DNS_API_DATA names no folder")]
+
+
+@pytest.mark.timeout(1200)
+def test_suites_of_other_servers_pass(tmp_path: Path) -> None:
+    """Replays what RFCs, NSD and CoreDNS expect of an authoritative server."""
+    runner = DATA.parent / "tools" / "conformance" / "run_suite.py"
+    if not runner.is_file():
+        pytest.skip(f"{runner} is not there")
+    port = free_port()
+    load = f"{sys.executable} {ROOT / 'tests/server/conformance_load.py'} {port}"
+    summary = tmp_path / "summary.json"
+    environment = {**os.environ, "CONF_RESULTS": str(tmp_path), "CONF_STATE": str(tmp_path)}
+    command = [sys.executable, str(runner), "--server", f"127.0.0.1:{port}", "--load", load, "--summary", str(summary)]
+    try:
+        subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
+    finally:
+        subprocess.run(load.split(), env=environment, check=True)
+    suites = json.loads(summary.read_text())
+    assert suites
+    assert {
+        suite["suite"]: suite["run"] - suite["core_pass"] for suite in suites if suite["run"] != suite["core_pass"]
+    } == {}
