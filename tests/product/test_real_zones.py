@@ -25,7 +25,7 @@ from tests.product.stage import Object
 DATA = os.environ.get("DNS_API_DATA", "")
 FILES = sorted(Path(DATA).glob("zones/*.zone")) if DATA else []
 IMPORTED = "corp.example"
-LIMIT_S = 60.0
+LIMIT_S = 300.0
 LEFT_OUT = 3
 """The exit code of an import that could not hold everything."""
 

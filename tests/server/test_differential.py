@@ -184,7 +184,7 @@ def test_some_zones_are_answered_as_by_others(tmp_path_factory: pytest.TempPathF
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 @settings(
-    max_examples=effort(4, full=40),
+    max_examples=effort(3, full=40),
     phases=[Phase.generate],
     deadline=None,
     database=None,

@@ -32,6 +32,8 @@ SETTLED_S = 5.0
 QUIET_S = effort(20, full=60)
 SLACK = 60  # leases and events that are written while the watches begin and after they end
 MEMORY_LIMIT_MB = 1500
+COUNT = effort(1_200, full=5_300)
+TXT_REPEATS = effort(660, full=60)  # Longer values make the smaller zone span several parts and pages too.
 
 Versions = dict[tuple[str, ObjectKey], str]
 
@@ -46,14 +48,14 @@ def _claim(number: int) -> Claim:
         case 0:
             return claim(owner, "A", f"192.0.{number // 256 % 256}.{number % 256}", "198.51.100.1")
         case 1:
-            return claim(owner, "TXT", f"{number:x}" * 60)
+            return claim(owner, "TXT", f"{number:x}" * TXT_REPEATS)
         case 2:
             return claim(owner, "CNAME", f"target-{number}.example.net")
     return claim(owner, "AAAA", f"2001:db8::{number:x}")
 
 
 @pytest.mark.parametrize(
-    ("count", "parts", "pages"), [(5_300, 4, 2), pytest.param(20_000, 14, 4, marks=pytest.mark.endurance)]
+    ("count", "parts", "pages"), [(COUNT, 4, 2), pytest.param(20_000, 14, 4, marks=pytest.mark.endurance)]
 )
 async def test_a_large_zone_is_programmed_and_a_change_writes_little(
     fragile: Product, count: int, parts: int, pages: int

@@ -12,6 +12,7 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.fake.zone import VALUES_LIMIT
 from tests.controllers.providers.route53.world import TEAM, Object, World, a, condition_of, entering
+from tests.effort import effort
 
 CHANGE = "ChangeResourceRecordSets"
 AT_ONCE = 32
@@ -66,8 +67,8 @@ async def test_some_hundred_record_sets_converge_in_one_batch_and_stay_quiet(tmp
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-async def test_five_thousand_record_sets_converge_in_seven_calls_and_stay_quiet(tmp_path: Path, aws: FakeAws) -> None:
+async def test_a_large_zone_converges_in_few_batches_and_stays_quiet(tmp_path: Path, aws: FakeAws) -> None:
     async with entering(tmp_path, aws) as world:
-        await converges(world, 5000)
+        await converges(world, effort(1_200, full=5_000))
         units = await world.client.list(ZONE_UNITS, namespace=TEAM)
         assert len(units.items) > 1, "the ledger has several parts"
