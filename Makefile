@@ -88,9 +88,9 @@ test-slow: setup ## Run the slow tests and a short fuzz run (some need real zone
 	@echo "==> slow tests"
 	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist load --maxschedchunk=1
 
-test-endurance: setup ## Run the slow tests with full iteration counts, and the endurance tests
+test-endurance: setup ## Run every test with full iteration counts, including the endurance tests
 	@echo "==> endurance tests"
-	@DNS_API_ENDURANCE=1 $(PYTEST_SLOW) -m slow
+	@DNS_API_ENDURANCE=1 $(BIN)/python -m pytest -q -m '' --timeout=900 --durations=15
 
 fuzz: setup ## Fuzz the name server with full iteration counts
 	@echo "==> fuzz"

@@ -1,4 +1,4 @@
-"""Iteration counts and durations for the slow tests.
+"""Iteration counts and durations for randomized and slow tests.
 
 CI runs every scenario with the reduced value. `make test-endurance` sets DNS_API_ENDURANCE=1 to select the full value.
 """
