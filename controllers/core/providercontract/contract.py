@@ -5,8 +5,10 @@ Owns what the version says of claims, and the cache of compiled versions. Never 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Final
 
 from controllers.api.provider import ConversionWebhook, Provider, ProviderVersion
@@ -103,10 +105,16 @@ class Contract:
             yield payload.fault(f"nothing; {self.label} has no schema for it", FaultReason.INVALID_PROVIDER)
 
 
+@lru_cache(maxsize=16)
+def _compile(version_json: str, label: str) -> Compilation:
+    """Compile a version once for admission and the controller, each of which has its own `Contracts`."""
+    return compile_version(Field("", json.loads(version_json)), label)
+
+
 def compile_contract(provider: str, version: ProviderVersion) -> Contract | Unresolved:
     """Return a version compiled; it is unresolved when it has faults, for which admission would have refused the Provider."""
     label = f"{provider}/{version.name}"
-    parts = compile_version(Field("", version.dump()), label)
+    parts = _compile(json.dumps(version.dump()), label)
     if parts.faults:
         return Unresolved(
             "version", f'"{version.name}", which is broken: {parts.faults[0]}', "a version without faults"
