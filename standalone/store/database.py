@@ -99,7 +99,7 @@ class Database:
         try:
             if not path.exists():
                 _create(path)
-            connection = sqlite3.connect(path, LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
+            connection = sqlite3.connect(path, timeout=LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
             try:
                 _prepare(connection, path)
             except BaseException:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import urllib.request
@@ -110,6 +111,9 @@ def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path)
     with started(*up, environment={"HOME": str(tmp_path)}) as api:
         api.stdout.until("Ctrl-C")
         kubeconfig = (tmp_path / "data/kubeconfig").read_text()
+        # Pass the CA as a file, as in a pod. Inline certificate data needs a writable temporary directory.
+        (image.volume / "ca.crt").write_bytes((tmp_path / "data/ca.crt").read_bytes())
+        kubeconfig = re.sub("certificate-authority-data: .*", "certificate-authority: /mnt/ca.crt", kubeconfig)
         assert "https://" in kubeconfig
         (image.volume / "kubeconfig").write_text(kubeconfig)
         port = free_port()
