@@ -31,6 +31,7 @@ def serving(product: Product) -> Iterator[Webhook]:
     folder.mkdir()
     trust = write_certificate(folder)
     command = [sys.executable, "-m", "cli.main", "manager", "--kubeconfig", str(product.kubeconfig)]
+    command += ["--drain-delay", "0"]
     command += ["--identity", "bench", "--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(folder)]
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
     try:

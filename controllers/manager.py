@@ -105,6 +105,11 @@ class Manager:
         self.admission = Admission(InformerLookups(client, self._core), own_kinds)
         self.synced = asyncio.Event()
         """Set once every cache is complete."""
+        self._stopping = False
+
+    def is_ready(self) -> bool:
+        """Return whether the caches have synced and shutdown has not begun."""
+        return self.synced.is_set() and not self._stopping
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         core, withdrawals = self._core, self._core.withdrawals
@@ -139,7 +144,10 @@ class Manager:
             # Before the first write of a controller: an API server may ask this very process about it. And until after the
             # last one, with caches that still follow.
             async with self._webhook():
-                await elector.run(self._lead)
+                try:
+                    await elector.run(self._lead)
+                finally:
+                    self._stopping = True
 
     def _elector(self) -> LeaseElector:
         config = self._config
@@ -162,7 +170,12 @@ class Manager:
             trust(self._front_proxy, config.certificate.ask_clients)
             mounts.append(Aggregation(self.conversion_apis, self._front_proxy).mount)
         return WebhookServer(
-            self.admission.hooks(), config.certificate, host=config.host, port=config.port, mounts=mounts
+            self.admission.hooks(),
+            config.certificate,
+            host=config.host,
+            port=config.port,
+            mounts=mounts,
+            drain_delay_s=config.drain_delay_s,
         )
 
     async def _lead(self) -> None:

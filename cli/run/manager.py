@@ -63,6 +63,14 @@ WebhookCertDir = Annotated[
         help=f"Folder of {CERTIFICATE_FILE} and {KEY_FILE}, read again when they change; without it admission is not served.",
     ),
 ]
+DrainDelay = Annotated[
+    float,
+    typer.Option(
+        envvar="DRAIN_DELAY",
+        min=0,
+        help="Seconds to keep serving webhooks after SIGTERM while /readyz fails. A second signal ends the delay.",
+    ),
+]
 MetricsListen = Annotated[
     str | None,
     typer.Option(
@@ -94,6 +102,7 @@ def manager_command(
     lease_duration_seconds: LeaseDuration = 15,
     webhook_listen: WebhookListen = None,
     webhook_cert_dir: WebhookCertDir = None,
+    drain_delay: DrainDelay = 5.0,
     metrics_listen: MetricsListen = None,
     traces_endpoint: TracesEndpoint = None,
     endpoint_recordset_namespace: RecordSetNamespace = None,
@@ -108,7 +117,7 @@ def manager_command(
         identity=identity or socket.gethostname(),
         namespace=namespace,
         providers=providers(namespace),
-        webhook=_webhook(webhook_listen, webhook_cert_dir),
+        webhook=_webhook(webhook_listen, webhook_cert_dir, drain_delay),
         apps=apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
         lease_duration_s=lease_duration_seconds,
     )
@@ -136,7 +145,7 @@ def _traced(endpoint: str | None) -> Iterator[None]:
             stop()
 
 
-def _webhook(listen: str | None, cert_dir: Path | None) -> WebhookConfig | None:
+def _webhook(listen: str | None, cert_dir: Path | None, drain_delay_s: float) -> WebhookConfig | None:
     if cert_dir is None:
         if listen is not None:
             needed = f"admission is served over TLS only: a folder with {CERTIFICATE_FILE} and {KEY_FILE} is needed"
@@ -147,7 +156,7 @@ def _webhook(listen: str | None, cert_dir: Path | None) -> WebhookConfig | None:
         certificate = ServingCertificate(cert_dir / CERTIFICATE_FILE, cert_dir / KEY_FILE)
     except CertificateError as error:
         raise typer.BadParameter(str(error), param_hint="--webhook-cert-dir") from error
-    return WebhookConfig(certificate, host, port)
+    return WebhookConfig(certificate, host, port, drain_delay_s)
 
 
 async def _run(client: Client, config: ManagerConfig, metrics: tuple[str | None, int] | None) -> None:
@@ -165,7 +174,7 @@ def _metrics(listen: tuple[str | None, int] | None, manager: Manager) -> Abstrac
     if listen is None:
         return contextlib.nullcontext()
     host, port = listen
-    return MetricsServer(host, port, is_ready=manager.synced.is_set)
+    return MetricsServer(host, port, is_ready=manager.is_ready)
 
 
 def _end(error: KubeError | MetricsListenError | ExceptionGroup[Exception]) -> None:

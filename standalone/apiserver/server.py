@@ -18,6 +18,7 @@ from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http_parser import RawRequestMessage
 from aiohttp.web_protocol import RequestHandler
 
+from kube.http_listener import HttpLimits, HttpListener
 from standalone.apiserver.admission import Admission, Handler, Registration, operations
 from standalone.apiserver.answered import VERBS as ANSWERED_VERBS
 from standalone.apiserver.answered import Answered
@@ -36,7 +37,7 @@ from standalone.resource import Resource
 from standalone.store.limits import DEFAULT_LIMITS, Limits
 from standalone.store.store import Store
 
-SHUTDOWN_TIMEOUT_S = 2.0
+HTTP_LIMITS = HttpLimits(connections=1024, buffered_bytes=128 * 1024 * 1024, shutdown_s=2.0)
 
 
 class ListenError(OSError):
@@ -57,7 +58,7 @@ class ApiServer:
         self._security = Security()
         self._store: Store | None = None
         self._endpoint: Endpoint | None = None
-        self._runner: web.ServerRunner | None = None
+        self._listener: HttpListener | None = None
         self._cleaning: list[asyncio.Task[None]] = []
 
     async def start(self) -> None:
@@ -81,15 +82,15 @@ class ApiServer:
         """Refuse new connections, end watches, answer what is being answered, and close the data directory."""
         if self._endpoint is not None:
             self._endpoint.close()
-        if self._runner is not None:
-            await self._runner.cleanup()
+        if self._listener is not None:
+            await self._listener.stop()
         for task in self._cleaning:
             task.cancel()
         await asyncio.gather(*self._cleaning, return_exceptions=True)
         self._cleaning.clear()
         if self._store is not None:
             await self._store.close()
-        self._store = self._endpoint = self._runner = None
+        self._store = self._endpoint = self._listener = None
 
     @property
     def port(self) -> int:
@@ -164,12 +165,9 @@ class ApiServer:
             self._cleaning.append(asyncio.create_task(cleaner.run()))
 
     async def _listen(self, endpoint: Endpoint) -> None:
-        server = web.Server(endpoint.handle, request_factory=_request, access_log=None)
-        self._runner = web.ServerRunner(server, shutdown_timeout=SHUTDOWN_TIMEOUT_S)
-        await self._runner.setup()
-        site = web.TCPSite(self._runner, self._host, self._port, ssl_context=self._security.tls)
+        self._listener = HttpListener(endpoint.handle, HTTP_LIMITS, self._security.tls, request_factory=_request)
         try:
-            await site.start()
+            await self._listener.listen(self._host, self._port)
         except OSError as error:
             what = (
                 "is in use by another program"
@@ -177,8 +175,7 @@ class ApiServer:
                 else f"cannot be used: {error.strerror}"
             )
             raise ListenError(f"address {self._host}:{self._port} {what}; choose another one with --api") from error
-        (address,) = self._runner.addresses[:1]
-        self._port = address[1]
+        self._port = self._listener.port
 
     async def __aenter__(self) -> ApiServer:
         await self.start()

@@ -7,6 +7,7 @@ import re
 import socket
 import ssl
 import sys
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -45,6 +46,7 @@ def test_a_manager_that_does_not_lead_serves_admission(
         "WEBHOOK_LISTEN": "127.0.0.1:0",
         "WEBHOOK_CERT_DIR": str(cert_dir),
         "POD_NAME": "second",
+        "DRAIN_DELAY": "0",
     }
     words = ["manager", "--kubeconfig", str(up.kubeconfig)]
     with started(*words, environment=environment) as process:
@@ -63,6 +65,27 @@ def test_a_manager_that_does_not_lead_serves_admission(
     assert awaited["leader"] == SERVER_NAME
     fields = [cause["field"] for cause in json.loads(answer)["response"]["status"]["details"]["causes"]]
     assert fields == ["spec.domainName", "spec.zoneClassRef", "spec.provider"]
+
+
+def test_sigterm_fails_readiness_and_keeps_serving_admission(
+    up: Up, home: Path, authority: Authority, cert_dir: Path
+) -> None:
+    words = ["--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(cert_dir), "--drain-delay", "600"]
+    with started("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
+        port = json.loads(process.stderr.until("webhook.listening"))["port"]
+        process.send_signal(15)
+        process.stderr.until("webhook.draining")
+
+        context = authority.client_context()
+        with pytest.raises(urllib.error.HTTPError, match="503") as unready:
+            _ask(port, "/readyz", None, context)
+        unready.value.close()
+        assert _ask(port, "/healthz", None, context) == "ok"
+        question = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
+        assert "response" in json.loads(_ask(port, ZONES, question, context))
+
+        process.send_signal(15)
+        assert process.ended() == 0
 
 
 async def test_the_lease_is_taken_for_as_long_as_is_asked(up: Up, home: Path, namespace: str) -> None:
@@ -119,6 +142,7 @@ def test_a_port_alone_means_all_addresses_of_both_versions_of_ip(
 ) -> None:
     metrics, webhook = free_port(), free_port()
     words = ["--metrics-listen", f":{metrics}", "--webhook-listen", f":{webhook}", "--webhook-cert-dir", str(cert_dir)]
+    words += ["--drain-delay", "0"]
     with started("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
         process.stderr.until("webhook.listening")
         with urllib.request.urlopen(f"http://{host}:{metrics}/metrics", timeout=30) as answer:

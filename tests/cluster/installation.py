@@ -79,6 +79,7 @@ class Installation:
         It reaches the API by another port when one is given, and answers no webhooks without a port for them.
         """
         places = {
+            "--drain-delay": "0",
             "--webhook-cert-dir": None if webhook_port is None else str(self.certificates.directory),
             "--webhook-listen": None if webhook_port is None else f"{host_address()}:{webhook_port}",
             "--metrics-listen": None,

@@ -80,3 +80,9 @@ def test_the_sources_name_no_package_registry() -> None:
         if hosts.search(path.read_text(encoding="utf-8", errors="replace"))
     ]
     assert faults == []
+
+
+def test_every_http_server_uses_the_shared_listener() -> None:
+    runner = re.compile(r"\b(AppRunner|ServerRunner|run_app|start_http_server)\(")
+    users = [each.path for each in sources() if runner.search(each.text)]
+    assert [path.name for path in users if "tests" not in path.parts] == ["http_listener.py"]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -18,15 +19,20 @@ from controllers.core.admission.certificate import ServingCertificate
 from controllers.core.admission.handler import Hook
 from controllers.core.admission.review import ReviewError
 from controllers.runtime.tracing import span
+from kube.http_listener import HttpLimits, HttpListener
 
 _log = structlog.get_logger(__name__)
 
 PORT: Final = 9443
-HEALTH_PATHS: Final = ("/healthz", "/readyz")
-"""Answered with 200 as long as hooks are answered at all: whoever starts the server does so when admission can judge."""
 
 BODY_LIMIT_OCTETS: Final = 8 * 1024 * 1024
 """Two objects of the largest size that etcd takes, with what JSON and the request around them add."""
+
+_MAX_JSON_VALUES: Final = 750_000
+"""A decoded JSON value takes about 100 bytes, however short its text is."""
+_LARGE_JSON_VALUES: Final = 20_000
+"""Only one review with more values than this is held in decoded form at a time."""
+_HTTP_LIMITS: Final = HttpLimits(connections=256, buffered_bytes=64 * 1024 * 1024, shutdown_s=5.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,13 +43,9 @@ class ServerLimits:
     """
 
     body_octets: int = BODY_LIMIT_OCTETS
-    reading: int = 128
     in_flight: int = 32
-    handshake_s: float = 5.0
     read_s: float = 3.0
     request_s: float = 8.0
-    idle_s: float = 75.0
-    drain_s: float = 5.0
 
 
 Mount = Callable[[web.Application], None]
@@ -60,6 +62,7 @@ class WebhookConfig:
     certificate: ServingCertificate
     host: str | None = None
     port: int = PORT
+    drain_delay_s: float = 0.0
 
 
 class WebhookServer:
@@ -74,64 +77,59 @@ class WebhookServer:
         port: int = PORT,
         limits: ServerLimits | None = None,
         mounts: Sequence[Mount] = (),
+        drain_delay_s: float = 0.0,
     ) -> None:
         """Take what to serve; `port` 0 takes any free one, a `host` of None all addresses. `mounts` add paths of their own."""
         self._certificate = certificate
         self._limits = limits or ServerLimits()
         self._address = (host, port)
-        self._desks = asyncio.Semaphore(self._limits.reading)
+        self._drain_delay_s = drain_delay_s
+        self._large_review = asyncio.Lock()
         self._places = asyncio.Semaphore(self._limits.in_flight)
         application = web.Application(client_max_size=self._limits.body_octets)
         for hook in hooks:
             application.router.add_post(hook.path, self._route(hook))
-        for path in HEALTH_PATHS:
-            application.router.add_get(path, _healthy)
+        application.router.add_get("/healthz", _healthy)
+        application.router.add_get("/readyz", self._ready)
         for mount in mounts:
             mount(application)
-        self._runner = web.AppRunner(
-            application,
-            access_log=None,
-            keepalive_timeout=self._limits.idle_s,
-            shutdown_timeout=self._limits.drain_s,
-            handler_cancellation=True,
-        )
-        self._listener: asyncio.Server | None = None
+        self._listener = HttpListener(application, _HTTP_LIMITS, certificate.context, handler_cancellation=True)
         self._follower: asyncio.Task[None] | None = None
 
     @property
     def port(self) -> int:
         """The port that is listened on."""
-        if self._listener is None:
-            raise RuntimeError("the webhook server does not listen yet")
-        return int(self._listener.sockets[0].getsockname()[1])
+        return self._listener.port
 
     async def __aenter__(self) -> WebhookServer:
         """Listen. Raises ListenError."""
-        await self._runner.setup()
         host, port = self._address
         try:
-            self._listener = await asyncio.get_running_loop().create_server(
-                self._runner.server,  # type: ignore[arg-type] # it makes protocols, but is not declared as a callable
-                host,
-                port,
-                ssl=self._certificate.context,
-                ssl_handshake_timeout=self._limits.handshake_s,
-            )
+            await self._listener.listen(host, port)
         except OSError as error:
-            await self._runner.cleanup()
+            await self._listener.stop()
             raise ListenError(f"cannot listen on {host or 'all addresses'}, port {port}: {error.strerror}") from error
         self._follower = asyncio.create_task(self._certificate.follow())
         _log.info("webhook.listening", port=self.port)
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        """Stop listening, let requests in flight end, then close."""
-        if self._follower is not None:
-            self._follower.cancel()
-            await asyncio.gather(self._follower, return_exceptions=True)
-        if self._listener is not None:
-            self._listener.close()
-        await self._runner.cleanup()
+        """Fail readiness, keep serving for the drain delay, then finish in-flight requests and close.
+
+        API servers keep calling a terminating pod until its removal from the Service has reached them.
+        """
+        self._listener.draining = True
+        _log.info("webhook.draining", delay_s=self._drain_delay_s)
+        try:
+            await asyncio.sleep(self._drain_delay_s)
+        finally:
+            if self._follower is not None:
+                self._follower.cancel()
+                await asyncio.gather(self._follower, return_exceptions=True)
+            await self._listener.stop()
+
+    async def _ready(self, request: web.Request) -> web.Response:
+        return _text(503, "shutting down") if self._listener.draining else _text(200, "ok")
 
     def _route(self, hook: Hook) -> Callable[[web.Request], Awaitable[web.Response]]:
         async def serve(request: web.Request) -> web.Response:
@@ -157,7 +155,10 @@ class WebhookServer:
 
     async def _judged(self, hook: Hook, request: web.Request) -> web.Response:
         body = await self._read(request)
-        async with self._places:
+        values = len(body) - len(body.translate(None, b"{[,"))
+        if values > _MAX_JSON_VALUES:
+            return _text(413, f"The review has more than {_MAX_JSON_VALUES} JSON values. Split the object.")
+        async with self._large_review if values > _LARGE_JSON_VALUES else nullcontext(), self._places:
             return _json(await hook.handler(_parse(body)))
 
     async def _read(self, request: web.Request) -> bytes:
@@ -165,7 +166,7 @@ class WebhookServer:
             raise web.HTTPUnsupportedMediaType(
                 text=f"Content-Type: found {request.content_type}, allowed: application/json"
             )
-        async with self._desks, asyncio.timeout(self._limits.read_s):
+        async with asyncio.timeout(self._limits.read_s):
             return await request.read()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import ssl
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
@@ -101,6 +102,16 @@ async def test_a_body_past_its_bound_is_refused_without_being_parsed(
 ) -> None:
     async with server(pair, limits=ServerLimits(body_octets=1000)) as listening:
         answer = await client.post(url(listening), json=review("zones", "CREATE", zone({"metadata.x": "a" * 2000})))
+
+        assert answer.status == 413
+
+
+async def test_a_body_that_would_expand_when_decoded_is_rejected(
+    pair: ServingPair, client: aiohttp.ClientSession
+) -> None:
+    body = io.BytesIO(b"[" + b"{}," * 400_000 + b"{}]")
+    async with server(pair) as listening:
+        answer = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
 
         assert answer.status == 413
 
