@@ -11,7 +11,7 @@ from pathlib import Path
 from kube.client import Client
 from server.address import Address
 from server.answer.chaos import Chaos
-from server.network import LOOPBACK, Networks
+from server.network import PRIVATE, Networks
 from server.transfer.config import TransferConfig
 
 __all__ = ["Address", "Limits", "Observation", "RateLimit", "ServerConfig", "Tls", "ZoneFile"]
@@ -50,15 +50,15 @@ class RateLimit:
     """How many replies of one kind go to one network over UDP in a second, 0 for any number.
 
     The prefixes, whole octets of bits, say what one network is. Of the replies past the limit, one in `slip` is replaced by a short
-    one that tells an honest client how to prove its address; the others are dropped, with a `slip` of 0 all of them. Nobody can send
-    from an `exempt` network in another's name.
+    one that tells an honest client how to prove its address; the others are dropped, with a `slip` of 0 all of them. Private networks are
+    `exempt` by default: cluster resolvers query from them, and a response to one cannot reach the internet except through source NAT.
     """
 
     responses_per_s: int = 1000
     slip: int = 2
     ipv4_prefix: int = 24
     ipv6_prefix: int = 56
-    exempt: Networks = LOOPBACK
+    exempt: Networks = PRIVATE
 
     def __post_init__(self) -> None:
         for name, value, most in (("ipv4_prefix", self.ipv4_prefix, 32), ("ipv6_prefix", self.ipv6_prefix, 128)):

@@ -13,6 +13,7 @@ import structlog
 
 from server.answer.matcher import Matcher
 from server.answer.policy import AnswerPolicy, Delegate
+from server.answer.rate_limit import RateLimitLog
 from server.config import Address, ServerConfig
 from server.counters import Counters
 from server.edns.cookie import Cookies, CookieSecretError, read_secrets
@@ -142,11 +143,13 @@ class Listeners:
     async def _keep_up(self) -> None:
         """Begin each second of the limiter, let go of old versions, and look for new files now and then."""
         until_files = _FILES_PERIOD_S
+        rate_limit_log = RateLimitLog()
         while True:
             await asyncio.sleep(_SECOND_S)
             self._plane.keep_up()
             if self.limiter is not None:
                 self.limiter.tick()
+                rate_limit_log.tick(self.limiter)
             until_files -= _SECOND_S
             if until_files <= 0:
                 until_files = _FILES_PERIOD_S

@@ -155,7 +155,10 @@ class BoundOptions:
     ] = _RATE.slip
     rate_limit_exempt: Annotated[
         list[str] | None,
-        typer.Option(help="Networks without a limit, by default this machine; may be repeated.", metavar="NETWORK"),
+        typer.Option(
+            help="Network exempt from the rate limit; repeatable. Default: loopback and private networks. Set it behind source NAT.",
+            metavar="NETWORK",
+        ),
     ] = None
     cookie_secrets: Annotated[
         Path | None,
@@ -188,7 +191,7 @@ class BoundOptions:
     @property
     def rate(self) -> RateLimit:
         """The bounds on what is sent."""
-        exempt = parse_networks(self.rate_limit_exempt, "--rate-limit-exempt", LOOPBACK)
+        exempt = parse_networks(self.rate_limit_exempt, "--rate-limit-exempt", _RATE.exempt)
         return RateLimit(responses_per_s=self.rate_limit, slip=self.rate_limit_slip, exempt=exempt)
 
 

@@ -9,6 +9,8 @@ from collections.abc import Sized
 from enum import Enum, IntEnum
 from typing import Final
 
+import structlog
+
 from server.config import RateLimit
 from server.network import address_octets
 
@@ -17,6 +19,10 @@ _STRIDE: Final = 16
 
 _LEAST_SAMPLES: Final = 100
 """How many counted replies make a limit, at least: below, every reply is counted."""
+
+_QUIET_TICKS: Final = 60
+
+_log = structlog.get_logger(__name__)
 
 
 class Kind(IntEnum):
@@ -96,6 +102,32 @@ class RateLimiter:
     def _key(self, client: str, reply: bytes) -> Key:
         address = address_octets(client)
         return address[: self._ipv4_bytes if len(address) == 4 else self._ipv6_bytes], kind_of(reply)
+
+
+class RateLimitLog:
+    """Logs when limiting starts, and when it has stopped for a minute. It polls counters to stay off the query path."""
+
+    def __init__(self) -> None:
+        self._total = 0
+        self._total_at_start = 0
+        self._ticks_left = 0
+
+    def tick(self, limiter: RateLimiter) -> None:
+        """Check the counters; call once a second."""
+        total = limiter.dropped + limiter.held_back
+        if total > self._total:
+            if not self._ticks_left:
+                self._total_at_start = self._total
+                _log.warning(
+                    "Response rate limiting started.",
+                    limited=total - self._total,
+                    hint="Find the client with --query-log. Add trusted resolvers to --rate-limit-exempt.",
+                )
+            self._total, self._ticks_left = total, _QUIET_TICKS
+        elif self._ticks_left:
+            self._ticks_left -= 1
+            if not self._ticks_left:
+                _log.info("Response rate limiting stopped.", limited=total - self._total_at_start)
 
 
 def kind_of(reply: bytes) -> Kind:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from functools import partial
 
 import dns.edns
@@ -11,8 +12,10 @@ import dns.rcode
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from structlog.testing import capture_logs
 
-from server.answer.rate_limit import Kind, RateLimiter, Verdict, kind_of
+from cli.run.server_options import BoundOptions
+from server.answer.rate_limit import Kind, RateLimiter, RateLimitLog, Verdict, kind_of
 from server.config import RateLimit
 from server.network import Networks
 from tests.server.beside import Beside, beside, config
@@ -186,3 +189,34 @@ def test_slip_shares_out_exactly(slip: int, times: int) -> None:
 def test_prefixes_are_whole_octets(ipv4: int, ipv6: int) -> None:
     with pytest.raises(ValueError, match="allowed are multiples of 8"):
         RateLimit(ipv4_prefix=ipv4, ipv6_prefix=ipv6)
+
+
+def test_defaults_exempt_cluster_resolvers_and_limit_public_clients() -> None:
+    private = ["10.244.0.5", "172.31.0.5", "192.168.0.5", "100.64.0.5", "169.254.20.10", "fd00::5"]
+    public = ["198.51.100.7", "172.32.0.5", "100.128.0.5", "2001:db8::5"]
+    defaults = BoundOptions().rate
+    with beside(config(rate_limit=defaults)) as server:
+        hold(server)
+        for limiter in (RateLimiter(defaults), limiter_of(server)):
+            for client in (private + public) * (3000 // limiter.stride):
+                limiter.count(client, ANSWER)
+            assert [client for client in private + public if limiter.is_over(client, ANSWER)] == public
+
+
+def test_the_server_logs_when_limiting_starts() -> None:
+    limit = RateLimit(responses_per_s=1, slip=1, exempt=NOBODY)
+    with capture_logs() as logs, beside(config(rate_limit=limit)) as server:
+        deadline_s = time.monotonic() + 30
+        while not any("limiting started" in each["event"] for each in logs):
+            assert time.monotonic() < deadline_s
+            replies(server, dns.message.make_query("short.ent.test.", "A"), 5)
+
+
+def test_each_period_of_limiting_is_logged_once() -> None:
+    limiter, log = RateLimiter(LOW), RateLimitLog()
+    with capture_logs() as logs:
+        for second in range(100):
+            if second in (5, 6, 20, 90):
+                limiter.verdict()
+            log.tick(limiter)
+    assert [(each["log_level"], each["limited"]) for each in logs] == [("warning", 1), ("info", 3), ("warning", 1)]
