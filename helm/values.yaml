@@ -40,6 +40,11 @@ providers:
       udpSockets: 1
       # Replies of one kind to one network over UDP in a second, 0 for any number.
       rateLimit: 1000
+      # Over the limit, one response in this many is truncated and the rest are dropped. With 1, every resolver can retry over TCP.
+      rateLimitSlip: 1
+      # Networks exempt from the limit. When empty: private networks, or only loopback if the Service may apply source NAT (type
+      # LoadBalancer, or externalTrafficPolicy Cluster). Never include an address that internet traffic is translated to.
+      rateLimitExempt: []
       # How long a server that stops goes on answering, so that nobody sends to it any more when it ends.
       drainDelaySeconds: 5
       service:
@@ -152,6 +157,8 @@ manager:
   # Metrics, and health when admission is not served; 1024 or more, as webhookPort.
   httpPort: 8080
   webhookPort: 9443
+  # How long a terminating manager keeps serving webhooks while its removal from the Service reaches the API servers.
+  drainDelaySeconds: 5
   # Have the network of the node, where the API server reaches no pods otherwise; one manager on a node then.
   hostNetwork: false
   podAnnotations: {}

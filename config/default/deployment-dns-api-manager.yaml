@@ -65,6 +65,7 @@ spec:
         - --metrics-listen=:8080
         - --webhook-cert-dir=/etc/dns-api/webhook
         - --webhook-listen=:9443
+        - --drain-delay=5
         - --cloudflare-controller-enabled=true
         - --cloudflare-endpoint-conversion-enabled=true
         - --external-controller-enabled=false

@@ -163,6 +163,7 @@ def manager_words(manifests: list[Manifest], folder: Path, url: str, http_port: 
     certificates.mkdir()
     Authority().write(ServingPair(certificates), serial=1)
     places = {
+        "--drain-delay": "0",
         "--webhook-cert-dir": str(certificates),
         "--webhook-listen": "127.0.0.1:0",
         "--metrics-listen": f"127.0.0.1:{http_port}",

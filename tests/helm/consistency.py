@@ -74,7 +74,7 @@ def _faults_of_options(pod: Manifest) -> Iterator[str]:
         command.commands[program].make_context(program, list(words))
     except typer.exceptions.TyperException as error:
         yield str(error)
-    names = [name for name, _ in _options(pod)]
+    names = [name for name, _ in _options(pod) if name != "--rate-limit-exempt"]
     yield from (f"{name} is given twice" for name in sorted(set(names)) if names.count(name) > 1)
     variables = [each["name"] for each in _container(pod)["env"]]
     yield from (f"{name} is set twice" for name in sorted(set(variables)) if variables.count(name) > 1)

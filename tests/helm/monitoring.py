@@ -110,6 +110,9 @@ def _seconds(text: str) -> float:
 
 FAULTS: Final[Mapping[str, tuple[Fault, ...]]] = {
     "DnsApiNobodyLeads": (Fault("dns_api_leader_election_master_status"),),
+    "DnsApiNamespaceDeletionBlocked": (
+        Fault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
+    ),
     "DnsApiTwoLead": (Fault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
     "DnsApiReconcilesFail": (Fault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
     # One key fails, at the longest interval that a queue has.
@@ -146,6 +149,9 @@ FAULTS: Final[Mapping[str, tuple[Fault, ...]]] = {
 }
 """What each alert is for, as small as it has to be noticed."""
 EVERYDAY: Final[Mapping[str, tuple[Fault, ...]]] = {
+    "another project's APIService": (
+        Fault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
+    ),
     "conflicts": (Fault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
     "claims that are on their way at every moment": (
         Fault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),

@@ -101,7 +101,7 @@ def test_requests_are_judged_as_a_cluster_does(method: str, target: str, needed:
 
 
 def test_alerts_and_panels_ask_for_labels_that_series_have(scraped: Vector) -> None:
-    labels: dict[str, set[str]] = dict(NOT_LIVED)
+    labels: dict[str, set[str]] = {**NOT_LIVED, "aggregator_unavailable_apiservice": {"name"}}  # from kube-apiserver
     for each in scraped:
         labels.setdefault(dict(each)["__name__"], set()).update(dict(each))
 

@@ -66,6 +66,7 @@ spec:
         - --cache-dir=/var/cache/dns-api
         - --udp-sockets=1
         - --rate-limit=1000
+        - --rate-limit-slip=1
         - --drain-delay=5
         - --log-level=info
         - --log-format=json

@@ -41,13 +41,13 @@
       summary: "{{ $labels.pod }} gives up queries because too many wait."
       description: Add replicas, cores with udpSockets, or find out who asks so much.
   - alert: DnsApiRateLimiting
-    expr: sum by (pod) (rate(dns_api_server_rate_limited_total{action="dropped"}[5m])) > 100
+    expr: sum by (pod) (rate(dns_api_server_rate_limited_total[5m])) > 100
     for: 10m
     labels:
       severity: info
     annotations:
-      summary: "{{ $labels.pod }} drops many replies past the rate limit."
-      description: Somebody floods, or is made to look so. Look at the query log before the limit is raised.
+      summary: "{{ $labels.pod }} is rate limiting many responses."
+      description: Find the client in the query log. If it is a trusted resolver, add it to providers.hosted.server.rateLimitExempt. Otherwise suspect a reflection attack.
   - alert: DnsApiConnectionsRefused
     expr: sum by (pod) (rate(dns_api_server_tcp_refused_total[5m])) > 1
     for: 10m

@@ -9,6 +9,7 @@
 {{- if .Values.webhook.service.enabled }}
 - --webhook-cert-dir=/etc/dns-api/webhook
 - --webhook-listen=:{{ $manager.webhookPort }}
+- --drain-delay={{ $manager.drainDelaySeconds }}
 {{- end }}
 {{- range $name := keys .Values.providers | sortAlpha }}
 - --{{ $name }}-controller-enabled={{ has $name $enabled }}
@@ -49,7 +50,7 @@ spec:
       {{- end }}
     spec:
       serviceAccountName: dns-api-manager
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: {{ add (int $manager.drainDelaySeconds) 25 }}
       securityContext:
         {{- include "dns-api.pod-security" . | nindent 8 }}
       {{- include "dns-api.pod" (dict "part" $manager "component" "manager" "root" .) | nindent 6 }}

@@ -7,6 +7,14 @@
 - --cache-dir=/var/cache/dns-api
 - --udp-sockets={{ $server.udpSockets }}
 - --rate-limit={{ $server.rateLimit }}
+- --rate-limit-slip={{ $server.rateLimitSlip }}
+{{- /* Behind source NAT, internet clients have private addresses. A load balancer may translate them even with the policy Local. */}}
+{{- $service := $server.service }}
+{{- $throughNodes := or (eq $service.type "NodePort") $service.externalIPs }}
+{{- $sourceNAT := or (eq $service.type "LoadBalancer") (and $throughNodes (eq $service.externalTrafficPolicy "Cluster")) }}
+{{- range $server.rateLimitExempt | default (ternary (list "127.0.0.0/8" "::1/128") list (not (empty $sourceNAT))) }}
+- {{ printf "--rate-limit-exempt=%s" . | quote }}
+{{- end }}
 - --drain-delay={{ $server.drainDelaySeconds }}
 - --log-level={{ $server.log.level }}
 - --log-format={{ $server.log.format }}

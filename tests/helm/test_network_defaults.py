@@ -1,0 +1,36 @@
+"""Chart defaults for response rate limiting and webhook draining."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.helm.chart import container, one, render
+
+LOOPBACK = ["127.0.0.0/8", "::1/128"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "exempt"),
+    [
+        ([], []),
+        (["service.type=NodePort"], []),
+        (["service.type=LoadBalancer"], LOOPBACK),
+        (["service.type=NodePort", "service.externalTrafficPolicy=Cluster"], LOOPBACK),
+        (["service.externalIPs={192.0.2.53}", "service.externalTrafficPolicy=Cluster"], LOOPBACK),
+        (["service.type=LoadBalancer", "rateLimitExempt={10.244.0.0/16}"], ["10.244.0.0/16"]),
+    ],
+)
+def test_private_networks_are_not_exempt_behind_source_nat(settings: list[str], exempt: list[str]) -> None:
+    manifests = render("providers.hosted.enabled=true", *(f"providers.hosted.server.{each}" for each in settings))
+    args = container(manifests, "server")["args"]
+
+    assert [each.partition("=")[2] for each in args if each.startswith("--rate-limit-exempt=")] == exempt
+    assert "--rate-limit-slip=1" in args
+
+
+def test_the_grace_period_covers_the_drain_delay() -> None:
+    manifests = render("manager.drainDelaySeconds=60")
+    pod = one(manifests, "Deployment", "dns-api-manager")["spec"]["template"]["spec"]
+
+    assert "--drain-delay=60" in container(manifests, "manager")["args"]
+    assert pod["terminationGracePeriodSeconds"] >= 60 + 15
