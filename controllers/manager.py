@@ -123,6 +123,7 @@ class Manager:
             withdrawals=withdrawals.claims,
             withdrawals_of=lambda zone: len(withdrawals.of_zone(zone)),
             grant=judge_granted,
+            is_denied=core.directory.is_denied,
             recorder=self._recorder,
         )
         return list(attach_apps(config, surroundings))

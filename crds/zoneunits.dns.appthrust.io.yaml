@@ -108,6 +108,22 @@ spec:
                     type: object
                     description: Existing zone to take over, in the storage version of the Provider.
                     x-kubernetes-preserve-unknown-fields: true
+                  parentRefs:
+                    type: array
+                    description: Zones that enclosed this zone when it was first accepted. Only they can revoke consent to
+                      it.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: An object by namespace and name.
+                      required: *id001
+                      properties:
+                        namespace:
+                          type: string
+                          description: Namespace of the object.
+                        name:
+                          type: string
+                          description: Name of the object.
               part:
                 type: integer
                 description: Number of this part; 0 carries the zone itself.

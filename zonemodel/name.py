@@ -35,6 +35,19 @@ def relative_to(fqdn: Fqdn, domain: Fqdn) -> OwnerName | None:
     return OwnerName(fqdn[: -len(suffix)]) if fqdn.endswith(suffix) else None
 
 
+def ancestors(name: str) -> list[str]:
+    """Return the names above an absolute or relative name, nearest first, without the root or apex."""
+    found = []
+    while name := name.partition(".")[2]:
+        found.append(name)
+    return found
+
+
+def is_at_or_below(name: str, origin: str) -> bool:
+    """Return whether `name` is `origin` or lies below it."""
+    return name == origin or name.endswith(f".{origin}")
+
+
 def to_wire(fqdn: str) -> WireName:
     """Return the octet form of an ASCII name; a trailing dot is optional and "." or "" is the root.
 

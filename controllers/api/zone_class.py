@@ -10,6 +10,7 @@ from pydantic import Field
 from controllers.api.condition import Conditions
 from controllers.api.object import ApiObject, parser
 from controllers.api.reference import LabelSelector, ProviderRef
+from controllers.api.zone import ATOMIC
 from zonemodel.model import Model
 
 
@@ -37,12 +38,33 @@ class AllowedNamespaces(Model):
     ] = None
 
 
+class AllowedDomains(Model):
+    """Domains that a set of namespaces may claim."""
+
+    selector: Annotated[LabelSelector, Field(description="Labels of the namespaces; must not be empty.")]
+    names: Annotated[
+        tuple[str, ...],
+        Field(description="Domain names; each includes its subdomains.", json_schema_extra=ATOMIC),
+    ]
+
+
 class AllowedZones(Model):
     """Who may claim zones of the class."""
 
     namespaces: Annotated[AllowedNamespaces, Field(description="Namespaces whose Zones may use the class.")] = (
         AllowedNamespaces()
     )
+    domains: Annotated[
+        tuple[AllowedDomains, ...] | None,
+        Field(
+            description="Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed.",
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
+    adoption: Annotated[
+        AllowedNamespaces | None,
+        Field(description="Namespaces whose Zones may set spec.adoption. If omitted, all that may use the class."),
+    ] = None
 
 
 class IdentityRef(Model):

@@ -40,6 +40,13 @@ class UnitZone(Model):
     adoption: Annotated[
         dict[str, Any] | None, Field(description="Existing zone to take over, in the storage version of the Provider.")
     ] = None
+    parent_refs: Annotated[
+        tuple[FullRef, ...] | None,
+        Field(
+            description="Zones that enclosed this zone when it was first accepted. Only they can revoke consent to it.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = None
 
 
 class UnitRecordSet(RecordBodies):

@@ -30,7 +30,10 @@ Grant = Callable[[Zone, Mapping[str, str], str, str], Verdict]
 
 @dataclass(frozen=True, slots=True)
 class AppSurroundings:
-    """Given to each app when it is attached to a manager. `withdrawals_of` counts the claims on a Zone."""
+    """Given to each app when it is attached to a manager. `withdrawals_of` counts the claims on a Zone.
+
+    `is_denied` returns whether the authority rule keeps a Zone from acquiring its domain.
+    """
 
     client: Client
     providers: Informer[Provider]
@@ -40,6 +43,7 @@ class AppSurroundings:
     withdrawals: Informer[RecordWithdrawal]
     withdrawals_of: Callable[[ObjectKey], int]
     grant: Grant
+    is_denied: Callable[[Zone], bool]
     recorder: EventRecorder
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = time.monotonic

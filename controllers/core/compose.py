@@ -24,6 +24,7 @@ from controllers.core.item import is_item_of
 from controllers.core.ledger import Ledger
 from controllers.core.memory import ZoneMemory
 from controllers.core.migration import migrate
+from controllers.core.occlusion import Occlusion
 from controllers.core.owner import Register, by_age, register_ledger
 from controllers.core.placement import place
 from controllers.core.providercontract.conversion.outcome import Converted
@@ -350,10 +351,11 @@ class _Composing:
 
     def _admit(self, newcomers: list[RecordSet], register: Register) -> None:
         """Let newcomers in as far as they go with what stands there, the oldest first."""
+        occlusion = Occlusion(self.zone, self.inputs, self.items.values())
         for claim in by_age(newcomers):
             judged = self.memory.judge(claim, self.zone, self.inputs)
             if isinstance(judged, UnitRecordSet):
-                self.verdicts[claim.key] = verdict = register.admit(judged)
+                self.verdicts[claim.key] = verdict = register.admit(judged, occlusion)
                 if verdict.accepted:
                     self.items[claim.key] = judged
             else:
@@ -381,6 +383,7 @@ class _Composing:
             domain_name=self.zone.spec.domain_name,
             zone_class_ref=FullRef(namespace=zone_class.namespace, name=zone_class.name),
             adoption=self.payloads.payloads.get("adoption"),
+            parent_refs=self.inputs.authority.parent_refs or None,
         )
 
 

@@ -16,18 +16,40 @@ from controllers.api.record_set import RecordSet
 from controllers.api.reference import selects
 from controllers.api.verdict import ACCEPTED, Verdict, refused, waiting
 from controllers.api.zone import AllowedRecordSets, RecordGrant, Zone
-from controllers.api.zone_class import NamespacesFrom, ZoneClass
+from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
 from controllers.core.pattern import Pattern, PatternError
+from zonemodel.name import is_at_or_below
 
 NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
 NAME_DENIED: Final = "RecordSet name is not allowed by the referenced Zone."
 TYPE_DENIED: Final = "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
 CLASS_DENIED: Final = "Zone namespace is not allowed by the referenced ZoneClass."
+DOMAIN_DENIED: Final = "Zone domain is not allowed for this namespace by spec.allowedZones.domains of the ZoneClass."
+ADOPTION_DENIED: Final = (
+    "Zone adoption is not allowed for this namespace by spec.allowedZones.adoption of the ZoneClass."
+)
 
 
 def judge_zone_grant(zone: Zone, zone_class: ZoneClass, labels: Mapping[str, str] | None) -> Verdict:
-    """Say whether the class lets Zones of this namespace in; `labels` are those of the Zone's namespace, None when they are unknown."""
-    allowed = zone_class.spec.allowed_zones.namespaces
+    """Check a Zone's namespace, domain and adoption against its class; `labels` are the namespace's, or None if unknown."""
+    allowed = zone_class.spec.allowed_zones
+    verdict = _check_namespace(allowed.namespaces, zone, zone_class, labels, CLASS_DENIED)
+    if not verdict.accepted:
+        return verdict
+    if allowed.domains is not None:
+        if labels is None:
+            return _unknown(zone.meta.namespace)
+        names = (name for entry in allowed.domains if selects(entry.selector, labels) for name in entry.names)
+        if not any(is_at_or_below(zone.spec.domain_name, name) for name in names):
+            return refused(Reason.NOT_ALLOWED_BY_ZONE_CLASS, DOMAIN_DENIED)
+    if allowed.adoption is not None and zone.spec.adoption is not None:
+        return _check_namespace(allowed.adoption, zone, zone_class, labels, ADOPTION_DENIED)
+    return ACCEPTED
+
+
+def _check_namespace(
+    allowed: AllowedNamespaces, zone: Zone, zone_class: ZoneClass, labels: Mapping[str, str] | None, denial: str
+) -> Verdict:
     match allowed.from_:
         case NamespacesFrom.ALL:
             return ACCEPTED
@@ -37,7 +59,7 @@ def judge_zone_grant(zone: Zone, zone_class: ZoneClass, labels: Mapping[str, str
             return _unknown(zone.meta.namespace)
         case NamespacesFrom.SELECTOR:
             granted = allowed.selector is not None and selects(allowed.selector, labels)
-    return ACCEPTED if granted else refused(Reason.NOT_ALLOWED_BY_ZONE_CLASS, CLASS_DENIED)
+    return ACCEPTED if granted else refused(Reason.NOT_ALLOWED_BY_ZONE_CLASS, denial)
 
 
 def judge_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str, str] | None) -> Verdict:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from controllers.api.provider import Provider
@@ -17,6 +18,7 @@ from controllers.api.reference import ProviderRef
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
+from controllers.core.authority import Authority, Directory, domain_keys
 from controllers.core.providercontract.contract import Contract, Contracts
 from controllers.core.providercontract.conversion.outcome import Outcome
 from controllers.core.providercontract.conversion.request import ConversionKey
@@ -26,6 +28,7 @@ from kube.informer import Informer
 from kube.object import ObjectKey, ObjectMeta
 
 ZONE_INDEX: Final = "zone"
+DOMAIN_INDEX: Final = "core/domain"
 CLASS_INDEX: Final = "zone_class"
 PROVIDER_INDEX: Final = "provider"
 
@@ -68,6 +71,7 @@ class ZoneInputs:
     withdrawals: tuple[RecordWithdrawal, ...] = ()
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
     withdrawal_versions: Mapping[str, Resolution] = field(default_factory=dict)
+    authority: Authority = field(default_factory=Authority)
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return the labels of a namespace, None for one that was not seen: what it is labelled with is then unknown."""
@@ -86,10 +90,24 @@ class CoreInformers:
     namespaces: Informer[ObjectMeta]
     withdrawals: WithdrawalInformers | None = None
 
+    @property
+    def directory(self) -> Directory:
+        """A live view of the caches for the authority rule."""
+        return Directory(
+            zones_at=partial(self.zones.by_index, DOMAIN_INDEX),
+            units_at=partial(self.zone_units.by_index, DOMAIN_INDEX),
+            zone=self.zones.get,
+            zone_class=self.zone_classes.get,
+            record_set=self.record_sets.get,
+            namespace=self.namespaces.get,
+        )
+
     def register_indexes(self) -> None:
         """Add the indexes that gathering and event mapping need; call before the informers run."""
         self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
+        self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
+        self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
         self.zones.add_index(CLASS_INDEX, lambda zone: (class_key_of(zone),))
         self.zones.add_index(PROVIDER_INDEX, lambda zone: (zone.spec.provider.name,))
         if self.withdrawals is not None:
@@ -137,6 +155,7 @@ def gather(informers: CoreInformers, contracts: Contracts, key: ObjectKey) -> Zo
         withdrawals=withdrawals,
         waivers=followed.waivers_for(withdrawals) if followed is not None else {},
         withdrawal_versions=versions_named_by(contracts, provider, withdrawals),
+        authority=informers.directory.authority(zone),
     )
 
 

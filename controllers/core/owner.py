@@ -13,6 +13,7 @@ from controllers.api.reason import Reason
 from controllers.api.record_set import RecordSet
 from controllers.api.verdict import ACCEPTED, Verdict, refused, waiting
 from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.occlusion import Occlusion
 from controllers.core.pair_rule import PairJudge, judge_pair
 from kube.object import ObjectKey
 
@@ -39,11 +40,14 @@ class Register:
         """Enter an owner that is not asked: it stands in the ledger."""
         self._held.setdefault(item.name, []).append(Holding(item, claimed))
 
-    def admit(self, item: UnitRecordSet) -> Verdict:
+    def admit(self, item: UnitRecordSet, occlusion: Occlusion) -> Verdict:
         """Enter a newcomer unless a record set that is already there stands against it."""
         verdict = self._judge(item, self._held.get(item.name, ()))
         if verdict.accepted:
+            verdict = occlusion.check(item)
+        if verdict.accepted:
             self.hold(item, claimed=True)
+            occlusion.add(item)
         return verdict
 
     def renew(self, items: Iterable[UnitRecordSet]) -> dict[ObjectKey, Verdict]:

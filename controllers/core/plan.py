@@ -6,13 +6,14 @@ to be accepted, and the plan names it.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Final
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType
+from controllers.api.object import ApiObject
 from controllers.api.provider import ConversionWebhook, Provider
 from controllers.api.reason import Reason
 from controllers.api.record_set import RecordSet
@@ -21,7 +22,8 @@ from controllers.api.record_withdrawal_waiver import RecordWithdrawalWaiver
 from controllers.api.verdict import ACCEPTED, Verdict
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitStatus
+from controllers.core.authority import Directory, admission_order, domain_keys, overlap_keys
 from controllers.core.compose import Composition, compose
 from controllers.core.guard import confirmation_of
 from controllers.core.inputs import ZoneInputs, class_key_of, resolve, versions_named_by, zone_key_of
@@ -182,6 +184,36 @@ class _View:
         for waiver in world.waivers.values():
             self._waivers[waiver.meta.namespace].append(waiver)
         self.keys = {*world.zones, *self._claims, *self._units, *self._withdrawals}
+        self._units_at: dict[str, dict[tuple[ObjectKey, int], ZoneUnit]] = defaultdict(dict)
+        self._directory = Directory(
+            zones_at=lambda key: (),  # Zones are admitted in order here, so none has to wait for another.
+            units_at=lambda key: list(self._units_at[key].values()),
+            zone=world.zones.get,
+            zone_class=world.zone_classes.get,
+            record_set=world.record_sets.get,
+            namespace=world.namespaces.get,
+        )
+        for unit in world.zone_units.values():
+            self._index(unit)
+        self._admit_zones()
+
+    def _index(self, unit: ZoneUnit) -> None:
+        for key in domain_keys(unit.spec.zone.domain_name):
+            self._units_at[key][unit.spec.zone.ref.key, unit.spec.part] = unit
+
+    def _admit_zones(self) -> None:
+        """Compose overlapping Zones in the controller's order, so that each sees the ZoneUnits of those before it."""
+        zones = sorted(
+            self._world.zones.values(), key=lambda zone: (zone.key not in self._units, admission_order(zone))
+        )
+        counts = Counter(key for zone in zones for key in domain_keys(zone.spec.domain_name))
+        for zone in zones:
+            if sum(counts[key] for key in overlap_keys(zone.spec.domain_name)) == 1:
+                continue
+            existing = {unit.spec.part: unit for unit in self._units.get(zone.key, ())}
+            for part, spec in (compose(self.inputs(zone.key)).parts or {}).items():
+                unit = existing.get(part)
+                self._index(replace(unit, spec=spec) if unit else ApiObject(zone.meta, spec, ZoneUnitStatus()))
 
     def ground(self, key: ObjectKey) -> tuple[object, ...]:
         """Return all that the composition of a zone rests on."""
@@ -196,6 +228,7 @@ class _View:
             inputs.leaving,
             inputs.withdrawals,
             inputs.waivers,
+            inputs.authority,
         )
 
     def assumption(self, key: ObjectKey) -> Assumption:
@@ -232,6 +265,7 @@ class _View:
             withdrawals=tuple(withdrawals),
             waivers={name: tuple(self._waivers.get(name, ())) for name in claimants},
             withdrawal_versions=versions_named_by(self._contracts, provider, withdrawals),
+            authority=self._directory.authority(zone),
         )
 
 

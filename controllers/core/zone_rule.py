@@ -178,6 +178,10 @@ def _ledger_is_whole(zone: Zone, inputs: ZoneInputs) -> Verdict:
     )
 
 
+def _has_authority(zone: Zone, inputs: ZoneInputs) -> Verdict:
+    return inputs.authority.verdict
+
+
 def missing_part(units: Sequence[ZoneUnit]) -> int | None:
     """Return the number of a part that the ledger must have and that is not there; without any unit there is no ledger yet."""
     there = {unit.spec.part for unit in units}
@@ -200,4 +204,5 @@ RULES: Final[tuple[Rule, ...]] = (
     _class_is_accepted,
     judge_ledger,
     _ledger_is_whole,
+    _has_authority,
 )

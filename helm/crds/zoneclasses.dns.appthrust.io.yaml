@@ -110,6 +110,87 @@ spec:
                                   x-kubernetes-list-type: atomic
                                   items:
                                     type: string
+                  domains:
+                    type: array
+                    description: Domains per namespace. If set, a Zone must match an entry; if omitted, any domain is allowed.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: Domains that a set of namespaces may claim.
+                      properties:
+                        selector:
+                          type: object
+                          description: Labels of the namespaces; must not be empty.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all hold.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: One `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement speaks of.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                        names:
+                          type: array
+                          description: Domain names; each includes its subdomains.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                  adoption:
+                    type: object
+                    description: Namespaces whose Zones may set spec.adoption. If omitted, all that may use the class.
+                    properties:
+                      from:
+                        type: string
+                        description: Same for the class's own namespace, Selector for those with matching labels, All for
+                          every one.
+                        default: Same
+                      selector:
+                        type: object
+                        description: 'Labels of the namespaces; needed with from: Selector and only then.'
+                        properties:
+                          matchLabels:
+                            type: object
+                            description: Labels that must be present with these values.
+                            additionalProperties:
+                              type: string
+                          matchExpressions:
+                            type: array
+                            description: Requirements that must all hold.
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: object
+                              description: One `metav1.LabelSelectorRequirement`.
+                              properties:
+                                key:
+                                  type: string
+                                  description: Label key that the requirement speaks of.
+                                operator:
+                                  type: string
+                                  description: In, NotIn, Exists or DoesNotExist.
+                                values:
+                                  type: array
+                                  description: Label values for In and NotIn.
+                                  x-kubernetes-list-type: atomic
+                                  items:
+                                    type: string
               changeGuard:
                 type: object
                 description: Holds a step that would delete or change too many of a zone's programmed record sets until the

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, Final
 
-from controllers.api.condition import ConditionStatus, changed_conditions, find_condition, headline
+from controllers.api.condition import ConditionStatus, ConditionType, changed_conditions, find_condition, headline
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
@@ -29,7 +29,6 @@ from controllers.api.zone import Zone
 from controllers.apps.endpoint.act import Writer
 from controllers.apps.endpoint.answer import Unconverted
 from controllers.apps.endpoint.ask import TIMEOUT_S, Conversions
-from controllers.apps.endpoint.choice import refusal_of
 from controllers.apps.endpoint.inputs import (
     NAMESPACE_INDEX,
     OWNED_ZONE_INDEX,
@@ -210,7 +209,7 @@ class EndpointController:
             yield from (key for key, _ in self._informers.endpoints.items())
 
     def _for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Every endpoint with a hostname within the zone's domain; of a zone's status nothing but a refusal concerns them."""
+        """Every endpoint with a hostname within the zone's domain; of a zone's status only Accepted concerns them."""
         old, new = change.old, change.new
         if old is not None and new is not None and _said_of_zone(old) == _said_of_zone(new):
             return
@@ -246,4 +245,5 @@ def _said(meta: ObjectMeta) -> tuple[object, ...]:
 
 def _said_of_zone(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
-    return zone.meta.uid, zone.spec, zone.deleting, annotations, refusal_of(zone)
+    accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted

@@ -83,7 +83,9 @@ class EndpointInputs:
         return None if self.endpoint is None or self.endpoint.deleting else self.endpoint
 
     def zones_of(self, domain: str) -> list[Zone]:
-        return self.surroundings.zones.by_index(DOMAIN_INDEX, domain)
+        """Return the Zones of a domain, except those that the authority rule denies."""
+        zones = self.surroundings.zones.by_index(DOMAIN_INDEX, domain)
+        return [zone for zone in zones if not self.surroundings.is_denied(zone)]
 
     def capabilities_of(self, provider: ProviderRef) -> list[EndpointProviderCapability]:
         return self.informers.capabilities.by_index(CAPABILITY_INDEX, provider)

@@ -12,6 +12,7 @@ from typing import Final
 
 from controllers.api.zone_class import NamespacesFrom
 from controllers.core.admission.claim import ClaimRules, Manifest, Resolution, judge_resolution, require_provider
+from controllers.core.admission.record_name import require_host
 from controllers.core.admission.selector import require_selector
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.fault import Fault, FaultReason
@@ -22,6 +23,7 @@ from controllers.core.providercontract.field import (
     judge_choice,
     judge_immutable,
     require_integer,
+    require_list,
     require_object,
     require_object_name,
     require_text,
@@ -33,6 +35,7 @@ CONTROLLER_NAME: Final = (
     "a DNS subdomain, a slash and a path, such as hosted.dns.appthrust.io/controller, at most 253 characters"
 )
 
+MAX_DOMAINS: Final = 1024
 RECORDS_LIMIT: Final = 2**31 - 1
 
 _PATH: Final = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+\Z")
@@ -56,6 +59,8 @@ def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolut
         faults += contract.judge_payload(Target.ZONE_CLASS, "parameters", spec, required=True)
     faults += rules.judge()
     faults += _judge_allowed_zones(spec.at("allowedZones.namespaces"))
+    faults += _judge_allowed_zones(spec.at("allowedZones.adoption"))
+    faults += _validate_domains(spec.at("allowedZones.domains"))
     faults += _judge_change_guard(spec.child("changeGuard"))
     return faults or rules.failures
 
@@ -94,6 +99,17 @@ def _judge_allowed_zones(namespaces: Field) -> Iterator[Fault]:
         yield from require_selector(selector)
     elif selector.present:
         yield selector.fault("nothing unless from is Selector", FaultReason.FORBIDDEN)
+
+
+def _validate_domains(domains: Field) -> Iterator[Fault]:
+    if not domains.present:
+        return
+    yield from require_list(domains, "a list with at least one item of selector and names", MAX_DOMAINS)
+    for entry in domains.items():
+        yield from require_selector(entry.child("selector"))
+        yield from require_list(entry.child("names"), "a list with at least one domain name", MAX_DOMAINS)
+        for name in entry.child("names").items():
+            yield from require_host(name)
 
 
 def _judge_change_guard(guard: Field) -> Iterator[Fault]:

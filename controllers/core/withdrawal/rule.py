@@ -91,7 +91,7 @@ def _zone_is_bound(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> A
     verdict = judge_surroundings(zone, inputs)
     if verdict.accepted:
         return ACCEPTED
-    if verdict.reason is Reason.NOT_ALLOWED_BY_ZONE_CLASS:
+    if verdict.reason in (Reason.NOT_ALLOWED_BY_ZONE_CLASS, Reason.DENIED_BY_POLICY):
         return _denied(verdict.message)
     return invalid(f"Zone {zone.key} is not bound to its provider: {verdict.reason}: {verdict.message}")
 
