@@ -33,7 +33,7 @@ DNSProbeFailed:
   meaning: A server of the zone did not answer, or there is no observation of exactly this claim yet.
 DeniedByPolicy:
   do: The message names the policy. Ask its owner; no retry helps.
-  meaning: A policy of the class or of the platform says no.
+  meaning: A class or platform policy denies the object, or the Zone overlaps another namespace's Zone or records.
 EndpointProviderCapabilityConflict:
   do: '`kubectl get endpointprovidercapabilities` and delete the one that is not the installation''s.'
   meaning: Two EndpointProviderCapabilities stand for one Provider version.
@@ -128,7 +128,7 @@ NotAllowedByZone:
   meaning: The Zone grants the namespace neither this name nor this type.
 NotAllowedByZoneClass:
   do: Ask its owner for a grant in `spec.allowedZones`, or label the namespace.
-  meaning: The class does not let Zones of the namespace in.
+  meaning: The ZoneClass does not allow the Zone's namespace, domain or adoption.
 NotWithdrawn:
   do: Do not release it. Look at Withdrawn for the server.
   meaning: The address may still be answered.

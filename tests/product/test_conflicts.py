@@ -73,9 +73,9 @@ async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, 
     await stage.set_up(OWNER)
     for manifest in (zone_class(), zone(loser.domain), theirs.manifest()):
         await loser.apply(manifest)
-    found = await loser.until_condition(ZONES, ZONE, "Programmed", "False", "ProviderConflict")
+    found = await loser.until_condition(ZONES, ZONE, "Accepted", "False", "DeniedByPolicy")
     assert f"{stage.namespace}/{ZONE}" in found["message"]
-    await loser.until_condition(RECORD_SETS, theirs.name, "Programmed", "False", "ProviderConflict")
+    await loser.until_condition(RECORD_SETS, theirs.name, "Accepted", "False", "ZoneNotAccepted")
     assert await loser.names(HOSTED_ZONES) == []
     stage.assert_answered([OWNER])
     serial = stage.serial()
@@ -97,18 +97,3 @@ async def test_two_zones_of_one_namespace_do_not_share_a_domain(stage: Stage) ->
     await stage.delete(ZONES, "second")
     await stage.until_gone(ZONES, "second")
     stage.assert_answered([OWNER])
-
-
-async def test_a_child_zone_of_another_team_is_served_beside_its_parent(
-    product: Product, client: Client, stage: Stage
-) -> None:
-    child = replace(await fresh_stage(product, client), domain=f"lab.{stage.domain}")
-    inside = claim("www.lab", "A", "192.0.2.66")
-    await stage.set_up(OWNER, inside)
-    await child.set_up(claim("www", "A", "192.0.2.3"))
-    child.assert_answered([claim("www", "A", "192.0.2.3")])
-    stage.assert_answered([OWNER])
-    await child.delete(RECORD_SETS, "www-a")
-    await child.delete(ZONES, ZONE)
-    await child.until_gone(ZONES, ZONE)
-    stage.assert_answered([OWNER, inside])

@@ -104,10 +104,10 @@ class Bench:
         for task in self._following:
             task.cancel()
 
-    async def reconcile_at(self, after_s: float) -> float | None:
+    async def reconcile_at(self, after_s: float, key: ObjectKey = ZONE) -> float | None:
         """Reconcile that long after the start; returns when the zone is to be looked at again, in seconds from then."""
         self.now = 1000.0 + after_s
-        again = await self._composer.reconcile(ZONE)
+        again = await self._composer.reconcile(key)
         assert again is None or isinstance(again, Requeue)
         return again.after_s if again is not None else None
 
@@ -162,6 +162,19 @@ async def bench(tmp_path: Path) -> AsyncIterator[Bench]:
             await bench.follow(tasks)
             yield bench
             bench.stop_following()
+
+
+async def test_overlapping_zones_are_not_admitted_from_a_stale_cache(bench: Bench) -> None:
+    other = ObjectKey("default", "other")
+    await bench.create_accepted_class("class")
+    for key in (ZONE, other):
+        await bench.create(
+            ZONES, key, {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}
+        )
+    bench.stop_following()
+    await asyncio.gather(bench.reconcile_at(0), bench.reconcile_at(0, other))
+    assert await bench.reconcile_at(0, other) == CONTENDED_AFTER_S
+    assert len((await bench.client.list(ZONE_UNITS)).items) == 1
 
 
 async def test_what_may_be_on_its_way_is_told_when_its_own_time_has_come(bench: Bench) -> None:

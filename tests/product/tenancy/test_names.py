@@ -10,7 +10,7 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.errors import Invalid
 from tests.product.claim import ZONE, Claim, claim, zone, zone_class
-from tests.product.stage import Stage, condition
+from tests.product.stage import Stage
 from tests.product.tenancy.conftest import claimed_in, granting, label
 
 WWW = claim("www", "A", "192.0.2.1")
@@ -116,11 +116,7 @@ async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Stage
     await tenant.apply(theirs)
     await tenant.apply(claim("www", "A", "192.0.2.66").manifest())
 
-    def decided(obj: object) -> bool:
-        found = condition(obj, "Programmed") if isinstance(obj, dict) else None
-        return found is not None and found["status"] == "False"
-
-    await tenant.until_there(ZONES, ZONE, decided)
+    await tenant.until_condition(ZONES, ZONE, "Accepted", "False", "DeniedByPolicy")
     stage.assert_answered([WWW])
 
 

@@ -40,6 +40,17 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("identityRef by its resource", {"spec.identityRef.namespace": "x"}, {("spec.identityRef.namespace", "FORBIDDEN")}),
     ("parameters by schema", {"spec.parameters": {"policy": "Keep"}}, {("spec.parameters.policy", "NOT_SUPPORTED")}),
     ("parameters: unknown field", {"spec.parameters": {"polcy": "Retain"}}, {("spec.parameters.polcy", "FORBIDDEN")}),
+    ("domains: not empty", {"spec.allowedZones": {"domains": []}}, {("spec.allowedZones.domains", "REQUIRED")}),
+    (
+        "domains: selector and canonical names",
+        {"spec.allowedZones": {"domains": [{"names": ["*.a.test"]}]}},
+        {("spec.allowedZones.domains[0].selector", "REQUIRED"), ("spec.allowedZones.domains[0].names[0]", "INVALID")},
+    ),
+    (
+        "adoption: selector",
+        {"spec.allowedZones": {"adoption": {"from": "Selector"}}},
+        {("spec.allowedZones.adoption.selector", "REQUIRED")},
+    ),
     ("validationRules", {"spec.controllerName": "forbidden.example.com/x"}, {("spec", "INVALID")}),
     (
         "allowedZones: from",
