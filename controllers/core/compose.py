@@ -354,12 +354,10 @@ class _Composing:
         occlusion = Occlusion(self.zone, self.inputs, self.items.values())
         for claim in by_age(newcomers):
             judged = self.memory.judge(claim, self.zone, self.inputs)
-            if isinstance(judged, UnitRecordSet):
-                self.verdicts[claim.key] = verdict = register.admit(judged, occlusion)
-                if verdict.accepted:
-                    self.items[claim.key] = judged
-            else:
-                self.verdicts[claim.key] = judged
+            verdict = judged if isinstance(judged, Verdict) else register.admit(judged, occlusion)
+            self.verdicts[claim.key] = verdict
+            if isinstance(judged, UnitRecordSet) and verdict.accepted:
+                self.items[claim.key] = judged
 
     def _parts(self) -> dict[int, ZoneUnitSpec]:
         placed = place(self.items.values(), self.ledger.part_of)

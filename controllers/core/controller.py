@@ -23,21 +23,19 @@ from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.apply import LedgerWriter
-from controllers.core.authority import consent_inputs, overlap_keys
 from controllers.core.collection import Collection
 from controllers.core.compose import Composition, compose, fallen_short, without_unheld
 from controllers.core.expectation import Expectations
 from controllers.core.inputs import (
     CLASS_INDEX,
-    DOMAIN_INDEX,
     PROVIDER_INDEX,
-    ZONE_INDEX,
     CoreInformers,
     ZoneInputs,
     gather,
     zone_key_of,
 )
 from controllers.core.memory import ZoneMemory
+from controllers.core.overlap import Overlaps
 from controllers.core.projection import Projected, project_record_set, project_zone, without_claims_of_providers
 from controllers.core.providercontract.contract import Contracts
 from controllers.core.providercontract.conversion.client import ConversionClient
@@ -60,7 +58,6 @@ from kube.object import ObjectKey, ObjectMeta, ObjectReference
 from kube.resource import ResourceRef
 from kube.store import Change
 from kube.timestamp import time_text, utc_now
-from zonemodel.name import is_at_or_below
 
 PROVISIONAL_AFTER_S: Final = 1.0
 CONTENDED_AFTER_S: Final = 0.2
@@ -98,8 +95,7 @@ class Composer:
         self._writer = LedgerWriter(client, self._expectations)
         self._memories: dict[ObjectKey, ZoneMemory] = {}
         self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
-        self._directory = informers.directory
-        self._writing: set[ObjectKey] = set()
+        self._overlaps = Overlaps(informers, self._expectations)
         self._contracts = Contracts()
         self._collection = Collection(clock)
         self._refusals: Refusals[tuple[str, ObjectKey]] = Refusals(clock)
@@ -131,7 +127,7 @@ class Composer:
         memory = self._memories.setdefault(key, ZoneMemory())
         await self._judge_slowly(inputs, memory)
         # Other zones may have been written meanwhile. Nothing is awaited between here and marking this zone as being written.
-        inputs = replace(inputs, authority=self._directory.authority(inputs.zone))
+        inputs = replace(inputs, authority=self._informers.directory.authority(inputs.zone))
         if (asked := questions(inputs, memory)) is not None:
             inputs = replace(inputs, answers=self.conversions.ask(key, asked))
         composition = compose(inputs, memory)
@@ -140,16 +136,16 @@ class Composer:
             composition = compose(replace(inputs, collecting=True), memory)
         self._guarded.note(key, composition.step is not None and composition.step.hold is not None)
         if inputs.zone is not None and _acquires_names(inputs, composition):
-            if self._overlaps_unseen_write(inputs.zone, is_new=not inputs.units):
+            if self._overlaps.has_unseen_write(inputs.zone, is_new=not inputs.units):
                 return Requeue(CONTENDED_AFTER_S)
-            self._writing.add(key)
+            self._overlaps.writing.add(key)
         try:
             unheld = await self._writer.hold_claims(inputs, composition)
             composition = without_unheld(composition, unheld)
             if shortfalls := await self._writer.write_ledger(inputs, composition):
                 composition = fallen_short(composition, shortfalls)
         finally:
-            self._writing.discard(key)
+            self._overlaps.writing.discard(key)
         started = self._clock()
         unreleased = await self._writer.release_claims(inputs, composition)
         self.controller.spare(key, self._clock() - started)
@@ -158,15 +154,6 @@ class Composer:
         contended_s = min((_patience_s(each) for each in (*unheld.values(), *unreleased.values())), default=0.0)
         waits_s = (left_s, again_s, contended_s)
         return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda each: each.after_s, default=None)
-
-    def _overlaps_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
-        """Return whether the authority rule may have missed a write to an overlapping zone that the cache does not show yet."""
-        for other in self._zones_at(*overlap_keys(zone.spec.domain_name)):
-            units = self._informers.zone_units.by_index(ZONE_INDEX, other.key)
-            relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
-            if relevant and (other.key in self._writing or not self._expectations.are_met(other.key, units)):
-                return True
-        return False
 
     async def _judge_slowly(self, inputs: ZoneInputs, memory: ZoneMemory) -> None:
         """Judge the claims that are new, with pauses in which the process answers others; composing then finds them judged."""
@@ -304,37 +291,14 @@ class Composer:
         events.follow(informers.zones, keys_for_zone, self.controller)
         events.follow(informers.record_sets, keys_for_record_set, self.controller)
         events.follow(informers.zone_units, keys_for_zone_unit, self.controller)
-        events.follow(informers.zones, self._keys_overlapping_zone, self.controller)
-        events.follow(informers.zone_units, self._keys_overlapping_unit, self.controller)
+        events.follow(informers.zones, self._overlaps.keys_for_zone, self.controller)
+        events.follow(informers.zone_units, self._overlaps.keys_for_unit, self.controller)
         events.follow(informers.zone_classes, self._keys_for_zone_class, self.controller)
         events.follow(informers.providers, self._keys_for_provider, self.controller)
         events.follow(informers.namespaces, self._keys_for_namespace, self.controller)
         if informers.withdrawals is not None:
             events.follow(informers.withdrawals.claims, keys_for_withdrawal, self.controller)
             events.follow(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
-
-    def _zones_at(self, *index_keys: str) -> Iterator[Zone]:
-        for index_key in index_keys:
-            yield from self._informers.zones.by_index(DOMAIN_INDEX, index_key)
-
-    def _keys_without_unit(self, domain: str) -> Iterator[ObjectKey]:
-        return (zone.key for zone in self._zones_at(*overlap_keys(domain)) if self._directory.unit_of(zone) is None)
-
-    def _keys_overlapping_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Yield the Zones that depend on this Zone's grants or wait for its admission."""
-        for domain in {zone.spec.domain_name for zone in _sides(change)}:
-            yield from self._keys_without_unit(domain)
-            if change.old is None or change.new is None or change.old.spec != change.new.spec:
-                yield from (zone.key for zone in self._zones_at(f".{domain}"))
-
-    def _keys_overlapping_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-        """Yield the Zones whose authority depends on this ZoneUnit. Ordinary record changes skip accepted Zones."""
-        old, new = change.old, change.new
-        for domain in {unit.spec.zone.domain_name for unit in _sides(change)}:
-            if old is None or new is None or old.meta.uid != new.meta.uid or consent_inputs(old) != consent_inputs(new):
-                yield from (zone.key for zone in self._zones_at(*overlap_keys(domain)))
-            elif old.meta.generation != new.meta.generation:
-                yield from self._keys_without_unit(domain)
 
     def _keys_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
         yield from self._informers.zones.keys_by_index(CLASS_INDEX, change.key)
@@ -358,7 +322,7 @@ class Composer:
         for key, zone in self._informers.zones.items():
             if key.namespace == namespace:
                 yield key
-                yield from (child.key for child in self._zones_at(f".{zone.spec.domain_name}"))
+                yield from (child.key for child in self._overlaps.zones_at(f".{zone.spec.domain_name}"))
         yield from {
             zone_key_of(claim) for key, claim in self._informers.record_sets.items() if key.namespace == namespace
         }
