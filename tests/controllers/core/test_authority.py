@@ -57,7 +57,7 @@ class Cluster:
             {"namespaces": selector(namespace), "records": [{"name": {"pattern": pattern}, "types": types}]}
             for namespace, pattern, *types in map(str.split, grants)
         ]
-        defaults = {"domainName": at.name, "zoneClassRef": {"namespace": "team", "name": "hosted"}}
+        defaults: dict[str, Any] = {"domainName": at.name, "zoneClassRef": {"namespace": "team", "name": "hosted"}}
         found = build.zone(allowedRecordSets=allowed, **defaults | spec)
         self.zones[at] = replace(found, meta=ObjectMeta.parse({"metadata": build.meta(at.namespace, at.name)}))
 
