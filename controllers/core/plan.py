@@ -203,11 +203,9 @@ class _View:
 
     def _admit_zones(self) -> None:
         """Compose overlapping Zones in the controller's order, so that each sees the ZoneUnits of those before it."""
-        zones = sorted(
-            self._world.zones.values(), key=lambda zone: (zone.key not in self._units, admission_order(zone))
-        )
+        zones = self._world.zones.values()
         counts = Counter(key for zone in zones for key in domain_keys(zone.spec.domain_name))
-        for zone in zones:
+        for zone in sorted(zones, key=lambda zone: (zone.key not in self._units, admission_order(zone))):
             if sum(counts[key] for key in overlap_keys(zone.spec.domain_name)) == 1:
                 continue
             existing = {unit.spec.part: unit for unit in self._units.get(zone.key, ())}
