@@ -6,6 +6,7 @@ module. Never sends a request to the API server.
 
 from __future__ import annotations
 
+import base64
 import os
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
@@ -124,7 +125,9 @@ async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> Acce
         configuration: Any = Configuration(host="")
         files = os.pathsep.join(str(path) for path in source.paths)
         try:
-            loader = await _kubeconfig.load_kube_config(files, context, configuration, persist_config=False)
+            loader = _kubeconfig.KubeConfigLoader(_kubeconfig.KubeConfigMerger(files).config, active_context=context)
+            configuration.ca_cert_data = _take_inline_ca(loader)
+            await loader.load_and_set(configuration)
         # the library meets a broken file with whatever its first wrong step raises
         except (ConfigException, OSError, yaml.YAMLError, ValueError, LookupError, TypeError, AttributeError) as error:
             raise ConfigError(f"kubeconfig {source.origin}: {error or type(error).__name__}") from error
@@ -138,6 +141,22 @@ async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> Acce
         return _access(credentials)
     except OSError as error:  # includes ssl.SSLError
         raise ConfigError(f"kubeconfig {source.origin}: certificate files cannot be used: {error}") from error
+
+
+def _take_inline_ca(loader: Any) -> str | None:
+    """Remove `certificate-authority-data` from the loader and return it as PEM.
+
+    The library would write it to a temporary file, which fails on a read-only file system. It stays in place for a
+    credential plugin, which may be given the cluster entry.
+    """
+    cluster = loader._cluster.value
+    if not cluster.get("certificate-authority-data") or (loader._user is not None and "exec" in loader._user):
+        return None
+    cluster.pop("certificate-authority", None)  # Inline data takes precedence.
+    pem = base64.b64decode(cluster.pop("certificate-authority-data")).decode("ascii", errors="ignore")
+    if not pem:  # An empty value would select the system's trust store.
+        raise ValueError("certificate-authority-data is not a base64-encoded PEM certificate")
+    return pem
 
 
 def _require_plugin_result(loader: Any, configuration: Any, origin: str) -> None:

@@ -49,7 +49,9 @@ def up_command(
     ] = None,
     data_dir: Annotated[Path, typer.Option(metavar="DIR", help="Folder that keeps everything.")] = Path(".dns-api"),
     dns: Annotated[str, typer.Option(help="Where the name server listens.", metavar="HOST:PORT")] = "127.0.0.1:5353",
-    api: Annotated[str, typer.Option(help="Where the API listens.", metavar="HOST:PORT")] = "127.0.0.1:6443",
+    api: Annotated[
+        str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
+    ] = "127.0.0.1:6443",
     http: Annotated[
         str | None, typer.Option(help="Where the name server's health and metrics listen.", metavar="HOST:PORT")
     ] = None,

@@ -1,6 +1,6 @@
 """Runs the API server alone: `python -m standalone.apiserver --data-dir DIR [--host ADDRESS] [--port N]`.
 
-Prints the URL when it is ready and stops on SIGINT or SIGTERM.
+Writes DIR/kubeconfig, prints the URL when it is ready, and stops on SIGINT or SIGTERM.
 """
 
 from __future__ import annotations
@@ -20,15 +20,19 @@ from zonemodel.extras import exit_on_missing_extra
 with exit_on_missing_extra("standalone.apiserver"):
     from standalone.apiserver.server import ApiServer, ListenError
     from standalone.store.failure import DataDirError
+    from standalone.up.kubeconfig import write_kubeconfig
 
 
-async def serve(server: ApiServer) -> None:
+async def serve(server: ApiServer, data_dir: Path) -> None:
     """Run until a signal asks to stop."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
     for signum in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(signum, stop.set)
     async with server:
+        write_kubeconfig(
+            data_dir / "kubeconfig", server.url, ca_pem=server.security.ca_pem, token=server.security.token
+        )
         print(server.url, flush=True)
         await stop.wait()
 
@@ -51,7 +55,7 @@ def main() -> int:
         ],
     )
     try:
-        asyncio.run(serve(ApiServer(arguments.data_dir, arguments.host, arguments.port)))
+        asyncio.run(serve(ApiServer(arguments.data_dir, arguments.host, arguments.port), arguments.data_dir))
     except (DataDirError, ListenError) as error:
         print(f"error: {error}", file=sys.stderr)
         return 1

@@ -6,7 +6,7 @@ Owns authentication, routing and the last line of defence: whatever goes wrong, 
 from __future__ import annotations
 
 import asyncio
-import hmac
+from collections.abc import Callable
 
 import structlog
 from aiohttp import HttpVersion11, web
@@ -18,17 +18,14 @@ from standalone.apiserver.kinds.builtin import NAMESPACE
 from standalone.apiserver.kinds.namespace import FINALIZE
 from standalone.apiserver.path import ResourcePath, parse_path
 from standalone.apiserver.respond import respond_refusal
-from standalone.apiserver.security import names_loopback
 from standalone.apiserver.status import (
     ApiError,
     bad_request,
     body_too_large,
-    foreign_host,
     internal,
     method_not_allowed,
     no_such_path,
     object_too_large,
-    unauthorized,
 )
 from standalone.apiserver.target import Target
 from standalone.apiserver.verbs import Verbs
@@ -42,14 +39,16 @@ STATUS = "status"
 
 
 class Endpoint:
-    """Answers every request of one API; with a token only those that carry it, without one only those that name loopback."""
+    """Serves one API. `authenticate` runs before the body is read and raises ApiError to reject a request."""
 
-    def __init__(self, api: Api, token: str | None = None, answered: Answered | None = None) -> None:
+    def __init__(
+        self, api: Api, authenticate: Callable[[web.BaseRequest], None], answered: Answered | None = None
+    ) -> None:
         self._registry = api.registry
         self._documents = Documents(api.registry)
         self._verbs = Verbs(api, answered)
         api.store.listen(self._verbs.follow)
-        self._authorization = None if token is None else f"Bearer {token}".encode()
+        self._authenticate = authenticate
 
     def close(self) -> None:
         """End what would go on for ever."""
@@ -84,16 +83,6 @@ class Endpoint:
             return self._document(request)
         _check_fit(path, resource)
         return await self._verbs.run(request, Target(resource, path.namespace, path.name, path.subresource))
-
-    def _authenticate(self, request: web.BaseRequest) -> None:
-        if self._authorization is None:
-            host = request.headers.get("Host")
-            if host is not None and not names_loopback(host):
-                raise foreign_host(host)
-            return
-        given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
-        if not hmac.compare_digest(given, self._authorization):
-            raise unauthorized()
 
     def _document(self, request: web.BaseRequest) -> web.Response:
         document = self._documents.find(request.rel_url.path, request.headers.get("Accept", ""))

@@ -1,64 +1,69 @@
-"""Who may reach the API: on loopback everybody on this machine, beyond it only who has the token, and only by TLS.
-
-Web pages are nobody on this machine: on loopback a request has to name it.
-
-Owns this rule, the token and its file. The certificates are in `certificate`.
-"""
+"""Access control for the embedded API: TLS and a bearer token on every address, and no requests from web pages."""
 
 from __future__ import annotations
 
-import ipaddress
+import hmac
+import re
 import secrets
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from urllib.parse import urlsplit
 
-from standalone.apiserver.certificate import open_authority, server_context, write_private
+from aiohttp import web
+
+from kube.origin import origin_error
+from standalone.apiserver.certificate import open_authority, server_context, server_names
+from standalone.apiserver.status import ApiError, unauthorized
+from standalone.store.failure import DataDirUnusableError
+from standalone.store.permissions import restrict_to_owner, write_private
 
 TOKEN_BYTES = 32
 
 
 @dataclass(frozen=True, slots=True)
 class Security:
-    """What guards the API; all None on loopback."""
+    """The credentials of one API server. `names` are the DNS names and IP addresses in its certificate."""
 
-    token: str | None = None
-    ca_pem: bytes | None = None
-    tls: ssl.SSLContext | None = None
+    token: str = field(repr=False)
+    ca_pem: bytes
+    tls: ssl.SSLContext
+    names: frozenset[str]
+
+    def authenticate(self, request: web.BaseRequest) -> None:
+        """Check the headers of a request.
+
+        Raises:
+            ApiError: 403 for a request from a web page, even with the token; 401 for a missing or wrong token.
+        """
+        if message := origin_error(request, self.names):
+            raise ApiError(403, "Forbidden", message)
+        given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
+        if not hmac.compare_digest(given, f"Bearer {self.token}".encode()):
+            raise unauthorized()
 
 
 def security_for(host: str, data_dir: Path) -> Security:
-    """Guard an API that listens on `host`; token and authority are kept in `data_dir` and stay the same."""
-    if is_loopback(host):
-        return Security()
-    authority = open_authority(data_dir)
-    return Security(_token(data_dir / "token"), authority.pem, server_context(authority, data_dir, host))
+    """Load the token and CA from `data_dir`, creating them if needed, and issue a certificate for `host`.
 
-
-def is_loopback(host: str) -> bool:
-    """Whether only this machine can reach the address."""
-    if host == "localhost":
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
-
-
-def names_loopback(host_header: str) -> bool:
-    """Whether a Host header (RFC 9110 section 7.2) names this machine's loopback.
-
-    A page of a foreign site whose name was made to resolve to loopback (DNS rebinding) makes the browser send that name.
+    Raises:
+        DataDirUnusableError: A credential file is invalid or inaccessible.
     """
     try:
-        host = urlsplit(f"//{host_header}").hostname or ""
-    except ValueError:
-        return False
-    return is_loopback(host) or host.endswith(".localhost")
+        authority = open_authority(data_dir)
+        token = _load_token(data_dir / "token")
+    except OSError as error:
+        raise DataDirUnusableError(
+            f"cannot read {error.filename}: {error.strerror}; chown it to the user that runs dns-api"
+        ) from error
+    names = server_names(host)
+    return Security(token, authority.pem, server_context(authority, data_dir, names), names)
 
 
-def _token(path: Path) -> str:
+def _load_token(path: Path) -> str:
+    restrict_to_owner(path)
     if not path.exists():
         write_private(path, secrets.token_urlsafe(TOKEN_BYTES).encode())
-    return path.read_text().strip()
+    token = path.read_bytes().strip()
+    if not re.fullmatch(rb"[ -~]+", token):
+        raise DataDirUnusableError(f"{path} is empty or not printable ASCII; delete it to generate a new token")
+    return token.decode()

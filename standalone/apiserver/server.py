@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import ssl
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -18,6 +19,7 @@ from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http_parser import RawRequestMessage
 from aiohttp.web_protocol import RequestHandler
 
+from kube.access import Access, with_token
 from kube.http_listener import HttpLimits, HttpListener
 from standalone.apiserver.admission import Admission, Handler, Registration, operations
 from standalone.apiserver.answered import VERBS as ANSWERED_VERBS
@@ -55,7 +57,7 @@ class ApiServer:
         self._admission = Admission()
         self._answered = Answered()
         self._registry: Registry | None = None
-        self._security = Security()
+        self._security: Security | None = None
         self._store: Store | None = None
         self._endpoint: Endpoint | None = None
         self._listener: HttpListener | None = None
@@ -72,7 +74,7 @@ class ApiServer:
             await ensure_namespaces(api)
             self._start_cleaning(api)
             self._security = security_for(self._host, self._data_dir)
-            self._endpoint = Endpoint(api, self._security.token, self._answered)
+            self._endpoint = Endpoint(api, self._authenticate, self._answered)
             await self._listen(self._endpoint)
         except BaseException:
             await self.stop()
@@ -101,17 +103,19 @@ class ApiServer:
         """Where the API is; an unspecified address is reached by loopback."""
         host = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}.get(self._host, self._host)
         host = f"[{host}]" if ":" in host else host
-        return f"{'http' if self._security.tls is None else 'https'}://{host}:{self._port}"
+        return f"https://{host}:{self._port}"
 
     @property
-    def token(self) -> str | None:
-        """The bearer token that requests must carry; None on loopback."""
-        return self._security.token
+    def security(self) -> Security:
+        """The token and certificates, available once the server has started."""
+        if self._security is None:
+            raise RuntimeError("the API server has not started")
+        return self._security
 
-    @property
-    def ca_pem(self) -> bytes | None:
-        """The certificate that clients verify the server by; None when it does not use TLS."""
-        return self._security.ca_pem
+    def access(self) -> Access:
+        """Return the URL and credentials for a client in this process."""
+        context = ssl.create_default_context(cadata=self.security.ca_pem.decode())
+        return with_token(self.url, self.security.token, context)
 
     @property
     def writes(self) -> Counter[tuple[str, str]]:
@@ -158,6 +162,12 @@ class ApiServer:
         self._answered.register(resource, handler)
         self._registry.add(resource)
 
+    def _tls_context(self) -> ssl.SSLContext | None:
+        return self.security.tls
+
+    def _authenticate(self, request: web.BaseRequest) -> None:
+        self.security.authenticate(request)
+
     def _start_cleaning(self, api: Api) -> None:
         for cleaner in (Collector(api), NamespaceCleaner(api), DefinitionCleaner(api), EventExpiry(api)):
             api.store.listen(cleaner.follow)
@@ -165,7 +175,7 @@ class ApiServer:
             self._cleaning.append(asyncio.create_task(cleaner.run()))
 
     async def _listen(self, endpoint: Endpoint) -> None:
-        self._listener = HttpListener(endpoint.handle, HTTP_LIMITS, self._security.tls, request_factory=_request)
+        self._listener = HttpListener(endpoint.handle, HTTP_LIMITS, self._tls_context(), request_factory=_request)
         try:
             await self._listener.listen(self._host, self._port)
         except OSError as error:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from standalone.store.failure import DataDirUnusableError, DataDirVersionError, remedy_of
+from standalone.store.permissions import restrict_to_owner
 from standalone.store.record import Event, EventType, Key, Record, decode
 
 FORMAT_VERSION = 1
@@ -99,6 +100,8 @@ class Database:
         try:
             if not path.exists():
                 _create(path)
+            # SQLite creates its journals beside the symlink target, with the mode of the database file.
+            restrict_to_owner(*(Path(f"{path.resolve()}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")))
             connection = sqlite3.connect(path, timeout=LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
             try:
                 _prepare(connection, path)
@@ -234,6 +237,7 @@ def _create(path: Path) -> None:
     new = path.with_name(f"{path.name}.new")
     for remains in (new, new.with_name(f"{new.name}-journal")):
         remains.unlink(missing_ok=True)
+    new.touch(mode=0o600, exist_ok=False)
     connection = sqlite3.connect(new, isolation_level=None)
     try:
         connection.executescript(

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import base64
-import os
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
+
+from standalone.store.permissions import write_private
 
 NAME: Final = "dns-api"
 
@@ -25,8 +26,4 @@ def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token
         "contexts": [{"name": NAME, "context": {"cluster": NAME, "user": NAME}}],
         "current-context": NAME,
     }
-    temporary = path.with_suffix(".new")
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        yaml.safe_dump(content, file, sort_keys=False)
-    temporary.replace(path)
+    write_private(path, yaml.safe_dump(content, sort_keys=False).encode())

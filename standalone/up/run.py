@@ -16,11 +16,11 @@ from typing import Any, Final
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.manager import Manager, ManagerConfig
 from kube.client import Client
-from kube.config import connect
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from server.transfer.config import TransferConfig
 from standalone.apiserver.server import ApiServer
+from standalone.store.permissions import restrict_to_owner
 from standalone.up.announcement import Announcement, example
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.demo import demo_manifests
@@ -56,11 +56,11 @@ async def running(config: UpConfig, announcement: Announcement) -> AsyncIterator
         announcement.starting(f"API server on {config.data_dir}")
         api = await stack.enter_async_context(ApiServer(config.data_dir, *config.api))
         known = config.kubeconfig.exists()
-        write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.ca_pem, token=api.token)
+        write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.security.ca_pem, token=api.security.token)
         unless_started = stack.enter_context(ExitStack())
         if not known:
             unless_started.callback(config.kubeconfig.unlink, missing_ok=True)
-        client = await stack.enter_async_context(connect(config.kubeconfig))
+        client = await stack.enter_async_context(Client(api.access()))
         await install(client)
         announcement.starting("manager")
         await _start_manager(stack, client, api, config)
@@ -105,12 +105,14 @@ def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> N
 
 
 async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpConfig) -> NameServer:
+    snapshots = config.data_dir / "snapshots"
+    restrict_to_owner(snapshots)
     name_server = NameServer(
         ServerConfig(
             listen=(Address(*config.dns),),
             name=SERVER_NAME,
             client=client,
-            cache_dir=config.data_dir / "snapshots",
+            cache_dir=snapshots,
             http=(Address(*config.http),) if config.http is not None else (),
             transfer=TransferConfig(key_files=config.tsig_keys),
         )

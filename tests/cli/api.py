@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
-from kube.access import Access
 from kube.client import Client
+from kube.config import connect
 from kube.resource import ResourceRef
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
@@ -19,7 +20,7 @@ EVENTS = ResourceRef("", "v1", "events", "Event")
 class Api:
     """One API server, one request at a time."""
 
-    url: str
+    kubeconfig: Path
 
     def apply(self, ref: ResourceRef, manifest: dict[str, Any], *, manager: str = "test") -> None:
         self._do(lambda client: client.apply(ref, manifest, manager=manager, force=True))
@@ -35,7 +36,7 @@ class Api:
 
     def _do(self, request: Callable[[Client], Awaitable[object]]) -> None:
         async def send() -> None:
-            async with Client(Access(self.url)) as client:
+            async with connect(self.kubeconfig) as client:
                 await request(client)
 
         asyncio.run(send())

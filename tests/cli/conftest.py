@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-import yaml
 
 from tests.cli.api import Api
 from tests.cli.command import Cli, Process, started
@@ -47,7 +46,7 @@ def up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
 @pytest.fixture
 def api(up: Up) -> Api:
     """The running API, for what only another client can do."""
-    return Api(yaml.safe_load(up.kubeconfig.read_text(encoding="utf-8"))["clusters"][0]["cluster"]["server"])
+    return Api(up.kubeconfig)
 
 
 @pytest.fixture

@@ -201,7 +201,7 @@ def test_the_namespace_of_the_context_counts(up: Up, cli: Cli, namespace: str, t
 
 def test_a_configuration_for_the_library_works_too(up: Up, tmp_path: Path) -> None:
     content = yaml.safe_load(up.kubeconfig.read_text(encoding="utf-8"))
-    (tmp_path / "token").write_text("any", encoding="utf-8")
+    (tmp_path / "token").write_text(content["users"][0]["user"]["token"], encoding="utf-8")
     content["users"][0]["user"] = {"tokenFile": str(tmp_path / "token")}
     path = tmp_path / "k"
     path.write_text(yaml.safe_dump(content), encoding="utf-8")

@@ -90,9 +90,12 @@ def test_the_example_of_make_run_is_served(tmp_path: Path, environment: dict[str
         assert process.ended() == 0
 
 
-def test_an_api_for_the_network_wants_its_kubeconfig(tmp_path: Path, environment: dict[str, str]) -> None:
+@pytest.mark.parametrize("address", ["127.0.0.1:0", "0.0.0.0:0"])
+def test_the_cli_needs_the_token_and_ca_from_the_kubeconfig(
+    tmp_path: Path, address: str, environment: dict[str, str]
+) -> None:
     path = tmp_path / "d/kubeconfig"
-    words = ["--data-dir", str(tmp_path / "d"), "--api", "0.0.0.0:0"]
+    words = ["--data-dir", str(tmp_path / "d"), "--api", address]
     with running(*words, environment=environment) as process:
         process.stdout.until("Stop with Ctrl-C.")
         cli = Cli({"KUBECONFIG": str(path)})

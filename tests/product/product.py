@@ -39,7 +39,7 @@ class Product:
 
     @property
     def api_url(self) -> str:
-        return f"http://127.0.0.1:{self.api_port}"
+        return f"https://127.0.0.1:{self.api_port}"
 
     @property
     def pid(self) -> int:

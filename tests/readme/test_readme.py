@@ -73,7 +73,7 @@ def settled(text: str) -> list[str]:
 def test_the_start_prints_what_the_readme_shows(running: Running) -> None:
     (shown,) = blocks("text")
     printed = running.printed.replace(str(running.kubeconfig.parent), ".dns-api")
-    printed = re.sub(r"(API +http://127\.0\.0\.1):\d+", r"\1:6443", printed)
+    printed = re.sub(r"(API +https://127\.0\.0\.1):\d+", r"\1:6443", printed)
     printed = printed.replace(f"127.0.0.1:{running.dns_port}", "127.0.0.1:5353")
     printed = printed.replace(f"-p {running.dns_port} ", "-p 5353 ")
     assert printed == shown

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import io
 import os
+import ssl
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 import aiohttp
@@ -45,6 +47,14 @@ class Reply:
         assert self.body["code"] == code
         message: str = self.body["message"]
         return message
+
+
+def authenticated_session(data_dir: Path) -> aiohttp.ClientSession:
+    """Return a session that trusts the CA of a data directory and sends its token."""
+    context = ssl.create_default_context(cafile=data_dir / "ca.crt")
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # The default since Python 3.13.
+    headers = {"Authorization": f"Bearer {(data_dir / 'token').read_text()}"}
+    return aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=context), headers=headers)
 
 
 class Stream:

@@ -14,7 +14,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from tests.standalone.rest import TIMEOUT_S, Rest
+from tests.standalone.rest import TIMEOUT_S, Rest, authenticated_session
 from tests.standalone.widget import config_map, config_maps
 
 WRITERS = 8
@@ -29,7 +29,7 @@ async def server(data_dir: Path) -> AsyncIterator[tuple[Rest, asyncio.subprocess
     try:
         assert process.stdout is not None
         url = (await asyncio.wait_for(process.stdout.readline(), TIMEOUT_S)).decode().strip()
-        async with aiohttp.ClientSession() as session:
+        async with authenticated_session(data_dir) as session:
             yield Rest(session, url), process
     finally:
         if process.returncode is None:

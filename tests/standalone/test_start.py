@@ -196,7 +196,7 @@ async def test_a_store_that_was_not_made_to_the_end_is_made_anew(tmp_path: Path)
         (tmp_path / name).write_bytes(b"half a store")
     async with running(tmp_path) as rest:
         (await rest.post(config_maps("default"), config_map("a"))).ok()
-    assert sorted(os.listdir(tmp_path)) == ["lock", "objects.sqlite"]
+    assert [name for name in os.listdir(tmp_path) if name.startswith("objects")] == ["objects.sqlite"]
 
 
 async def test_a_file_with_broken_pages_is_refused_with_what_to_do(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import ssl
 import sys
 import urllib.request
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -18,6 +19,7 @@ from controllers.api.group import ENDPOINT_SLICES, NAMESPACES
 from kube.client import Client
 from kube.config import connect
 from kube.lease import LEASES
+from standalone.apiserver.security import security_for
 from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from standalone.up.install import announce_server, install
 from standalone.up.kubeconfig import write_kubeconfig
@@ -43,8 +45,9 @@ class Embedded:
     def __init__(self, folder: Path, module: str) -> None:
         self._folder = folder
         self.port = free_port()
-        self.kubeconfig = folder / "kubeconfig"
-        write_kubeconfig(self.kubeconfig, self._url(self.port))
+        (folder / "data").mkdir(exist_ok=True)
+        self._security = security_for(self.address, folder / "data")
+        self.kubeconfig = self._kubeconfig_by("admin", None)
         words = [sys.executable, "-m", module, "--data-dir", str(folder / "data"), "--port", str(self.port)]
         self._program = Program(words, folder / "api.log")
 
@@ -75,17 +78,20 @@ class Embedded:
 
     def _kubeconfig_by(self, name: str, port: int | None) -> Path:
         path = self._folder / f"{name}.kubeconfig"
-        write_kubeconfig(path, self._url(port or self.port))
+        write_kubeconfig(path, self._url(port or self.port), ca_pem=self._security.ca_pem, token=self._security.token)
         return path
 
     def _answers(self) -> bool:
-        with suppress(OSError), urllib.request.urlopen(f"{self._url(self.port)}/readyz", timeout=5) as reply:
+        headers = {"Authorization": f"Bearer {self._security.token}"}
+        request = urllib.request.Request(f"{self._url(self.port)}/readyz", headers=headers)
+        context = ssl.create_default_context(cadata=self._security.ca_pem.decode())
+        with suppress(OSError), urllib.request.urlopen(request, timeout=5, context=context) as reply:
             return bool(reply.status == 200)
         return False
 
     @staticmethod
     def _url(port: int) -> str:
-        return f"http://127.0.0.1:{port}"
+        return f"https://127.0.0.1:{port}"
 
 
 class Real:

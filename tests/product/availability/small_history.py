@@ -18,4 +18,4 @@ if __name__ == "__main__":
     parser.add_argument("--port", type=int, required=True)
     arguments = parser.parse_args()
     limits = Limits(history_events=EVENTS, compact_every_events=50)
-    asyncio.run(serve(ApiServer(arguments.data_dir, port=arguments.port, limits=limits)))
+    asyncio.run(serve(ApiServer(arguments.data_dir, port=arguments.port, limits=limits), arguments.data_dir))

@@ -18,18 +18,11 @@ from pathlib import Path
 import pytest
 
 from standalone.apiserver.server import ApiServer
+from standalone.up.kubeconfig import write_kubeconfig
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import DEFINITION
 
 TARGET = os.environ.get("KUBE_TARGET")
-_KUBECONFIG = """\
-apiVersion: v1
-kind: Config
-clusters: [{name: test, cluster: {server: "%s"}}]
-users: [{name: test, user: {}}]
-contexts: [{name: test, context: {cluster: test, user: test}}]
-current-context: test
-"""
 _run = secrets.token_hex(3)
 _counter = itertools.count(1)
 
@@ -42,16 +35,19 @@ def bin_dir() -> Path:
 
 @pytest.fixture(scope="session")
 def kubeconfig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """How the server is reached: no credentials for the embedded one, whatever KUBE_TARGET says for another."""
+    """The kubeconfig of the embedded server, or the one that KUBE_TARGET names."""
     if TARGET is not None:
         yield Path(TARGET).read_text()
         return
-    with _embedded_server(tmp_path_factory.mktemp("api-server")) as url:
-        yield _KUBECONFIG % url
+    data_dir = tmp_path_factory.mktemp("api-server")
+    with _embedded_server(data_dir) as server:
+        path = data_dir / "kubeconfig"
+        write_kubeconfig(path, server.url, ca_pem=server.security.ca_pem, token=server.security.token)
+        yield path.read_text()
 
 
 @contextmanager
-def _embedded_server(data_dir: Path) -> Iterator[str]:
+def _embedded_server(data_dir: Path) -> Iterator[ApiServer]:
     """A running server. It has a thread of its own because the tests block on the programs they run."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="api-server", daemon=True)
@@ -59,7 +55,7 @@ def _embedded_server(data_dir: Path) -> Iterator[str]:
     server = ApiServer(data_dir)
     try:
         asyncio.run_coroutine_threadsafe(server.start(), loop).result(30)
-        yield server.url
+        yield server
         asyncio.run_coroutine_threadsafe(server.stop(), loop).result(30)
     finally:
         loop.call_soon_threadsafe(loop.stop)
