@@ -1,0 +1,27 @@
+"""Every claim in the threat model names a test that exists."""
+
+from __future__ import annotations
+
+import re
+
+from tests.rules.source import ROOT
+
+PAGE = ROOT / "docs/security.md"
+REFERENCE = re.compile(r"([\w/.]+\.py)::(\w+)")
+
+
+def test_every_named_test_exists() -> None:
+    references = REFERENCE.findall(PAGE.read_text(encoding="utf-8"))
+    assert references
+    missing = [
+        f"{path}::{name}"
+        for path, name in references
+        if not (ROOT / path).is_file() or f"def {name}(" not in (ROOT / path).read_text(encoding="utf-8")
+    ]
+    assert missing == []
+
+
+def test_every_claim_names_a_test() -> None:
+    tables = re.findall(r"^\| Claim \|.*\n.*\n((?:\|.*\n)*)", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    assert tables
+    assert [row for table in tables for row in table.splitlines() if not REFERENCE.search(row)] == []
