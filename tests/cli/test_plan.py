@@ -15,12 +15,12 @@ from cli.objects.submission import FIELD_MANAGER
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.access import Access
 from kube.client import Client
-from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cli.api import Api
 from tests.cli.command import Cli, finished
 from tests.cli.manifest import config_map, record_set, text, zone, zone_class
+from tests.standalone.insecure import InsecureApiServer
 
 NO_CHANGE, REFUSED, CHANGED = 0, 1, 2
 
@@ -322,7 +322,7 @@ async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
     manifests = [zone_class(), zone("example.test"), record_set("www"), record_set("bad", ttl=0)]
     file = tmp_path / "all.yaml"
     file.write_text(text(*manifests, record_set("new", namespace="default")), encoding="utf-8")
-    async with ApiServer(tmp_path / "data") as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(tmp_path / "data") as api, Client(Access(api.url)) as client:
         await install(client)
         for ref, each in zip((ZONE_CLASSES, ZONES, RECORD_SETS), manifests, strict=False):
             own = copy.deepcopy(each)

@@ -27,7 +27,7 @@ from kube.access import Access
 from kube.client import Client
 from kube.errors import NotFound
 from kube.resource import ResourceRef
-from standalone.apiserver.server import ApiServer
+from tests.standalone.insecure import InsecureApiServer
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
@@ -362,7 +362,7 @@ async def test_the_objects_of_a_zone_are_found_in_every_namespace(tmp_path: Path
     others = [address("other", of="y", namespace="default"), address("stranger", namespace="team")]
     manifests = [zone(namespace="default"), address("near", namespace="default"), far, *others]
     manifests.append(zone_class() | {"metadata": {"name": "c", "namespace": "default"}})
-    async with ApiServer(tmp_path) as server, Client(Access(url=server.url)) as client:
+    async with InsecureApiServer(tmp_path) as server, Client(Access(url=server.url)) as client:
         for definition in definitions():
             await client.create(DEFINITIONS, definition)
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}})

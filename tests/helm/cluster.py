@@ -32,6 +32,7 @@ from tests.helm.gate import Gate, own_loop, write_kubeconfig
 from tests.helm.place import BIN, NAMESPACE
 from tests.helm.rights import Right, rights_of
 from tests.product.product import free_port
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 
 SETTINGS = (*only(*PROVIDERS), "manager.log.level=debug")
@@ -91,7 +92,7 @@ def running(folder: Path) -> Iterator[Cluster]:
 
         stack.callback(lambda: asyncio.run_coroutine_threadsafe(parts.aclose(), loop).result(30))
         stack.enter_context(serving(fake_aws))
-        api: ApiServer = run(lambda: ApiServer(folder / "data"))
+        api: ApiServer = run(lambda: InsecureApiServer(folder / "data"))
         conversions = [ConversionApi(each.endpoint) for each in REGISTRATIONS if each.endpoint is not None]
         loop.call_soon_threadsafe(serve_conversions, api, conversions)
         manager_gate, server_gate = (

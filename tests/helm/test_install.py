@@ -19,12 +19,12 @@ import pytest
 import yaml
 
 from standalone.apiserver.kinds.builtin import BUILT_IN
-from standalone.apiserver.server import ApiServer
 from standalone.resource import Resource
 from tests.helm.chart import EVERYTHING, NOTHING, PROVIDERS, Manifest, names, only, render
 from tests.helm.gate import own_loop
 from tests.helm.place import BIN, CHART, KUSTOMIZE, NAMESPACE
 from tests.helm.test_consistency import ROWS, rendered
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
@@ -83,7 +83,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]
         return
     with pytest.MonkeyPatch.context() as patch, own_loop() as loop:
         patch.setattr("standalone.registry.BUILT_IN", (*BUILT_IN, *(further_kind(*each) for each in FURTHER)))
-        api = ApiServer(tmp_path_factory.mktemp("api"))
+        api = InsecureApiServer(tmp_path_factory.mktemp("api"))
         asyncio.run_coroutine_threadsafe(api.start(), loop).result(30)
         yield api.url, ""
         asyncio.run_coroutine_threadsafe(api.stop(), loop).result(30)

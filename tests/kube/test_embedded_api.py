@@ -29,6 +29,7 @@ from kube.object import ObjectKey, ObjectMeta, ObjectReference
 from kube.resource import ResourceRef
 from kube.watch import WatchType
 from standalone.apiserver.server import ApiServer
+from tests.standalone.insecure import InsecureApiServer
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
 DEFINITIONS = ResourceRef(
@@ -72,7 +73,7 @@ DEFINITION: dict[str, Any] = {
 
 @pytest.fixture
 async def server(tmp_path: Path) -> AsyncIterator[ApiServer]:
-    async with ApiServer(tmp_path) as running:
+    async with InsecureApiServer(tmp_path) as running:
         yield running
 
 
@@ -212,7 +213,7 @@ async def test_watch(client: Client) -> None:
 
 
 async def test_informer_follows_through_a_restart(tmp_path: Path) -> None:
-    first = ApiServer(tmp_path)
+    first = InsecureApiServer(tmp_path)
     await first.start()
     port = first.port
     async with Client(Access(first.url)) as client:
@@ -222,7 +223,7 @@ async def test_informer_follows_through_a_restart(tmp_path: Path) -> None:
             await client.create(CONFIG_MAPS, config("b"))
             await until(lambda: holds(lambda: len(informer) == 2))
             await first.stop()
-            async with ApiServer(tmp_path, port=port):
+            async with InsecureApiServer(tmp_path, port=port):
                 await until(lambda: client.create(CONFIG_MAPS, config("c")))
                 await client.delete(CONFIG_MAPS, namespace="default", name="a")
                 await until(lambda: holds(lambda: {key.name for key, _ in informer.items()} == {"b", "c"}))

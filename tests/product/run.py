@@ -9,11 +9,11 @@ from pathlib import Path
 
 from kube.access import Access
 from kube.client import Client
-from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.cluster.control_plane import programs
 from tests.cluster.product import ClusterProduct
 from tests.product.product import Product
+from tests.standalone.insecure import InsecureApiServer
 
 Before = Callable[[Client], Awaitable[None]]
 
@@ -39,6 +39,6 @@ def running(folder: Path, *options: str, before: Before | None = None) -> Iterat
 
 
 async def _write(data_dir: Path, before: Before) -> None:
-    async with ApiServer(data_dir) as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(data_dir) as api, Client(Access(api.url)) as client:
         await install(client)
         await before(client)

@@ -15,10 +15,10 @@ from kube.resource import ResourceRef
 from server.app import NameServer
 from server.config import ServerConfig
 from server.hosted.object import HOSTED_ZONES
-from standalone.apiserver.server import ApiServer
 from tests.server.hosted_api import NAMESPACE, a, manifest, paged
 from tests.server.process import ROOT
 from tests.server.running import ANY_PORT, becomes, running, until
+from tests.standalone.insecure import InsecureApiServer
 
 NAMESPACES = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
 DEFINITIONS = ResourceRef(
@@ -31,7 +31,7 @@ DEFINITION_FILE = ROOT / "crds" / "hostedzones.hosted.dns.appthrust.io.yaml"
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
     """A client of a server that serves HostedZones."""
     definition = yaml.safe_load(DEFINITION_FILE.read_text())
-    async with ApiServer(tmp_path / "api") as api, Client(Access(api.url), field_manager="manager") as opened:
+    async with InsecureApiServer(tmp_path / "api") as api, Client(Access(api.url), field_manager="manager") as opened:
         await opened.create(DEFINITIONS, definition)
         await opened.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
         yield opened

@@ -15,6 +15,7 @@ import aiohttp
 import pytest
 
 from standalone.apiserver.server import ApiServer
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest import Reply, Rest
 from tests.standalone.widget import DEFINITIONS, NAMESPACES, Widgets
 
@@ -28,7 +29,7 @@ async def embedded(tmp_path: Path) -> AsyncIterator[ApiServer | None]:
     if REAL_URL:
         yield None
         return
-    async with ApiServer(tmp_path / "data") as started:
+    async with InsecureApiServer(tmp_path / "data") as started:
         yield started
 
 

@@ -13,6 +13,7 @@ from kube.access import Access
 from kube.client import Client
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
+from tests.standalone.insecure import InsecureApiServer
 
 Install = Callable[[Client], Awaitable[None]]
 _installations: dict[Install, Path] = {}
@@ -24,13 +25,13 @@ async def installed(data_dir: Path, how: Install = install) -> AsyncIterator[Api
     if how not in _installations:
         _installations[how] = await _installation(how)
     shutil.copytree(_installations[how], data_dir, dirs_exist_ok=True)
-    async with ApiServer(data_dir) as api:
+    async with InsecureApiServer(data_dir) as api:
         yield api
 
 
 async def _installation(how: Install) -> Path:
     folder = Path(tempfile.mkdtemp(prefix="dns-api-installation-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
-    async with ApiServer(folder) as api, Client(Access(api.url), field_manager="test") as client:
+    async with InsecureApiServer(folder) as api, Client(Access(api.url), field_manager="test") as client:
         await how(client)
     return folder

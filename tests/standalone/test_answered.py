@@ -13,7 +13,7 @@ from kube.client import Client
 from kube.discovery import Discovery
 from kube.errors import BadRequest, Invalid, KubeError, ResourceNotServed
 from kube.resource import ResourceRef
-from standalone.apiserver.server import ApiServer
+from tests.standalone.insecure import InsecureApiServer
 
 SUMS = ResourceRef("sums.test", "v1", "sums", "Sum", namespaced=False)
 SCHEMA = {
@@ -39,7 +39,7 @@ def add(obj: Mapping[str, Any]) -> dict[str, Any]:
 
 @pytest.fixture
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
-    async with ApiServer(tmp_path) as server, Client(Access(server.url)) as client:
+    async with InsecureApiServer(tmp_path) as server, Client(Access(server.url)) as client:
         server.register_answered(SUMS.group, SUMS.version, SUMS.plural, SUMS.kind, SCHEMA, add)
         yield client
 

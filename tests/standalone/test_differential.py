@@ -17,8 +17,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from standalone.apiserver.server import ApiServer
 from tests.cluster.control_plane import programs, running
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, Reply, Rest
 from tests.standalone.widget import DEFINITIONS, Widgets
 
@@ -41,7 +41,7 @@ async def both(tmp_path: Path) -> AsyncIterator[tuple[Rest, Rest]]:
     """A real API and an embedded one."""
     with running(programs() or tmp_path, tmp_path) as plane:
         async with (
-            ApiServer(tmp_path / "data") as server,
+            InsecureApiServer(tmp_path / "data") as server,
             client(plane.url, plane.token) as real,
             client(server.url, "") as embedded,
         ):

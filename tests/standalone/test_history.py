@@ -18,6 +18,7 @@ from standalone.apiserver.server import ApiServer
 from standalone.apiserver.target import Target
 from standalone.store import subscription
 from standalone.store.limits import Limits
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest import Rest
 from tests.standalone.widget import config_map, config_maps
 
@@ -28,7 +29,7 @@ PATH = config_maps("default")
 async def forgetful(tmp_path: Path) -> AsyncIterator[Rest]:
     """A server that keeps ten events."""
     async with (
-        ApiServer(tmp_path, limits=Limits(history_events=10, compact_every_events=10)) as server,
+        InsecureApiServer(tmp_path, limits=Limits(history_events=10, compact_every_events=10)) as server,
         aiohttp.ClientSession() as session,
     ):
         yield Rest(session, server.url)
@@ -51,7 +52,7 @@ async def test_a_watch_from_before_the_history_is_told_so_in_the_stream(forgetfu
 async def test_a_client_of_a_store_that_is_gone_is_told_so_however_much_was_written_since(tmp_path: Path) -> None:
     versions = []
     for place in ("first", "second"):
-        async with ApiServer(tmp_path / place) as server, aiohttp.ClientSession() as session:
+        async with InsecureApiServer(tmp_path / place) as server, aiohttp.ClientSession() as session:
             rest = Rest(session, server.url)
             await _write(rest, 60)
             versions.append((await rest.get(PATH)).ok()["metadata"]["resourceVersion"])
@@ -85,9 +86,9 @@ async def test_a_version_that_is_yet_to_come_is_refused(forgetful: Rest, query: 
 
 async def test_the_history_on_disk_is_cut_too(tmp_path: Path) -> None:
     limits = Limits(history_events=10, compact_every_events=10)
-    async with ApiServer(tmp_path, limits=limits) as server, aiohttp.ClientSession() as session:
+    async with InsecureApiServer(tmp_path, limits=limits) as server, aiohttp.ClientSession() as session:
         await _write(Rest(session, server.url), 200)
-    async with ApiServer(tmp_path) as server, aiohttp.ClientSession() as session:
+    async with InsecureApiServer(tmp_path) as server, aiohttp.ClientSession() as session:
         rest = Rest(session, server.url)
         items = (await rest.get(PATH)).ok()["items"]
         assert {item["metadata"]["name"]: item["data"]["count"] for item in items} == {

@@ -14,20 +14,21 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from standalone.apiserver.server import ApiServer, ListenError
+from standalone.apiserver.server import ListenError
 from standalone.store.directory import DataDir
 from standalone.store.failure import (
     DataDirInUseError,
     DataDirUnusableError,
     DataDirVersionError,
 )
+from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest import Rest
 from tests.standalone.widget import DEFINITIONS, NAMESPACES, Widgets, config_map, config_maps
 
 
 @asynccontextmanager
 async def running(data_dir: Path) -> AsyncIterator[Rest]:
-    async with ApiServer(data_dir) as server, aiohttp.ClientSession() as session:
+    async with InsecureApiServer(data_dir) as server, aiohttp.ClientSession() as session:
         yield Rest(session, server.url)
 
 
@@ -79,21 +80,21 @@ async def test_work_left_undone_is_done_after_a_restart(tmp_path: Path) -> None:
 
 
 async def test_a_data_directory_is_used_by_one_process(tmp_path: Path) -> None:
-    async with ApiServer(tmp_path):
+    async with InsecureApiServer(tmp_path):
         with pytest.raises(DataDirInUseError, match=rf"is in use by process {os.getpid()}; stop it or choose another"):
-            await ApiServer(tmp_path).start()
-    async with ApiServer(tmp_path):
+            await InsecureApiServer(tmp_path).start()
+    async with InsecureApiServer(tmp_path):
         pass
 
 
 async def test_a_data_directory_of_another_format_is_refused(tmp_path: Path) -> None:
-    async with ApiServer(tmp_path):
+    async with InsecureApiServer(tmp_path):
         pass
     with sqlite3.connect(tmp_path / "objects.sqlite") as database:
         database.execute("UPDATE meta SET value = 99 WHERE name = 'format'")
     database.close()
     with pytest.raises(DataDirVersionError, match=r"has format 99, this program reads format 1; run the version"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_file_of_another_program_is_refused(tmp_path: Path) -> None:
@@ -101,13 +102,13 @@ async def test_a_file_of_another_program_is_refused(tmp_path: Path) -> None:
         database.execute("CREATE TABLE other (a)")
     database.close()
     with pytest.raises(DataDirUnusableError, match="is an SQLite file of another program"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_file_that_is_no_database_is_refused(tmp_path: Path) -> None:
     (tmp_path / "objects.sqlite").write_bytes(b"not a database at all" * 100)
     with pytest.raises(DataDirUnusableError, match="cannot be opened as a store: file is not a database"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 @pytest.mark.parametrize(
@@ -128,7 +129,7 @@ async def test_a_damaged_file_is_refused_with_what_to_do(tmp_path: Path, damage:
         database.execute(damage)
     database.close()
     with pytest.raises(DataDirUnusableError, match=r"cannot be opened as a store: .*; "):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_file_that_lost_its_content_is_not_an_empty_store(tmp_path: Path) -> None:
@@ -140,14 +141,14 @@ async def test_a_file_that_lost_its_content_is_not_an_empty_store(tmp_path: Path
         with pytest.raises(
             DataDirUnusableError, match=rf"{file} has lost its content: .*; move objects.sqlite, objects.sqlite-wal and"
         ):
-            await ApiServer(tmp_path).start()
+            await InsecureApiServer(tmp_path).start()
     assert file.stat().st_size == 0
     (tmp_path / "objects.sqlite-wal").write_bytes(b"rest")
     file.unlink()
     with pytest.raises(
         DataDirUnusableError, match=rf"{file} is missing, but its journal objects.sqlite-wal is there; move"
     ):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
     (tmp_path / "objects.sqlite-wal").unlink()
     async with running(tmp_path) as rest:
         assert not (await rest.get(config_maps("default"))).ok()["items"]
@@ -157,7 +158,7 @@ async def test_a_link_that_leads_nowhere_is_not_an_empty_store(tmp_path: Path) -
     file = tmp_path / "objects.sqlite"
     file.symlink_to(tmp_path / "absent" / "objects.sqlite")
     with pytest.raises(DataDirUnusableError, match=rf"{file} leads to {tmp_path}/absent/objects.sqlite, where nothing"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
     assert file.is_symlink()
 
 
@@ -166,13 +167,13 @@ async def test_a_file_without_the_journal_that_held_its_tables_is_told_as_such(t
     sqlite3.connect(file).execute("PRAGMA journal_mode = WAL").connection.close()
     assert file.stat().st_size
     with pytest.raises(DataDirUnusableError, match=rf"{file} has lost its content: .*; move objects.sqlite, "):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_new_store_that_cannot_get_its_name_is_told_with_a_remedy_that_keeps_data(tmp_path: Path) -> None:
     (tmp_path / "objects.sqlite.new").mkdir()
     with pytest.raises(DataDirUnusableError, match="make it readable and writable or choose another --data-dir"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_disk_that_takes_nothing_is_told_at_the_start_and_can_be_read(tmp_path: Path) -> None:
@@ -184,10 +185,10 @@ async def test_a_disk_that_takes_nothing_is_told_at_the_start_and_can_be_read(tm
     try:
         DataDir.open(old).close()
         with pytest.raises(DataDirUnusableError, match=r"cannot be opened as a store: .*; look after the disk"):
-            await ApiServer(new).start()
+            await InsecureApiServer(new).start()
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
-    async with ApiServer(new):
+    async with InsecureApiServer(new):
         pass
 
 
@@ -210,22 +211,22 @@ async def test_a_file_with_broken_pages_is_refused_with_what_to_do(tmp_path: Pat
     with pytest.raises(
         DataDirUnusableError, match=r"malformed; move objects.sqlite, .* away, then put an undamaged copy"
     ):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_path_that_is_a_file_is_refused(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(DataDirUnusableError, match=r"cannot be used: .*; choose a writable directory with --data-dir"):
-        await ApiServer(tmp_path / "file").start()
+        await InsecureApiServer(tmp_path / "file").start()
     with pytest.raises(DataDirUnusableError, match="cannot be used: Not a directory"):
-        await ApiServer(tmp_path / "file" / "below").start()
+        await InsecureApiServer(tmp_path / "file" / "below").start()
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may write everywhere")
 async def test_a_directory_that_is_not_writable_is_refused(tmp_path: Path) -> None:
     os.chmod(tmp_path, 0o500)
     with pytest.raises(DataDirUnusableError, match="cannot be used: Permission denied"):
-        await ApiServer(tmp_path).start()
+        await InsecureApiServer(tmp_path).start()
 
 
 async def test_a_port_in_use_is_refused_and_the_directory_is_free_again(tmp_path: Path) -> None:
@@ -235,15 +236,15 @@ async def test_a_port_in_use_is_refused_and_the_directory_is_free_again(tmp_path
         port = taken.getsockname()[1]
         message = f"address 127.0.0.1:{port} is in use by another program; choose another one with --api"
         with pytest.raises(ListenError, match=message):
-            await ApiServer(tmp_path, port=port).start()
-    async with ApiServer(tmp_path):
+            await InsecureApiServer(tmp_path, port=port).start()
+    async with InsecureApiServer(tmp_path):
         pass
 
 
 async def test_stopping_ends_watches_and_finishes_writes(tmp_path: Path) -> None:
     path = config_maps("default")
     async with aiohttp.ClientSession() as session:
-        server = ApiServer(tmp_path)
+        server = InsecureApiServer(tmp_path)
         await server.start()
         rest = Rest(session, server.url)
         start = (await rest.get(path)).ok()["metadata"]["resourceVersion"]

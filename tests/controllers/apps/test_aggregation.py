@@ -24,8 +24,8 @@ from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
 from controllers.providers.route53.endpoint import ENDPOINT as ROUTE53
 from kube.access import Access
 from kube.client import Client
-from standalone.apiserver.server import ApiServer
 from tests.controllers.core.admission.authority import Authority, ServingPair
+from tests.standalone.insecure import InsecureApiServer
 
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
 PATH = f"{GROUP}/v1alpha1/endpointrecordsetconversions"
@@ -58,7 +58,7 @@ class Cluster:
         pair = ServingPair(self.folder)
         self.serving.write(pair, serial=2)
         certificate = ServingCertificate(pair.certificate, pair.key)
-        api = await self._stack.enter_async_context(ApiServer(self.folder / "data"))
+        api = await self._stack.enter_async_context(InsecureApiServer(self.folder / "data"))
         self.client = await self._stack.enter_async_context(Client(Access(api.url)))
         informer = front_proxy_informer(self.client)
         trust(informer, certificate.ask_clients)

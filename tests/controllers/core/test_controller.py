@@ -30,8 +30,8 @@ from kube.informer import Informer
 from kube.object import ObjectKey, ObjectMeta, ObjectReference
 from kube.resource import ResourceRef
 from kube.timestamp import utc_now
-from standalone.apiserver.server import ApiServer
 from tests.controllers.core.build import PROVIDER, condition
+from tests.standalone.insecure import InsecureApiServer
 
 ZONE, CLAIM = ObjectKey("default", "zone"), ObjectKey("default", "www")
 DEFINITIONS = ResourceRef(
@@ -152,7 +152,7 @@ class Bench:
 
 @pytest.fixture
 async def bench(tmp_path: Path) -> AsyncIterator[Bench]:
-    async with ApiServer(tmp_path) as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(tmp_path) as api, Client(Access(api.url)) as client:
         for definition in custom_resource_definitions():
             await client.create(DEFINITIONS, definition)
         await _until_served(client)

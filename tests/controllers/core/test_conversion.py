@@ -27,10 +27,10 @@ from kube.errors import NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.object import ObjectMeta
 from kube.resource import ResourceRef
-from standalone.apiserver.server import ApiServer
 from tests.controllers.core.admission.authority import Authority
 from tests.controllers.core.build import PROVIDER, TYPES, condition, schema
 from tests.controllers.core.conversion.webhook import ConversionServer, LocalResolver, failure, never, uid_of
+from tests.standalone.insecure import InsecureApiServer
 
 DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
@@ -136,7 +136,7 @@ def authority() -> Authority:
 async def world(tmp_path: Path, authority: Authority) -> AsyncIterator[World]:
     (tmp_path / "tls").mkdir()
     async with (
-        ApiServer(tmp_path / "api") as api,
+        InsecureApiServer(tmp_path / "api") as api,
         Client(Access(api.url)) as client,
         ConversionServer(authority, tmp_path / "tls") as webhook,
     ):

@@ -12,15 +12,15 @@ from kube.access import Access
 from kube.client import Client
 from kube.errors import NotFound
 from kube.resource import ResourceRef
-from standalone.apiserver.server import ApiServer
 from standalone.up.manifest_source import ManifestError, ManifestSource, Problem, files_below, read
+from tests.standalone.insecure import InsecureApiServer
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
 
 
 @pytest.fixture
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
-    async with ApiServer(tmp_path / "api") as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(tmp_path / "api") as api, Client(Access(api.url)) as client:
         yield client
 
 

@@ -16,9 +16,9 @@ from controllers.core.withdrawal.projector import write_status_of
 from kube.access import Access
 from kube.client import Client
 from kube.errors import KubeError
-from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.controllers.core import build
+from tests.standalone.insecure import InsecureApiServer
 
 SPEC = {
     "zoneRef": {"name": "example"},
@@ -46,7 +46,7 @@ def test_a_replacement_names_what_is_not_there_any_more() -> None:
 
 
 async def test_a_claim_of_the_same_name_gets_nothing_of_what_was_decided_for_the_former_one(tmp_path: Path) -> None:
-    async with ApiServer(tmp_path) as api, Client(Access(api.url), field_manager="test") as client:
+    async with InsecureApiServer(tmp_path) as api, Client(Access(api.url), field_manager="test") as client:
         await install(client)
         former = parse_record_withdrawal(await client.create(RECORD_WITHDRAWALS, CLAIM))
         await write_status_of(client, RECORD_WITHDRAWALS, former.meta, GOOD)

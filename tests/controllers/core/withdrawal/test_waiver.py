@@ -28,11 +28,11 @@ from kube.client import Client
 from kube.resource import ResourceRef
 from kube.store import Change
 from kube.transport import REQUESTS
-from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import waiver, withdrawal
 from tests.kube.virtual_loop import eventually
+from tests.standalone.insecure import InsecureApiServer
 
 
 def test_a_waiver_that_names_its_claim_exactly_is_accepted() -> None:
@@ -87,7 +87,7 @@ async def test_a_waiver_follows_its_claim_and_is_left_alone_when_nothing_is_diff
     spec = withdrawal().spec.dump()
     claim = _manifest(RECORD_WITHDRAWALS, "old-ip", spec, **{ADDRESS_LABEL: address_label(spec["address"])})
 
-    async with ApiServer(tmp_path) as api, Client(Access(api.url)) as client, asyncio.TaskGroup() as tasks:
+    async with InsecureApiServer(tmp_path) as api, Client(Access(api.url)) as client, asyncio.TaskGroup() as tasks:
         await install(client)
         informers = WithdrawalInformers.over(client)
         informers.register_indexes()

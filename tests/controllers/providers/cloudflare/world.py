@@ -31,9 +31,9 @@ from kube.errors import NotFound
 from kube.informer import Informer
 from kube.object import ObjectKey
 from kube.resource import ResourceRef
-from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.standalone.insecure import InsecureApiServer
 
 SYSTEM = "dns-api-system"
 TEAM = "team"
@@ -61,7 +61,7 @@ Object = dict[str, Any]
 
 async def prepare(folder: Path) -> None:
     """Leave the data of an API in a folder, with everything installed and the team's namespace."""
-    async with ApiServer(folder) as api, Client(Access(api.url), field_manager="test") as client:
+    async with InsecureApiServer(folder) as api, Client(Access(api.url), field_manager="test") as client:
         await install(client)
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
 
@@ -73,7 +73,7 @@ class World:
         self, folder: Path, installation: Path, *, records_per_page: int = 500, patience: Patience = PATIENCE
     ) -> None:
         shutil.copytree(installation, folder / "api")
-        self.api = ApiServer(folder / "api")
+        self.api = InsecureApiServer(folder / "api")
         self.cloudflare = FakeCloudflare()
         self.patience = patience
         self._per_page = records_per_page
