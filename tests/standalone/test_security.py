@@ -131,7 +131,7 @@ async def test_an_old_ca_is_upgraded_and_its_clients_keep_working(tmp_path: Path
 
 
 async def test_files_are_private_from_creation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    tmp_path.chmod(0o755)
+    os.chmod(tmp_path, 0o755)
     with monkeypatch.context() as patch:
         patch.setattr(Path, "chmod", lambda path, mode: pytest.fail(f"{path} was briefly readable"))
         async with ApiServer(tmp_path) as server:
