@@ -21,6 +21,7 @@ from aiohttp.web_protocol import RequestHandler
 
 from kube.access import Access, with_token
 from kube.http_listener import HttpLimits, HttpListener
+from kube.tls import client_context
 from standalone.apiserver.admission import Admission, Handler, Registration, operations
 from standalone.apiserver.answered import VERBS as ANSWERED_VERBS
 from standalone.apiserver.answered import Answered
@@ -114,7 +115,7 @@ class ApiServer:
 
     def access(self) -> Access:
         """Return the URL and credentials for a client in this process."""
-        context = ssl.create_default_context(cadata=self.security.ca_pem.decode())
+        context = client_context(cadata=self.security.ca_pem.decode())
         return with_token(self.url, self.security.token, context)
 
     @property
