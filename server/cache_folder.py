@@ -58,7 +58,7 @@ class CacheFolder:
             ) from error
 
     def _take_to_write(self) -> None:
-        self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self.path.mkdir(parents=True, exist_ok=True)
         self._take(os.O_RDWR | os.O_CREAT)
         for left_over in self.path.glob("*.new"):
             left_over.unlink()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import signal
 from collections.abc import AsyncIterator, Coroutine, Iterable
-from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -106,6 +106,8 @@ def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> N
 
 async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpConfig) -> NameServer:
     snapshots = config.data_dir / "snapshots"
+    with suppress(OSError):  # The name server reports an unusable cache directory.
+        snapshots.mkdir(mode=0o700)
     restrict_to_owner(snapshots)
     name_server = NameServer(
         ServerConfig(

@@ -12,7 +12,7 @@ from aiohttp import web
 
 from kube.monitoring import MOST_CONNECTIONS, MonitoringServer
 
-ASK = b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
+ASK = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 
 class Clients:
