@@ -163,8 +163,11 @@ sbom: setup ## Write sbom.json (CycloneDX) of what .venv holds
 bench-qps: setup ## Queries a second beside NSD, Knot, BIND and PowerDNS, where they are installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster: bench-%: setup ## One other figure, beside the same
+bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## One other figure, beside the same
 	@$(BIN)/python -m bench $*
+
+bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver
+	@tools/with-netns $(BIN)/python -m bench cluster
 
 bench-coredns: setup ## Build CoreDNS, so that it stands beside the others (needs go)
 	@$(BIN)/python -m bench.coredns

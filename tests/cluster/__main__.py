@@ -21,7 +21,6 @@ from typing import Final
 
 from tests.cluster.control_plane import programs as configured_programs
 from tests.cluster.control_plane import running
-from tests.cluster.installation import host_address
 from tests.cluster.program import ROOT
 
 STANDALONE: Final = (
@@ -66,6 +65,8 @@ def main() -> int:
         if not (programs / name).is_file():
             print(f"error: {programs / name} does not exist. Run `make tools`.", file=sys.stderr)
             return 1
+    if "DNS_API_HOST_ADDRESS" not in os.environ:
+        os.execv(ROOT / "tools" / "with-netns", ["with-netns", sys.executable, "-m", "tests.cluster", *sys.argv[1:]])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         return _run(programs, sys.argv[1:])
@@ -74,12 +75,6 @@ def main() -> int:
 
 
 def _run(programs: Path, arguments: list[str]) -> int:
-    try:
-        host_address()
-    except OSError as error:
-        told = "this host has no address but the loopback's, which a real API takes for no endpoint"
-        print(f"error: {told}: {error}", file=sys.stderr)
-        return 1
     with tempfile.TemporaryDirectory(prefix="dns-api-audit-") as audit:
         environment = os.environ | {"DNS_API_KUBE_PROGRAMS": str(programs), "DNS_API_KUBE_AUDIT": audit}
         is_short = arguments == ["--short"]

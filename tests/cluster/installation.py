@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
-import socket
+import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -147,10 +147,8 @@ def endpoint_slice(service: str, name: str, ports: Mapping[str, int], pod: str, 
 
 
 def host_address() -> str:
-    """Return an address of this host that is not of the loopback: a real API takes none of those for an endpoint."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.connect(("198.51.100.1", 53))  # sends nothing
-        return str(probe.getsockname()[0])
+    """Return the non-loopback address of the network namespace that tools/with-netns created."""
+    return os.environ["DNS_API_HOST_ADDRESS"]
 
 
 def _selector(service: str) -> str:
