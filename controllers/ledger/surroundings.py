@@ -23,6 +23,8 @@ ZONE_INDEX: Final = "ledger/zone"
 """Parts of a ledger by the key of their Zone."""
 CLASS_INDEX: Final = "ledger/class"
 """Parts 0 by the key of their ZoneClass."""
+DOMAIN_INDEX: Final = "ledger/domain"
+"""Parts 0 by domain name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +40,9 @@ class LedgerInformers:
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(
             CLASS_INDEX, lambda unit: (unit.spec.zone.zone_class_ref.key,) if unit.spec.part == 0 else ()
+        )
+        self.zone_units.add_index(
+            DOMAIN_INDEX, lambda unit: (unit.spec.zone.domain_name,) if unit.spec.part == 0 else ()
         )
 
 

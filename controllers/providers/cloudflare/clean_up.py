@@ -11,10 +11,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from controllers.api.condition import ConditionType, find_condition
 from controllers.api.reason import Reason
 from controllers.api.verdict import Verdict, refused
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitStatus
 from controllers.ledger.result import Facts, ItemResult
+from controllers.ledger.zone_owner import ZoneOwners
 from controllers.ledger.zone_policy import DeletionPolicy
 from controllers.providers.cloudflare.account import Account
 from controllers.providers.cloudflare.binding import Patience
@@ -82,6 +84,7 @@ class CleanUp:
     announcer: Announcer
     note: Note
     now: float
+    owners: ZoneOwners
     parameters: Parameters | None = None
     """Those of the class, where it can be followed."""
 
@@ -92,6 +95,10 @@ class CleanUp:
         step = CleanUpStep(intents=parse_intents(status.provider.state if status.provider is not None else None))
         try:
             known = managed_id(status)
+            target = known or self._adopted(status)
+            if target is not None and not self.owners.acquire(self.main, target):
+                step.done = True
+                return step
             deletes = self.policy is DeletionPolicy.DELETE or any(each.source.deletion_requested for each in items)
             if known is not None and deletes and self._is_elsewhere(status):
                 step.programmed = refused(Reason.EXTERNAL_RESOURCE_MISMATCH, elsewhere(known))
@@ -104,7 +111,7 @@ class CleanUp:
                     self.announcer.zone_retained(self.main, known)
                 step.done = True
                 return step
-            await self._delete_zone(known or self._adopted(), items, step, taken=known is not None)
+            await self._delete_zone(target, items, step, taken=known is not None)
         except CloudflareError as error:
             step.failure, step.programmed = error, refused(error.reason, f"{error.message}.")
         return step
@@ -180,7 +187,9 @@ class CleanUp:
     async def _recognise(self, account: Account, step: CleanUpStep) -> None:
         """Put a zone on record that a noted request has created; it is deleted at the next look."""
         listing = await account.client.zones_named(self.main.spec.zone.domain_name, account.id)
-        ours = [each for each in listing.zones if step.intents.claims_zone(each)]
+        ours = [
+            each for each in listing.zones if step.intents.claims_zone(each) and self.owners.acquire(self.main, each.id)
+        ]
         since = step.intents.zone_since
         if len(ours) == 1:
             step.data, step.intents = zone_data(ours[0]), step.intents.with_zone(None)
@@ -196,9 +205,10 @@ class CleanUp:
         except NotFoundError:
             return None
 
-    def _adopted(self) -> str | None:
-        """Return the identifier that the Zone adopts."""
-        if self.main.spec.zone.adoption is None:
+    def _adopted(self, status: ZoneUnitStatus) -> str | None:
+        """Return the ID that the Zone adopts, unless it lost that zone to another Zone, which may since have retained it."""
+        programmed = find_condition(status.zone.conditions, ConditionType.PROGRAMMED) if status.zone else None
+        if self.main.spec.zone.adoption is None or (programmed and programmed.reason == Reason.PROVIDER_CONFLICT):
             return None
         adoption = parse_payload(ZoneAdoption, self.main.spec.zone.adoption, "adoption")
         return adoption.zone_id if isinstance(adoption, ZoneAdoption) and is_id(adoption.zone_id) else None

@@ -35,7 +35,7 @@ Note = Callable[[Intents], Awaitable[None]]
 class ZoneStep:
     """What is known of the zone now. `fact` is there exactly when it is ours; its records are touched only when it is `usable`.
 
-    `adopted` and `created` say that it has become ours just now, `missing` that the one that was ours is not there.
+    `adopted` and `created` say that it has become ours just now, `missing` that it was deleted or belongs to another Zone.
     """
 
     programmed: Verdict

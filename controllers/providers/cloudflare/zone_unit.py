@@ -19,6 +19,7 @@ from controllers.ledger.context import LedgerContext
 from controllers.ledger.reporter import Reporter
 from controllers.ledger.result import Hold, ItemResult, ZoneResult
 from controllers.ledger.standing import IDENTITY_REASONS, PASSED_ON, Stage, judge_class_of, stage_of
+from controllers.ledger.zone_owner import OWNED_BY_ANOTHER_ZONE, ZoneOwners
 from controllers.providers.cloudflare.account import Account, Accounts
 from controllers.providers.cloudflare.binding import CloudflareConfig
 from controllers.providers.cloudflare.class_rule import ClassRule
@@ -55,6 +56,7 @@ class ZoneUnitReconciler:
         self._config = config
         self._rule = ClassRule(informers.identities.get)
         self._reporter = Reporter(context, {Hold.PENDING: 0.0, Hold.OUTAGE: patience.outage_s})
+        self._owners = ZoneOwners(context.informers, lambda unit: managed_id(self._reporter.status_of(unit)))
         self._announcer = Announcer(context.recorder)
         self._memories: dict[ObjectKey, ZoneMemory] = {}
         self._backoff = Backoff(patience.retry_s, patience.retry_s, patience.retry_at_most_s)
@@ -62,6 +64,7 @@ class ZoneUnitReconciler:
     def forget_unit(self, part: ObjectKey) -> None:
         """Note that a part of a ledger has gone."""
         self._reporter.forget_unit(part)
+        self._owners.forget(part)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Look at one zone, unless the last look was a moment ago and nothing has changed since."""
@@ -128,6 +131,8 @@ class ZoneUnitReconciler:
         zone = await ensure_zone(account, main.spec.zone, known, parameters, intents, note, home)
         if isinstance(zone.failure, TurnError):
             return zone.failure.retry_after_s  # nothing was asked, so nothing is told
+        if zone.fact is not None and not self._owners.acquire(main, zone.fact.id):
+            zone = ZoneStep(OWNED_BY_ANOTHER_ZONE, zone.intents, missing=True)
         if zone.adopted and zone.fact is not None:
             self._announcer.zone_adopted(main, zone.fact.id)
         told = _zone_result(zone, parameters, home)
@@ -172,7 +177,16 @@ class ZoneUnitReconciler:
             await self._reporter.note(main, noted.dump())
 
         clean_up = CleanUp(
-            view, main, policy, memory, self._config.patience, self._announcer, note, self._context.now(), parameters
+            view,
+            main,
+            policy,
+            memory,
+            self._config.patience,
+            self._announcer,
+            note,
+            self._context.now(),
+            self._owners,
+            parameters,
         )
         step = await clean_up.run([item for part in items for item in part], self._statuses(view), status)
         if step.done:

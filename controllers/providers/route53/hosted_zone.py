@@ -14,6 +14,7 @@ from typing import Final
 from controllers.api.reason import Reason
 from controllers.api.verdict import ACCEPTED, Verdict, refused
 from controllers.api.zone_unit import UnitZone
+from controllers.ledger.zone_owner import OWNED_BY_ANOTHER_ZONE
 from controllers.ledger.zone_policy import CreationPolicy, DeletionPolicy
 from controllers.providers.route53.client import Account, HostedZone
 from controllers.providers.route53.failure import NotThere, ReferenceUsed
@@ -51,7 +52,7 @@ _TWIN: Final = (
 class Finding:
     """What is so with the hosted zone; `zone` is there exactly when record sets can be looked at and written.
 
-    Without a `programmed` verdict it is as it should be. `gone` when it is not there any more, with all that was in it.
+    Without a `programmed` verdict it is as it should be. `gone` when this Zone has nothing left in it to clean up.
     """
 
     notes: Notes
@@ -62,13 +63,19 @@ class Finding:
 
 
 class ZoneKeeper:
-    """Looks after the hosted zone of one ledger; `save` writes notes to the ledger at once."""
+    """Looks after the hosted zone of one ledger; `save` writes notes to the ledger at once.
 
-    def __init__(self, account: Account, zone: UnitZone, announcer: Announcer, save: Save) -> None:
+    `acquire` reserves a hosted zone ID for this Zone and returns False if another Zone owns it.
+    """
+
+    def __init__(
+        self, account: Account, zone: UnitZone, announcer: Announcer, save: Save, acquire: Callable[[str], bool]
+    ) -> None:
         self._account = account
         self._spec = zone
         self._announcer = announcer
         self._save = save
+        self._acquire = acquire
 
     async def bring_up(self, parameters: Parameters, notes: Notes) -> Finding:
         """Bring the hosted zone to what the ledger and its class say, one step further at least."""
@@ -94,6 +101,8 @@ class ZoneKeeper:
             return Finding(notes, programmed=refused(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message), gone=True)
         if objection := self._object_to(zone):
             return Finding(notes, programmed=refused(Reason.EXTERNAL_RESOURCE_MISMATCH, objection))
+        if not self._acquire(zone.id):
+            return Finding(notes, programmed=OWNED_BY_ANOTHER_ZONE, gone=True)
         if known is None:
             notes = replace(
                 notes, hosted_zone_id=zone.id, account=self._account.id, created=False, caller_reference=None
@@ -116,7 +125,7 @@ class ZoneKeeper:
         if change is not None and change.operation is ZoneOperation.DELETE:
             return await self._await_deletion(change, notes)
         zone = await self._doomed(notes)
-        if zone is None:
+        if zone is None or not self._acquire(zone.id):
             return Finding(notes, gone=True)
         if objection := self._object_to(zone):
             return Finding(notes, programmed=refused(Reason.EXTERNAL_RESOURCE_MISMATCH, objection))

@@ -8,15 +8,18 @@ from __future__ import annotations
 from concurrent.futures import Executor
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 import structlog
 
 from controllers.api.reason import Reason
 from controllers.api.verdict import ACCEPTED, Verdict
+from controllers.api.zone_unit import ZoneUnit
 from controllers.ledger.context import LedgerContext
 from controllers.ledger.reporter import Reporter
 from controllers.ledger.result import ZoneResult
+from controllers.ledger.zone_owner import ZoneOwners
 from controllers.ledger.zone_policy import DeletionPolicy
 from controllers.providers.route53.binding import Patience
 from controllers.providers.route53.class_rule import Terms
@@ -37,7 +40,7 @@ from controllers.providers.route53.memory import Memory, SeenZone
 from controllers.providers.route53.ownership.announcer import Announcer
 from controllers.providers.route53.ownership.desk import OwnershipDesk, clear
 from controllers.providers.route53.session import Chain, Sessions
-from controllers.providers.route53.state import Notes
+from controllers.providers.route53.state import Notes, read_notes
 from controllers.providers.route53.throttle import Throttles
 from controllers.providers.route53.upkeep import RecordKeeper, Results, Upkeep, in_rows, told_to_claims, unobserved
 from kube.backoff import Backoff
@@ -67,6 +70,7 @@ class Operator:
         self._context = context
         self._reporter = reporter
         self._means = means
+        self.owners = ZoneOwners(context.informers, self._recorded_id)
         self._patience = patience
         self._retry: Final = Backoff(patience.retry_s, 2 * patience.retry_s, patience.retry_limit_s)
 
@@ -93,6 +97,8 @@ class Operator:
         self, look: Look, zone_id: str, terms: Terms, accepted: Verdict, memory: Memory
     ) -> Outcome:
         """Delete the record sets that are to go, and nothing else, by the terms that the class had last."""
+        if not self.owners.acquire(look.main, zone_id):
+            return self._without_zone(look, Finding(look.notes, programmed=UNACCEPTED, accepted=accepted, gone=True))
         account, announcer = self._means.account(terms.identity), self._announcer(look)
         others = unobserved(look.all_wants, look.marks, UNACCEPTED, item_acceptance(accepted), look.standing)
 
@@ -111,6 +117,9 @@ class Operator:
 
     async def take_down(self, look: Look, terms: Terms, memory: Memory) -> Outcome | None:
         """Delete the hosted zone if the policy says so; None when nothing is left to be done."""
+        zone_id = look.notes.hosted_zone_id
+        if zone_id is not None and not self.owners.acquire(look.main, zone_id):
+            return None
         account = self._means.account(terms.identity)
         keeper = self._zone_keeper(look, account, self._announcer(look))
         try:
@@ -180,7 +189,11 @@ class Operator:
         async def save(notes: Notes) -> None:
             await self._reporter.note(look.main, notes.dump())
 
-        return ZoneKeeper(account, look.main.spec.zone, announcer, save)
+        return ZoneKeeper(account, look.main.spec.zone, announcer, save, partial(self.owners.acquire, look.main))
+
+    def _recorded_id(self, unit: ZoneUnit) -> str | None:
+        provider = self._reporter.status_of(unit).provider
+        return read_notes(provider.state if provider is not None else None).hosted_zone_id
 
     def _announcer(self, look: Look) -> Announcer:
         return Announcer(self._context.recorder, look.main.spec.zone)

@@ -60,6 +60,7 @@ class ZoneUnitReconciler:
     def forget_unit(self, key: ObjectKey) -> None:
         """Note that a part of a ledger has gone."""
         self._reporter.forget_unit(key)
+        self._operator.owners.forget(key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Bring one hosted zone and its record sets to what the ledger says."""

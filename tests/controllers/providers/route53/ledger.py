@@ -20,7 +20,7 @@ from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.core.providercontract.conversion.zone_class import StoredClasses
 from controllers.ledger.context import LedgerContext
-from controllers.ledger.surroundings import CLASS_INDEX, ZONE_INDEX, LedgerInformers, Surroundings
+from controllers.ledger.surroundings import CLASS_INDEX, DOMAIN_INDEX, ZONE_INDEX, LedgerInformers, Surroundings
 from controllers.providers.route53.binding import Patience, Route53Config
 from controllers.providers.route53.class_rule import TermsRule
 from controllers.providers.route53.contract import provider_manifest
@@ -267,7 +267,7 @@ class LoneLedger:
         return parse_zone_unit(copy.deepcopy(self.unit))
 
     def _index(self, name: str, value: object) -> list[ZoneUnit]:
-        assert name in {ZONE_INDEX, CLASS_INDEX}
+        assert name in {ZONE_INDEX, CLASS_INDEX, DOMAIN_INDEX}
         return [self._parsed()]
 
 
