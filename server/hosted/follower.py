@@ -1,6 +1,6 @@
 """HostedZone objects followed: every change assembled, served and reported, the last good snapshots kept on disk.
 
-Owns the order of these steps and which manifest has a domain: the oldest. A snapshot that is incomplete or wrong never takes the place
+Owns the order of these steps and which manifest has a domain: the oldest that can be served. An incomplete or invalid snapshot never takes the place
 of one that is served, and an API that is away takes nothing away.
 """
 
@@ -133,7 +133,7 @@ class Follower:
                 self._work.add(obj.zone)
             elif isinstance(obj, Manifest):
                 self._work.add(change.key)
-                for rival in self._rivals(obj.domain):
+                for rival in self._rivals(obj.domain)[:1]:  # processing one processes them all
                     self._work.add(rival.key)
 
     async def _process(self, key: ObjectKey) -> None:
@@ -141,6 +141,12 @@ class Follower:
         if manifest is None:
             await self._give_up(key)
             return
+        # Oldest first, so a newer manifest is served only if no older one can be.
+        for each in self._rivals(manifest.domain) or [manifest]:
+            await self._apply(each)
+
+    async def _apply(self, manifest: Manifest) -> None:
+        key = manifest.key
         outcome = self._judge(manifest)
         if isinstance(outcome, Missing):
             log.info("snapshot waits for its pages", object=str(key), missing=len(outcome.names))
@@ -158,9 +164,10 @@ class Follower:
         if domain is not None and manifest.head is not None:
             if (source := self.serving.other_source(domain)) is not None:
                 return Rejected(f"{domain} is {source}, which goes before HostedZone objects")
-            oldest = min(self._rivals(domain), key=lambda each: each.age_order, default=manifest)
-            if oldest.key != manifest.key:
-                return Rejected(f"{domain} belongs to the older HostedZone {oldest.key}")
+            served = self.serving.at(domain)
+            owner = None if served is None else self._manifest(served.key)
+            if owner is not None and owner.domain == domain and owner.age_order < manifest.age_order:
+                return Rejected(f"{domain} belongs to the older HostedZone {owner.key}")
         return assemble(manifest, self._page)
 
     async def _serve(self, key: ObjectKey, content: Content) -> None:
@@ -173,9 +180,8 @@ class Follower:
         """End what a manifest that is gone served, handing the domain to the next oldest without a gap."""
         served = self.serving.of(key)
         if served is not None:
-            heir = min(self._rivals(served.content.head.domain), key=lambda each: each.age_order, default=None)
-            if heir is not None:
-                await self._process(heir.key)
+            for heir in self._rivals(served.content.head.domain):
+                await self._apply(heir)
             self.serving.withdraw(key)
         self._reporter.forget(key)
         if self._cache_writer is not None:
@@ -202,11 +208,11 @@ class Follower:
         return found if isinstance(found, PageObject) else None
 
     def _rivals(self, domain: Fqdn | None) -> list[Manifest]:
-        """Return the readable manifests of a domain."""
+        """Return the manifests of a domain, oldest first."""
         if domain is None:
             return []
         found = self._informer.by_index(_DOMAIN, domain)
-        return [each for each in found if isinstance(each, Manifest) and each.head is not None]
+        return sorted((each for each in found if isinstance(each, Manifest)), key=lambda each: each.age_order)
 
     def _page_digests(self) -> set[str]:
         return {digest for served in self.serving for digest in served.content.pages}

@@ -64,6 +64,10 @@ class Serving:
         """Return what other source has the domain, None for none."""
         return self._other_source(to_wire(domain))
 
+    def at(self, domain: Fqdn) -> Served | None:
+        """Return the snapshot that is served for a domain."""
+        return self._by_domain.get(domain)
+
     def of(self, key: ObjectKey) -> Served | None:
         """Return what is served from this manifest."""
         domain = self._domains.get(key)

@@ -199,6 +199,23 @@ async def test_the_oldest_manifest_of_a_domain_is_served(api: HostedApi) -> None
         await until(lambda: api.servers("younger")["pod-a"]["state"] == "Serving", "the younger one served again")
 
 
+@pytest.mark.parametrize("defect", ["wrong digest", "missing page", "CNAME at the apex"])
+async def test_invalid_older_manifest_does_not_take_the_domain_offline(api: HostedApi, defect: str) -> None:
+    invalid = {
+        "wrong digest": manifest("shop", digest="sha256:" + "0" * 64),
+        "missing page": paged("shop", a("www", "203.0.113.66"))[0],
+        "CNAME at the apex": manifest("shop", cname("@", "example.net")),
+    }
+    api.write(invalid[defect])
+    api.write(manifest("valid", a("www", "192.0.2.1"), domain="shop.example", created="2026-01-02T00:00:00Z"))
+    async with following(api) as server:
+        await becomes(server, "www.shop.example", ["192.0.2.1"])
+        api.write(
+            manifest("valid", a("www", "192.0.2.2"), domain="shop.example", serial=2, created="2026-01-02T00:00:00Z")
+        )
+        await becomes(server, "www.shop.example", ["192.0.2.2"])
+
+
 async def test_manifests_of_the_same_second_are_ordered_by_name(api: HostedApi) -> None:
     for name, address in (("b", "192.0.2.2"), ("a", "192.0.2.1"), ("c", "192.0.2.3")):
         api.write(manifest(name, a("www", address), domain="shop.example"))
