@@ -102,7 +102,7 @@ class Manager:
         served = config.webhook is not None and self.conversion_apis
         self._front_proxy = front_proxy_informer(client) if served else None
         own_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
-        self.admission = Admission(InformerLookups(client, self._core), own_kinds)
+        self.admission = Admission(InformerLookups(client, self._core), own_kinds, self._core.zone_units.get)
         self.synced = asyncio.Event()
         """Set once every cache is complete."""
         self._stopping = False

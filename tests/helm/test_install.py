@@ -37,6 +37,8 @@ FURTHER = (
     ("rbac.authorization.k8s.io", "RoleBinding", "rolebindings", True),
     ("rbac.authorization.k8s.io", "ClusterRole", "clusterroles", False),
     ("rbac.authorization.k8s.io", "ClusterRoleBinding", "clusterrolebindings", False),
+    ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy", "validatingadmissionpolicies", False),
+    ("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding", "validatingadmissionpolicybindings", False),
 )
 FOREIGN = (
     ("cert-manager.io", "Certificate", "certificates"),

@@ -57,17 +57,6 @@ async def test_a_snapshot_that_was_changed_is_made_right(stage: Stage) -> None:
         await stage.until_programmed(RECORD_SETS, each.name)
 
 
-async def test_a_snapshot_of_other_names_is_made_right(stage: Stage) -> None:
-    await stage.set_up(WWW)
-    await stage.client.patch_merge(
-        HOSTED_ZONES, {"spec": {"domainName": f"other.{stage.domain}"}}, namespace=stage.namespace, name=ZONE
-    )
-    await stage.until_there(
-        HOSTED_ZONES, ZONE, lambda obj: obj["spec"]["domainName"] == stage.domain and _is_served(obj)
-    )
-    stage.assert_answered([WWW])
-
-
 async def test_a_ledger_that_was_changed_is_made_right(stage: Stage) -> None:
     await stage.set_up(WWW, API)
     await stage.client.patch_merge(ZONE_UNITS, {"spec": {"recordSets": []}}, namespace=stage.namespace, name=ZONE)

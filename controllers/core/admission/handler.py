@@ -15,6 +15,7 @@ import structlog
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.record_withdrawal_waiver import RECORD_WITHDRAWAL_WAIVERS
+from controllers.api.zone_unit import ZoneUnit
 from controllers.core.admission.claim import Resolution, provider_ref
 from controllers.core.admission.ledger import object_to_delete, validate_zone_unit, validate_zone_unit_status
 from controllers.core.admission.lookup import Lookups, LookupUnavailableError
@@ -66,9 +67,18 @@ class Hook:
 
 
 class Admission:
-    """Validating admission of the core kinds, and of those that providers bring along."""
+    """Validating admission of the core kinds, and of those that providers bring along.
 
-    def __init__(self, lookups: Lookups, own_kinds: Iterable[OwnKind] = ()) -> None:
+    `cached_unit` reads a ZoneUnit from a cache that may lag.
+    """
+
+    def __init__(
+        self,
+        lookups: Lookups,
+        own_kinds: Iterable[OwnKind] = (),
+        cached_unit: Callable[[ObjectKey], ZoneUnit | None] = lambda _: None,
+    ) -> None:
+        self._cached_unit = cached_unit
         self._lookups = lookups
         self._own_kinds = tuple(own_kinds)
         self._contracts = Contracts()
@@ -91,7 +101,31 @@ class Admission:
             Hook(RECORD_WITHDRAWAL_WAIVERS, None, WRITES, _judging(None, self._judge_waiver)),
             Hook(RECORD_WITHDRAWAL_WAIVERS, "status", UPDATES, _judging("status", self._judge_waiver_status)),
             *_own_hooks(self._own_kinds),
+            *(
+                Hook(own.kind.ref, None, WRITES, self._review_publication)
+                for own in self._own_kinds
+                if own.publishes_zone
+            ),
         )
+
+    async def _review_publication(self, review: Mapping[str, Any]) -> dict[str, Any]:
+        return await _answering(parse_request(review), self._validate_publication)
+
+    async def _validate_publication(self, request: Request) -> dict[str, Any]:
+        """Reject an object that would publish a domain that its Zone does not hold."""
+        domain, previous = (Field("", each).at("spec.domainName").text for each in (request.new, request.old))
+        if domain in (None, previous):
+            return allow(request.uid)
+        key = ObjectKey(request.namespace, request.name)
+        zone = await self._lookups.zone(key)
+        problem = f"{request.kind} {key} requires an accepted Zone {key} for {domain}"
+        if zone is None or zone.spec.domain_name != domain:
+            return forbid(request, f"{problem}. Create that Zone; the manager generates the {request.kind}.")
+        unit = self._cached_unit(key)
+        if unit is None or unit.spec.zone.domain_name != domain:
+            # Retryable, because this replica's cache may be behind the leader's.
+            return defer(request, f"{problem}. Check the Zone's Accepted condition.")
+        return allow(request.uid)
 
     async def _judge_provider(self, request: Request) -> list[Fault]:
         return validate_provider(request.object)

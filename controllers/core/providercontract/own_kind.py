@@ -15,8 +15,13 @@ Judge = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[Fault]]
 
 @dataclass(frozen=True, slots=True)
 class OwnKind:
-    """One kind. `judge_spec` is asked when spec is new or has changed, `judge_status` likewise; None asks nobody."""
+    """One kind. `judge_spec` is asked when spec is new or has changed, `judge_status` likewise; None asks nobody.
+
+    A kind that `publishes_zone` is generated from the Zone of the same name and has no `judge_spec`. Its `spec.domainName` may be set
+    only to the domain that this Zone holds.
+    """
 
     kind: Kind
     judge_spec: Judge | None = None
     judge_status: Judge | None = None
+    publishes_zone: bool = False

@@ -18,7 +18,7 @@ from controllers.providers.hosted.definition import HOSTED_ZONE
 from controllers.providers.hosted.endpoint import ENDPOINT
 from controllers.providers.hosted.view import HostedInformers
 
-KINDS: Final = (OwnKind(HOSTED_ZONE),)
+KINDS: Final = (OwnKind(HOSTED_ZONE, publishes_zone=True),)
 
 
 def hosted(config: HostedConfig) -> EnabledProvider:
