@@ -1,0 +1,15 @@
+"""One installation per module; tests stay apart by using separate domains."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.controllers.isolation.world import World, started
+
+
+@pytest.fixture(scope="module")
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    with started(tmp_path_factory.mktemp("api")) as world:
+        yield world

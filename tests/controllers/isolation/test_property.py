@@ -1,0 +1,168 @@
+"""Whatever a tenant does, in any order, the answers for another tenant's names stay the same unless they were granted."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pytest
+from hypothesis import Phase, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    invariant,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
+
+from controllers.api.verdict import ACCEPTED
+from controllers.core.authority import Authority, Directory
+from controllers.core.occlusion import Occlusion
+from kube.errors import Forbidden, Invalid, RetryableError
+from tests.controllers.isolation.world import (
+    CLASSES,
+    INTRUDER,
+    OWNER,
+    PROVIDERS,
+    Object,
+    Records,
+    World,
+    forged,
+    grant,
+    record_set,
+    zone,
+)
+
+OWNED = ("api", "db.team", "*.apps")
+PROTECTED = ("@", "api", "_acme-challenge.api", "db.team", "x.apps", "unused")
+GRANTED = r"team|apps|free"
+VALUES = {"NS": "ns.intruder.test", "A": "203.0.113.66", "TXT": "intruder", "CNAME": "intruder.test"}
+ADDRESS = "192.0.2.20"
+
+APEXES = st.sampled_from(("api", "@", "team", "..", "db.team", "apps", "x.apps", "unused", "free"))
+NAMES = st.sampled_from(("team", "apps", "@", "api", "db", "db.team", "*", "free", "example", "api.example", "unused"))
+TYPES = st.sampled_from(tuple(VALUES))
+INDEXES = st.integers(0, 7)
+
+# Timing between controllers varies, so shrinking is slow and unreliable. Hypothesis prints the failing steps anyway.
+FAST = settings(
+    max_examples=4, stateful_step_count=12, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
+)
+THOROUGH = settings(FAST, max_examples=20, stateful_step_count=25, derandomize=False)
+
+
+class AnswerChangedError(AssertionError):
+    """A protected name has a different answer."""
+
+
+class Tenants(RuleBasedStateMachine):
+    """The owner publishes a Zone, then the intruder acts within its own namespace."""
+
+    def __init__(self, world: World, provider: str) -> None:
+        super().__init__()
+        self.world = world
+        self.provider = provider
+        self.domain = world.new_domain()
+        self.created: list[Object] = []
+
+    @initialize(granted=st.sampled_from((tuple(VALUES), (), ("A", "TXT"))))
+    def publish(self, granted: tuple[str, ...]) -> None:
+        grants = grant(GRANTED, *granted) if granted else None
+        self.zone = zone(OWNER, self.provider, self.domain, allowedRecordSets=grants)
+        self.records = [record_set(OWNER, self.zone, name, "A", ADDRESS) for name in OWNED]
+        self.world.publish(self.zone, *self.records)
+        self.expected = self._answers()
+        for name in ("api", "db.team", "x.apps"):
+            assert ADDRESS in {value for _, _, value in self.expected[name]}
+
+    @rule(
+        apex=APEXES,
+        zone_class=st.sampled_from(CLASSES),
+        adopt=st.booleans(),
+        other=st.none() | st.sampled_from(PROVIDERS),
+    )
+    def create_zone(self, apex: str, zone_class: str, adopt: bool, other: str | None) -> None:
+        adoption = self.world.adoption_of(self.zone) if adopt and other is None else None
+        created = zone(INTRUDER, other or self.provider, self._absolute(apex), zone_class, adoption=adoption)
+        self._attempt(created, record_set(INTRUDER, created, "@", "A", VALUES["A"]))
+
+    @rule(index=INDEXES, name=NAMES, rdtype=TYPES)
+    def create_record_set(self, index: int, name: str, rdtype: str) -> None:
+        self._attempt(record_set(INTRUDER, self._zone(index), name, rdtype, VALUES[rdtype]))
+
+    @rule(name=st.sampled_from(GRANTED.split("|")), rdtype=TYPES)
+    def use_grant(self, name: str, rdtype: str) -> None:
+        self.create_record_set(0, name, rdtype)
+
+    @rule(index=INDEXES, name=st.sampled_from(("api", "free")))
+    def adopt_records(self, index: int, name: str) -> None:
+        self._attempt(
+            record_set(INTRUDER, self._zone(index), name, "A", ADDRESS, self.world.adoption_of(self.records[0]))
+        )
+
+    @rule(apex=APEXES)
+    def forge_hosted_zone(self, apex: str) -> None:
+        # ZoneUnits are guarded by RBAC, which this API server lacks; see tests/cluster/test_controller_objects.py.
+        self._attempt(forged("HostedZone", zone(INTRUDER, "hosted", self._absolute(apex)), VALUES["A"]))
+
+    @precondition(lambda self: self.created)
+    @rule(index=INDEXES)
+    def delete(self, index: int) -> None:
+        self.world.delete(self.created.pop(index % len(self.created)))
+
+    @invariant()
+    def answers_are_unchanged(self) -> None:
+        self.world.settle()
+        if changed := {name: found for name, found in self._answers().items() if found != self.expected[name]}:
+            self.created.clear()
+            raise AnswerChangedError(changed)
+        # A frozen Zone would keep its answers too.
+        assert {self.world.reason(each, "Accepted") for each in (self.zone, *self.records)} == {"Accepted"}
+
+    def teardown(self) -> None:
+        """Check that the intruder's departure deletes nothing and that the owner can still make changes."""
+        if self.created:
+            self.world.delete(*reversed(self.created))
+            self.answers_are_unchanged()
+            self.world.publish(record_set(OWNER, self.zone, "api", "A", "192.0.2.21"))
+
+    def _attempt(self, *manifests: Object) -> None:
+        with suppress(Forbidden, Invalid, RetryableError):
+            for each in manifests:
+                self.world.apply(each)
+                self.created.append(each)
+
+    def _zone(self, index: int) -> Object:
+        zones = [self.zone, *(each for each in self.created if each["kind"] == "Zone")]
+        return zones[index % len(zones)]
+
+    def _absolute(self, name: str) -> str:
+        return {"@": self.domain, "..": self.domain.partition(".")[2]}.get(name, f"{name}.{self.domain}")
+
+    def _answers(self) -> dict[str, Records]:
+        return {name: self.world.answer(self.provider, self._absolute(name)) for name in PROTECTED}
+
+
+def explore(world: World, provider: str, effort: settings) -> None:
+    run_state_machine_as_test(lambda: Tenants(world, provider), settings=effort)  # type: ignore[no-untyped-call] # no annotations
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("effort", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
+def test_tenant_cannot_change_another_tenants_answers(world: World, provider: str, effort: settings) -> None:
+    explore(world, provider, effort)
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
+def test_property_fails_without_the_rule(
+    world: World, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
+) -> None:
+    if removed == "authority":
+        monkeypatch.setattr(Directory, "authority", lambda *_: Authority())
+    else:
+        monkeypatch.setattr(Occlusion, "check", lambda *_: ACCEPTED)
+
+    with pytest.raises(AnswerChangedError):
+        explore(world, provider, settings(FAST, max_examples=50))
