@@ -1,7 +1,7 @@
 """HostedZone objects followed: every change assembled, served and reported, the last good snapshots kept on disk.
 
-Owns the order of these steps and which manifest has a domain: the oldest that can be served. An incomplete or invalid snapshot never takes the place
-of one that is served, and an API that is away takes nothing away.
+Owns the order of these steps and which manifest has a domain: the oldest that can be served. An incomplete or invalid snapshot never
+replaces one that is served, and an API that is away takes nothing away.
 """
 
 from __future__ import annotations
