@@ -35,3 +35,5 @@ resources:
 - issuer-dns-api-webhook.yaml
 - provider-cloudflare.dns.appthrust.io.yaml
 - provider-route53.dns.appthrust.io.yaml
+- validatingadmissionpolicy-dns-api-controller-objects.yaml
+- validatingadmissionpolicybinding-dns-api-controller-objects.yaml

@@ -11,7 +11,7 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion.desk import Converter
 from controllers.ledger.context import LedgerContext
 from controllers.ledger.controllers import LedgerControllers, ProbedLedger, sides
-from controllers.ledger.surroundings import Surroundings
+from controllers.ledger.surroundings import DOMAIN_INDEX, Surroundings
 from controllers.probe.prober import Prober
 from controllers.probe.round import Server
 from controllers.providers.hosted.binding import HostedConfig
@@ -19,7 +19,7 @@ from controllers.providers.hosted.class_rule import judge_parameters
 from controllers.providers.hosted.hosted_object import HostedObject, Manifest
 from controllers.providers.hosted.live_server import ServerSlice, live_endpoints
 from controllers.providers.hosted.parameters import Parameters
-from controllers.providers.hosted.view import DOMAIN_INDEX, HostedInformers
+from controllers.providers.hosted.view import HostedInformers
 from controllers.providers.hosted.zone_unit import ZoneUnitReconciler
 from kube.object import ObjectKey
 from kube.store import Change

@@ -28,7 +28,7 @@ def hosted(config: HostedConfig) -> EnabledProvider:
 
 def _attach(config: HostedConfig, surroundings: Surroundings) -> AttachedProvider:
     """The prober outlives a leadership, and its clock with it: half a proof of a withdrawal is lost with the process only."""
-    informers = HostedInformers.of(surroundings.client, config, surroundings.informers)
+    informers = HostedInformers.of(surroundings.client, config)
     prober = Prober(NetworkExchange(), DNS_PORT, surroundings.wall_clock)
     return AttachedProvider(lambda: HostedProvider(surroundings, informers, prober, config), informers.all)
 

@@ -16,7 +16,7 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion.zone_class import StoredClass
 from controllers.ledger.context import LedgerContext
 from controllers.ledger.echo import Echo
-from controllers.ledger.surroundings import LedgerInformers
+from controllers.ledger.surroundings import DOMAIN_INDEX
 from controllers.ledger.view import LedgerView, class_of, gather_ledger, in_storage
 from controllers.probe.round import Server
 from controllers.providers.hosted.binding import HostedConfig
@@ -33,7 +33,6 @@ from kube.informer import Informer
 from kube.object import ObjectKey
 
 ZONE_INDEX: Final = "hosted/zone"
-DOMAIN_INDEX: Final = "hosted/domain"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,13 +43,10 @@ class HostedInformers:
     endpoint_slices: Informer[ServerSlice]
 
     @classmethod
-    def of(cls, client: Client, config: HostedConfig, shared: LedgerInformers) -> HostedInformers:
-        """Return the caches, with the indexes that gathering and event mapping need; call before the shared ones run."""
+    def of(cls, client: Client, config: HostedConfig) -> HostedInformers:
+        """Return the caches, with the indexes that gathering and event mapping need."""
         own = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config))
         own.hosted_zones.add_index(ZONE_INDEX, lambda found: (found.zone_key,))
-        shared.zone_units.add_index(
-            DOMAIN_INDEX, lambda unit: (unit.spec.zone.domain_name,) if unit.spec.part == 0 else ()
-        )
         return own
 
     @property

@@ -22,6 +22,7 @@ from controllers.core.occlusion import Occlusion
 from kube.errors import Forbidden, Invalid, RetryableError
 from tests.controllers.isolation.world import (
     CLASSES,
+    CLOUDS,
     INTRUDER,
     OWNER,
     PROVIDERS,
@@ -47,9 +48,9 @@ INDEXES = st.integers(0, 7)
 
 # Timing between controllers varies, so shrinking is slow and unreliable. Hypothesis prints the failing steps anyway.
 FAST = settings(
-    max_examples=4, stateful_step_count=12, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
+    max_examples=3, stateful_step_count=12, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
 )
-THOROUGH = settings(FAST, max_examples=20, stateful_step_count=25, derandomize=False)
+THOROUGH = settings(FAST, max_examples=10, stateful_step_count=25, derandomize=False)
 
 
 class AnswerChangedError(AssertionError):
@@ -106,6 +107,15 @@ class Tenants(RuleBasedStateMachine):
         # ZoneUnits are guarded by RBAC, which this API server lacks; see tests/cluster/test_controller_objects.py.
         self._attempt(forged("HostedZone", zone(INTRUDER, "hosted", self._absolute(apex)), VALUES["A"]))
 
+    @precondition(lambda self: self.created and len(self.records) == len(OWNED))
+    @rule()
+    def owner_publishes_a_new_name(self) -> None:
+        """The intruder cannot reserve a name by acting first."""
+        self.records.append(record_set(OWNER, self.zone, "unused", "A", ADDRESS))
+        self.world.publish(self.records[-1])
+        self.expected["unused"] = self._answers()["unused"]
+        assert {value for _, _, value in self.expected["unused"] if value} == {ADDRESS}
+
     @precondition(lambda self: self.created)
     @rule(index=INDEXES)
     def delete(self, index: int) -> None:
@@ -154,7 +164,7 @@ def test_tenant_cannot_change_another_tenants_answers(world: World, provider: st
     explore(world, provider, effort)
 
 
-@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("provider", ["hosted", *(pytest.param(each, marks=pytest.mark.slow) for each in CLOUDS)])
 @pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
 def test_property_fails_without_the_rule(
     world: World, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str

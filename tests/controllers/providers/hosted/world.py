@@ -102,7 +102,7 @@ class World:
             zone_units=Informer(client, ZONE_UNITS, parse_zone_unit),
         )
         self.informers.register_indexes()
-        self.own = own = HostedInformers.of(client, self.config, self.informers)
+        self.own = own = HostedInformers.of(client, self.config)
         informers: tuple[Informer[Any], ...] = (
             self.informers.providers,
             self.informers.zone_classes,
