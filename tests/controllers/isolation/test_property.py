@@ -22,7 +22,6 @@ from controllers.core.occlusion import Occlusion
 from kube.errors import Forbidden, Invalid, RetryableError
 from tests.controllers.isolation.world import (
     CLASSES,
-    CLOUDS,
     INTRUDER,
     OWNER,
     PROVIDERS,
@@ -67,15 +66,18 @@ class Tenants(RuleBasedStateMachine):
         self.domain = world.new_domain()
         self.created: list[Object] = []
 
-    @initialize(granted=st.sampled_from((tuple(VALUES), (), ("A", "TXT"))))
-    def publish(self, granted: tuple[str, ...]) -> None:
+    @initialize(granted=st.sampled_from((tuple(VALUES), (), ("A", "TXT"))), apex=APEXES, name=NAMES, rdtype=TYPES)
+    def publish(self, granted: tuple[str, ...], apex: str, name: str, rdtype: str) -> None:
         grants = grant(GRANTED, *granted) if granted else None
         self.zone = zone(OWNER, self.provider, self.domain, allowedRecordSets=grants)
         self.records = [record_set(OWNER, self.zone, name, "A", ADDRESS) for name in OWNED]
         self.world.publish(self.zone, *self.records)
         self.expected = self._answers()
-        for name in ("api", "db.team", "x.apps"):
-            assert ADDRESS in {value for _, _, value in self.expected[name]}
+        for each in ("api", "db.team", "x.apps"):
+            assert ADDRESS in {value for _, _, value in self.expected[each]}
+        # Hypothesis disables random rules in each example, so every example starts with the two main attacks.
+        self.create_zone(apex, CLASSES[0], adopt=False, other=None)
+        self.create_record_set(0, name, rdtype)
 
     @rule(
         apex=APEXES,
@@ -164,7 +166,7 @@ def test_tenant_cannot_change_another_tenants_answers(world: World, provider: st
     explore(world, provider, effort)
 
 
-@pytest.mark.parametrize("provider", ["hosted", *(pytest.param(each, marks=pytest.mark.slow) for each in CLOUDS)])
+@pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
 def test_property_fails_without_the_rule(
     world: World, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
@@ -175,4 +177,4 @@ def test_property_fails_without_the_rule(
         monkeypatch.setattr(Occlusion, "check", lambda *_: ACCEPTED)
 
     with pytest.raises(AnswerChangedError):
-        explore(world, provider, settings(FAST, max_examples=50))
+        explore(world, provider, FAST)
