@@ -22,7 +22,7 @@ CASES: dict[str, tuple[str, ...]] = {
     "default": (),
     **{name: sum((COMPONENTS[each] for each in laid), ()) for name, laid in OVERLAYS.items()},
 }
-UNORDERED = {"rules", "matchConditions"}
+UNORDERED = {"rules", "matchConditions", "webhooks"}
 """Lists whose order means nothing to the API, and which components add to."""
 
 

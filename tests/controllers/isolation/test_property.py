@@ -33,6 +33,7 @@ from tests.controllers.isolation.world import (
     record_set,
     zone,
 )
+from tests.effort import effort
 
 OWNED = ("api", "db.team", "*.apps")
 PROTECTED = ("@", "api", "_acme-challenge.api", "db.team", "x.apps", "unused")
@@ -49,7 +50,7 @@ INDEXES = st.integers(0, 7)
 FAST = settings(
     max_examples=3, stateful_step_count=12, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
 )
-THOROUGH = settings(FAST, max_examples=10, stateful_step_count=25, derandomize=False)
+THOROUGH = settings(FAST, max_examples=effort(8, full=50), stateful_step_count=25, derandomize=False)
 
 
 class AnswerChangedError(AssertionError):
@@ -156,14 +157,14 @@ class Tenants(RuleBasedStateMachine):
         return {name: self.world.answer(self.provider, self._absolute(name)) for name in PROTECTED}
 
 
-def explore(world: World, provider: str, effort: settings) -> None:
-    run_state_machine_as_test(lambda: Tenants(world, provider), settings=effort)  # type: ignore[no-untyped-call] # no annotations
+def explore(world: World, provider: str, profile: settings) -> None:
+    run_state_machine_as_test(lambda: Tenants(world, provider), settings=profile)  # type: ignore[no-untyped-call] # no annotations
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
-@pytest.mark.parametrize("effort", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
-def test_tenant_cannot_change_another_tenants_answers(world: World, provider: str, effort: settings) -> None:
-    explore(world, provider, effort)
+@pytest.mark.parametrize("profile", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
+def test_tenant_cannot_change_another_tenants_answers(world: World, provider: str, profile: settings) -> None:
+    explore(world, provider, profile)
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
