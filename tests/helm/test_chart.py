@@ -119,7 +119,8 @@ def test_every_object_is_valid_and_stands_once(settings: tuple[str, ...]) -> Non
 @pytest.mark.parametrize("name", PROVIDERS)
 def test_a_provider_that_is_off_is_named_in_nothing_but_its_flags(name: str) -> None:
     others = [each for each in PROVIDERS if each != name]
-    manifests = render(*only(*others))
+    # The policy always covers HostedZones, so none can be planted before the provider is enabled.
+    manifests = [each for each in render(*only(*others)) if each["kind"] != "ValidatingAdmissionPolicy"]
     off = {f"--{name}-controller-enabled=false", f"--{name}-endpoint-conversion-enabled=false"}
     assert off <= set(container(manifests, "manager")["args"])
     told = {
