@@ -18,7 +18,8 @@ from cli.doctor.zone import examine_servers, judge_delegation
 from controllers.probe.address import Address
 from controllers.probe.apex import Delegation
 from controllers.probe.round import Server
-from kube.config import connect
+from kube.access import Access
+from kube.client import Client
 from tests.helm.place import NAMESPACE
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
@@ -79,7 +80,7 @@ async def test_a_server_that_answers_over_udp_alone_is_told(api: FakeApi) -> Non
             },
         )
         transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(OverUdp, sock=udp.dup())
-        async with connect(api.kubeconfig, field_manager="tester") as client:
+        async with Client(Access(api.url), field_manager="tester") as client:
             (finding,) = [each async for each in examine_servers(client, NAMESPACE)]
         transport.close()
     assert finding.result is Result.FAILED
