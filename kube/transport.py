@@ -17,6 +17,8 @@ from typing import Any, Final
 from urllib.parse import urlencode
 
 import aiohttp
+from aiohttp.client_proto import ResponseHandler
+from aiohttp.client_reqrep import ConnectionKey
 from aiohttp.connector import Connection
 from yarl import URL
 
@@ -48,7 +50,7 @@ class Transport:
         self._warned: set[str] = set()
         tls = access.ssl_context or (client_context() if access.url.startswith("https:") else True)
         self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=connections, ssl=tls, socket_factory=_keep_alive_socket),
+            connector=_AbortingConnector(limit=connections, ssl=tls, socket_factory=_keep_alive_socket),
             request_class=_FencedRequest,
             headers={"Accept": "application/json", "Accept-Encoding": "identity", "User-Agent": user_agent},
             cookie_jar=aiohttp.DummyCookieJar(),
@@ -91,10 +93,7 @@ class Transport:
         """
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S, sock_read=idle_timeout_s)
         async with self._open("GET", path, query, timeout, None, None, accept) as response:
-            try:
-                yield response.content.iter_any()
-            finally:
-                _drop(response)
+            yield response.content.iter_any()
 
     @asynccontextmanager
     async def _open(
@@ -181,6 +180,18 @@ class Transport:
             self._report_warning(text)
 
 
+class _AbortingConnector(aiohttp.TCPConnector):
+    """Aborts connections that cannot be reused, such as those of cancelled requests and watches.
+
+    A graceful TLS shutdown waits for the peer, so the socket could outlive the session and its event loop.
+    """
+
+    def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
+        if (should_close or protocol.should_close) and protocol.transport is not None and protocol.is_connected():
+            protocol.transport.abort()
+        super()._release(key, protocol, should_close=should_close)
+
+
 class _FencedRequest(aiohttp.ClientRequest):
     """Asks whether a write may still go out when it has its connection: what waited for one may have waited for too long."""
 
@@ -194,13 +205,6 @@ def _log_warning(text: str) -> None:
     import structlog  # a short command reports warnings itself, and starts much faster without the logger
 
     structlog.get_logger(__name__).warning("api server warns", text=text)
-
-
-def _drop(response: aiohttp.ClientResponse) -> None:
-    """End the connection of an answer that was not read to its end, at once: a farewell in TLS waits for a peer that goes on talking."""
-    connection = response.connection
-    if connection is not None and connection.transport is not None:
-        connection.transport.abort()
 
 
 def _keep_alive_socket(address: tuple[Any, ...]) -> socket.socket:
