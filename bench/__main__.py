@@ -28,7 +28,7 @@ from bench import (
     update,
     zone_load,
 )
-from bench.figure import Figure, machine
+from bench.report import Measurement, describe_machine
 
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
@@ -47,7 +47,9 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "transfer": transfer,
     "update": update,
 }
-BENCHMARKS: Final[dict[str, Callable[[], Iterator[Figure]]]] = {name: each.measure for name, each in _MODULES.items()}
+BENCHMARKS: Final[dict[str, Callable[[], Iterator[Measurement]]]] = {
+    name: each.measure for name, each in _MODULES.items()
+}
 
 
 def main(names: list[str]) -> int:
@@ -56,16 +58,16 @@ def main(names: list[str]) -> int:
     if unknown:
         print(f"error: found {unknown[0]!r}, allowed are {', '.join(BENCHMARKS)}", file=sys.stderr)
         return 2
-    print(f"machine: {machine()}", flush=True)
+    print(f"machine: {describe_machine()}", flush=True)
     missed = 0
     for name in names or BENCHMARKS:
         print(f"\n{name}", flush=True)
-        figures = []
-        for figure in BENCHMARKS[name]():
-            print(f"  {figure.line()}", flush=True)
-            figures.append(figure)
-        report.write(name, (_MODULES[name].__doc__ or "").partition("\n\npython -m")[0].strip(), figures)
-        missed += sum(not figure.passed for figure in figures)
+        measurements = []
+        for measurement in BENCHMARKS[name]():
+            print(f"  {measurement.format_line()}", flush=True)
+            measurements.append(measurement)
+        report.write(name, (_MODULES[name].__doc__ or "").partition("\n\npython -m")[0].strip(), measurements)
+        missed += sum(not measurement.passed for measurement in measurements)
     return 1 if missed else 0
 
 

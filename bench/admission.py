@@ -1,4 +1,6 @@
-"""How long an API server waits for the admission of a RecordSet, under a Provider with many rules, over TLS.
+"""`dns-api manager` as a process of its own, beside a running product, serving admission over TLS.
+
+How long an API server waits for the admission of a RecordSet, under a Provider with many rules, over TLS.
 
 python -m bench admission
 """
@@ -6,104 +8,155 @@ python -m bench admission
 from __future__ import annotations
 
 import asyncio
+import json
 import random
+import ssl
+import subprocess
+import sys
+import threading
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import IO, Any, Final
 
 import aiohttp
 import orjson
 import uvloop
 
-from bench.edge_provider import REF, provider
-from bench.figure import Figure, median, percentile
-from bench.product import Product, running
-from bench.webhook import Webhook, serving
+from bench.certificate import write_certificate
+from bench.edge_provider import PROVIDER_REF, build_provider
+from bench.report import Measurement, median, percentile
+from bench.standalone_process import START_TIMEOUT_S, StandaloneProcess, run_standalone
 from controllers.api.group import API_VERSION, PROVIDERS, RECORD_SETS, ZONES
 from kube.client import Client
 from kube.config import connect
+
+
+@dataclass(frozen=True, slots=True)
+class Webhook:
+    """Where a manager serves admission, and how it is trusted."""
+
+    port: int
+    ssl_context: ssl.SSLContext
+
+
+@contextmanager
+def run_webhook(standalone: StandaloneProcess) -> Iterator[Webhook]:
+    """Run a manager on the product's API; the product's own goes on leading."""
+    directory = standalone.directory / "webhook"
+    directory.mkdir()
+    ssl_context = write_certificate(directory)
+    command = [sys.executable, "-m", "cli.main", "manager", "--kubeconfig", str(standalone.kubeconfig)]
+    command += ["--drain-delay", "0"]
+    command += ["--identity", "bench", "--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(directory)]
+    process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
+    try:
+        assert process.stderr is not None
+        port = _read_port(process.stderr)
+        drain = threading.Thread(target=_drain, args=(process.stderr,), daemon=True)
+        drain.start()
+        yield Webhook(port, ssl_context)
+    finally:
+        process.terminate()
+        process.wait(START_TIMEOUT_S)
+
+
+def _read_port(stream: IO[str]) -> int:
+    seen = []
+    for line in stream:
+        if "webhook.listening" in line:
+            return int(json.loads(line)["port"])
+        seen.append(line)
+    print("".join(seen), end="", file=sys.stderr)
+    raise RuntimeError("dns-api manager ended before it served admission; its errors stand above")
+
+
+def _drain(stream: IO[str]) -> None:
+    for _ in stream:
+        pass
+
 
 IN_FLIGHT: Final = 8
 WARM_UP: Final = 400
 REVIEWS: Final = 8_000
 P99_MS: Final = 20.0
 ZONE: Final = {"namespace": "default", "name": "edge"}
-REFUSED_SHARE: Final = 0.1
+DENIED_FRACTION: Final = 0.1
 
 _PATH: Final = f"/validate/{RECORD_SETS.group}/{RECORD_SETS.version}/{RECORD_SETS.plural}"
 
 
 @dataclass(slots=True)
-class Outcome:
+class ReviewResults:
     """What the callers saw."""
 
     latencies_s: list[float] = field(default_factory=list)
-    refused: int = 0
+    denied: int = 0
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the latencies of reviews, eight at a time."""
-    with running() as product, serving(product) as webhook:
-        outcome, duration_s = uvloop.run(_load(product, webhook))
-    if not 0 < outcome.refused < REVIEWS:
-        raise RuntimeError(f"{outcome.refused} of {REVIEWS} reviews were refused; what was measured is not admission")
-    what = f"admission of a RecordSet, {IN_FLIGHT} in flight over TLS"
-    yield Figure(f"{what}: p50", 1000 * median(outcome.latencies_s), "ms")
-    yield Figure(f"{what}: p99", 1000 * percentile(outcome.latencies_s, 0.99), "ms", P99_MS)
-    yield Figure(f"{what}: slowest", 1000 * max(outcome.latencies_s), "ms")
-    yield Figure(f"{what}: reviews in a second", REVIEWS / duration_s, "/s")
+    with run_standalone() as standalone, run_webhook(standalone) as webhook:
+        results, duration_s = uvloop.run(_load(standalone, webhook))
+    if not 0 < results.denied < REVIEWS:
+        raise RuntimeError(f"{results.denied} of {REVIEWS} reviews were refused; what was measured is not admission")
+    title = f"admission of a RecordSet, {IN_FLIGHT} in flight over TLS"
+    yield Measurement(f"{title}: p50", 1000 * median(results.latencies_s), "ms")
+    yield Measurement(f"{title}: p99", 1000 * percentile(results.latencies_s, 0.99), "ms", P99_MS)
+    yield Measurement(f"{title}: slowest", 1000 * max(results.latencies_s), "ms")
+    yield Measurement(f"{title}: reviews in a second", REVIEWS / duration_s, "/s")
 
 
-async def _load(product: Product, webhook: Webhook) -> tuple[Outcome, float]:
-    async with connect(product.kubeconfig) as client:
+async def _load(standalone: StandaloneProcess, webhook: Webhook) -> tuple[ReviewResults, float]:
+    async with connect(standalone.kubeconfig) as client:
         await _prepare(client)
-    connector = aiohttp.TCPConnector(ssl=webhook.trust, limit=IN_FLIGHT)
+    connector = aiohttp.TCPConnector(ssl=webhook.ssl_context, limit=IN_FLIGHT)
     async with aiohttp.ClientSession(f"https://localhost:{webhook.port}", connector=connector) as session:
-        await _until_known(session)
-        await _ask_all(session, [_review(number) for number in range(WARM_UP)])
-        bodies = [_review(number) for number in range(WARM_UP, WARM_UP + REVIEWS)]
+        await _wait_for_cache(session)
+        await _send_reviews(session, [_build_review(number) for number in range(WARM_UP)])
+        bodies = [_build_review(number) for number in range(WARM_UP, WARM_UP + REVIEWS)]
         started = time.perf_counter()
-        outcome = await _ask_all(session, bodies)
-        return outcome, time.perf_counter() - started
+        results = await _send_reviews(session, bodies)
+        return results, time.perf_counter() - started
 
 
 async def _prepare(client: Client) -> None:
-    spec = {"domainName": "edge.bench.test", "zoneClassRef": {"name": "edge"}, "provider": REF}
-    await client.create(PROVIDERS, provider())
+    spec = {"domainName": "edge.bench.test", "zoneClassRef": {"name": "edge"}, "provider": PROVIDER_REF}
+    await client.create(PROVIDERS, build_provider())
     await client.create(ZONES, {"apiVersion": API_VERSION, "kind": "Zone", "metadata": ZONE, "spec": spec})
 
 
-async def _until_known(session: aiohttp.ClientSession) -> None:
+async def _wait_for_cache(session: aiohttp.ClientSession) -> None:
     """The manager follows the API a little behind; what it has not seen yet it looks up each time."""
     await asyncio.sleep(1.0)
-    await _ask(session, _review(0), Outcome())
+    await _send_review(session, _build_review(0), ReviewResults())
 
 
-async def _ask_all(session: aiohttp.ClientSession, bodies: list[bytes]) -> Outcome:
-    outcome, left = Outcome(), iter(bodies)
+async def _send_reviews(session: aiohttp.ClientSession, bodies: list[bytes]) -> ReviewResults:
+    results, remaining = ReviewResults(), iter(bodies)
 
     async def caller() -> None:
-        for body in left:
-            await _ask(session, body, outcome)
+        for body in remaining:
+            await _send_review(session, body, results)
 
     async with asyncio.TaskGroup() as tasks:
         for _ in range(IN_FLIGHT):
             tasks.create_task(caller())
-    return outcome
+    return results
 
 
-async def _ask(session: aiohttp.ClientSession, body: bytes, outcome: Outcome) -> None:
+async def _send_review(session: aiohttp.ClientSession, body: bytes, results: ReviewResults) -> None:
     started = time.perf_counter()
-    async with session.post(_PATH, data=body, headers={"Content-Type": "application/json"}) as answer:
-        text = await answer.read()
-        outcome.latencies_s.append(time.perf_counter() - started)
-        answer.raise_for_status()
-    outcome.refused += not orjson.loads(text)["response"]["allowed"]
+    async with session.post(_PATH, data=body, headers={"Content-Type": "application/json"}) as response:
+        text = await response.read()
+        results.latencies_s.append(time.perf_counter() - started)
+        response.raise_for_status()
+    results.denied += not orjson.loads(text)["response"]["allowed"]
 
 
-def _review(number: int) -> bytes:
-    claim = _claim(number, random.Random(number))
+def _build_review(number: int) -> bytes:
+    claim = _build_record_set(number, random.Random(number))
     kind = {"group": RECORD_SETS.group, "version": RECORD_SETS.version, "kind": RECORD_SETS.kind}
     request = {
         "uid": f"00000000-0000-4000-8000-{number:012x}",
@@ -118,16 +171,22 @@ def _review(number: int) -> bytes:
     return orjson.dumps({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request})
 
 
-def _claim(number: int, chance: random.Random) -> dict[str, Any]:
-    record_type, body = chance.choice(_BODIES)
-    proxied = record_type in {"A", "AAAA", "CNAME"} and chance.random() < 0.5
+def _build_record_set(number: int, rng: random.Random) -> dict[str, Any]:
+    record_type, body = rng.choice(_BODIES)
+    proxied = record_type in {"A", "AAAA", "CNAME"} and rng.random() < 0.5
     options: dict[str, Any] = {"comment": f"record {number}", "tags": [f"team:t{each}" for each in range(4)]}
-    spec = {"zoneRef": {"name": ZONE["name"]}, "provider": REF, "type": record_type, "name": f"host-{number}", **body}
+    spec = {
+        "zoneRef": {"name": ZONE["name"]},
+        "provider": PROVIDER_REF,
+        "type": record_type,
+        "name": f"host-{number}",
+        **body,
+    }
     if proxied:
         options |= {"ttl": "Auto", "proxied": True}
     else:
         spec["ttl"] = 300
-    if chance.random() < REFUSED_SHARE:
+    if rng.random() < DENIED_FRACTION:
         options["tags"].append("TEAM:T0")
     spec["options"] = options
     metadata = {"namespace": "default", "name": f"claim-{number}", "generation": 1, "labels": {"app": "bench"}}

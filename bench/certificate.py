@@ -15,7 +15,7 @@ from cryptography.x509.oid import NameOID
 VALIDITY: Final = datetime.timedelta(days=1)
 
 
-def write_certificate(folder: Path) -> ssl.SSLContext:
+def write_certificate(directory: Path) -> ssl.SSLContext:
     """Write tls.crt and tls.key into a folder and return what a client needs to trust them."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "localhost")])
@@ -28,8 +28,8 @@ def write_certificate(folder: Path) -> ssl.SSLContext:
         .sign(key, hashes.SHA256())
     )
     pem = certificate.public_bytes(serialization.Encoding.PEM)
-    (folder / "tls.crt").write_bytes(pem)
-    (folder / "tls.key").write_bytes(
+    (directory / "tls.crt").write_bytes(pem)
+    (directory / "tls.key").write_bytes(
         key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     )
     return ssl.create_default_context(cadata=pem.decode())

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final
 
 VERSION: Final = "v1.12.0"
-FOLDER: Final = Path(__file__).resolve().parent / "target" / "coredns"
-PROGRAM: Final = FOLDER / "coredns"
+BUILD_DIR: Final = Path(__file__).resolve().parent / "target" / "coredns"
+BINARY: Final = BUILD_DIR / "coredns"
 
 _SOURCE: Final = """package main
 
@@ -29,17 +29,17 @@ _MODULE: Final = "module bench/coredns\n\ngo 1.21\n"
 
 def build() -> None:
     """Build the program; raises CalledProcessError, or FileNotFoundError without Go."""
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    (FOLDER / "main.go").write_text(_SOURCE)
-    (FOLDER / "go.mod").write_text(_MODULE)
+    BUILD_DIR.mkdir(parents=True, exist_ok=True)
+    (BUILD_DIR / "main.go").write_text(_SOURCE)
+    (BUILD_DIR / "go.mod").write_text(_MODULE)
     for command in (
         ("get", f"github.com/coredns/coredns@{VERSION}"),
         ("mod", "tidy"),
-        ("build", "-o", str(PROGRAM), "."),
+        ("build", "-o", str(BINARY), "."),
     ):
-        subprocess.run(("go", *command), cwd=FOLDER, check=True)
+        subprocess.run(("go", *command), cwd=BUILD_DIR, check=True)
 
 
 if __name__ == "__main__":
     build()
-    print(PROGRAM)
+    print(BINARY)

@@ -20,7 +20,9 @@ QUERIES: Final = 20_000
 A: Final = 1
 MX: Final = 15
 _SEED: Final = 53
-_HEAD: Final = f"$ORIGIN {ORIGIN}.\n$TTL 300\n@ SOA ns1 hostmaster 1 7200 900 1209600 60\n@ NS ns1\nns1 A 192.0.2.1\n"
+_ZONE_HEADER: Final = (
+    f"$ORIGIN {ORIGIN}.\n$TTL 300\n@ SOA ns1 hostmaster 1 7200 900 1209600 60\n@ NS ns1\nns1 A 192.0.2.1\n"
+)
 _OPT: Final = bytes((0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0))
 
 
@@ -42,7 +44,7 @@ def write_zone(path: Path) -> None:
 def write_large_zone(path: Path, records: int) -> None:
     """Write the master file of a zone with so many A records: h0, h1 and so on."""
     with path.open("w", encoding="ascii") as file:
-        file.write(_HEAD)
+        file.write(_ZONE_HEADER)
         file.writelines(f"h{number} A {address(number)}\n" for number in range(records))
 
 
@@ -52,7 +54,7 @@ def write_delegations(path: Path, cuts: int) -> None:
     In turn these are its own, with glue, somebody else's, and those of another delegation.
     """
     with path.open("w", encoding="ascii") as file:
-        file.write(_HEAD)
+        file.write(_ZONE_HEADER)
         for number in range(cuts):
             owner, provider = f"d{number}", number // 300 * 300
             match number % 3:
@@ -69,7 +71,7 @@ def write_delegations(path: Path, cuts: int) -> None:
 def write_mixed(path: Path, records: int) -> None:
     """Write the master file of a zone with so many records of all common kinds, of which a tenth belong to h0, h1 and so on each."""
     with path.open("w", encoding="ascii") as file:
-        file.write(_HEAD)
+        file.write(_ZONE_HEADER)
         for number in range(records // 10):
             host, text = f"h{number}", address(number)
             file.write(
@@ -86,28 +88,28 @@ def address(number: int) -> str:
 
 def write_query_text(path: Path) -> None:
     """Write queries for addresses as dnsperf reads them."""
-    choose = random.Random(_SEED)
-    path.write_text("".join(f"h{choose.randrange(ADDRESSES)}.{ORIGIN} A\n" for _ in range(QUERIES)), encoding="ascii")
+    rng = random.Random(_SEED)
+    path.write_text("".join(f"h{rng.randrange(ADDRESSES)}.{ORIGIN} A\n" for _ in range(QUERIES)), encoding="ascii")
 
 
 def write_queries(path: Path, kinds: str = "hhhhhhhhhhhhhhccwnnd") -> None:
     """Write queries, each behind its length: h finds an address, c a CNAME, w a wildcard, n no name, d no data."""
-    choose = random.Random(_SEED)
+    rng = random.Random(_SEED)
     with path.open("wb") as file:
         for number in range(QUERIES):
-            query = _query(kinds[number % len(kinds)], choose)
+            query = _build_query(kinds[number % len(kinds)], rng)
             file.write(struct.pack("!H", len(query)) + query)
 
 
-def _query(kind: str, choose: random.Random) -> bytes:
+def _build_query(kind: str, rng: random.Random) -> bytes:
     qtype = MX if kind == "d" else A
     if kind == "c":
-        owner = f"c{choose.randrange(ALIASES)}"
+        owner = f"c{rng.randrange(ALIASES)}"
     elif kind == "w":
-        owner = f"x{choose.randrange(100_000)}.w{choose.randrange(WILDCARDS)}"
+        owner = f"x{rng.randrange(100_000)}.w{rng.randrange(WILDCARDS)}"
     elif kind == "n":
-        owner = f"no{choose.randrange(100_000)}"
+        owner = f"no{rng.randrange(100_000)}"
     else:
-        owner = f"h{choose.randrange(ADDRESSES)}"
+        owner = f"h{rng.randrange(ADDRESSES)}"
     header = struct.pack("!6H", 0, 0, 1, 0, 0, 1)
     return header + to_wire(f"{owner}.{ORIGIN}") + struct.pack("!HH", qtype, 1) + _OPT

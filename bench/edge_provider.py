@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from controllers.api.group import API_VERSION
 
-NAME: Final = "edge.bench.test"
-VERSION: Final = "v1"
-REF: Final = {"name": NAME, "version": VERSION}
+PROVIDER_NAME: Final = "edge.bench.test"
+PROVIDER_VERSION: Final = "v1"
+PROVIDER_REF: Final = {"name": PROVIDER_NAME, "version": PROVIDER_VERSION}
 
 _AUTO: Final = "self.spec.?options.?ttl.orValue('') == 'Auto'"
 _PROXIED: Final = "self.spec.?options.?proxied.orValue(false)"
@@ -45,7 +45,7 @@ TOGGLES: Final = (
 )
 
 
-def provider() -> dict[str, Any]:
+def build_provider() -> dict[str, Any]:
     """Return the Provider."""
     options = {
         "ttl": {"type": "string", "enum": ["Auto"], "description": "Auto for the service's own choice."},
@@ -70,11 +70,11 @@ def provider() -> dict[str, Any]:
         "validationRules": [{"rule": rule, "message": message} for rule, message in RULES],
         "disableValidations": [{"name": name, "when": when} for name, when in TOGGLES],
     }
-    version = {"name": VERSION, "served": True, "storage": True, "recordSet": contract}
+    version = {"name": PROVIDER_VERSION, "served": True, "storage": True, "recordSet": contract}
     return {
         "apiVersion": API_VERSION,
         "kind": "Provider",
-        "metadata": {"name": NAME},
+        "metadata": {"name": PROVIDER_NAME},
         "spec": {"display": {"name": "Edge"}, "versions": [version]},
     }
 

@@ -19,29 +19,28 @@ from typing import Final
 import dns.message
 import dns.rdatatype
 
-from bench.figure import Figure, median, percentile
-from bench.load import load
-from bench.manifest import domain, record_set
-from bench.product import Product, running
+from bench.report import Measurement, median, percentile
+from bench.standalone_process import StandaloneProcess, run_standalone
+from bench.workload import domain, record_set, run_workload
 
 RECORDS: Final = 1000
 EDITS: Final = 200
 P95_MS: Final = 250.0
-LIMIT_S: Final = 10.0
+TIMEOUT_S: Final = 10.0
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the latencies of edits in a zone of a thousand record sets."""
-    with running() as product:
-        load(product.kubeconfig, 1, RECORDS, 120.0)
-        latencies = [_edit(product, number) for number in range(EDITS)]
-    what = f"edit in a zone of {RECORDS}, kubectl apply to answer"
-    yield Figure(f"{what}: median of {EDITS}", 1000 * median(latencies), "ms")
-    yield Figure(f"{what}: p95", 1000 * percentile(latencies, 0.95), "ms", P95_MS)
-    yield Figure(f"{what}: slowest", 1000 * max(latencies), "ms")
+    with run_standalone() as standalone:
+        run_workload(standalone.kubeconfig, 1, RECORDS, 120.0)
+        latencies = [_edit(standalone, number) for number in range(EDITS)]
+    title = f"edit in a zone of {RECORDS}, kubectl apply to answer"
+    yield Measurement(f"{title}: median of {EDITS}", 1000 * median(latencies), "ms")
+    yield Measurement(f"{title}: p95", 1000 * percentile(latencies, 0.95), "ms", P95_MS)
+    yield Measurement(f"{title}: slowest", 1000 * max(latencies), "ms")
 
 
-def kubectl() -> str:
+def find_kubectl() -> str:
     """Return the kubectl beside the interpreter, else the one on the path. Raises FileNotFoundError."""
     own = Path(sys.executable).with_name("kubectl")
     found = str(own) if own.exists() else shutil.which("kubectl")
@@ -50,13 +49,13 @@ def kubectl() -> str:
     return found
 
 
-def _edit(product: Product, number: int) -> float:
+def _edit(standalone: StandaloneProcess, number: int) -> float:
     record = random.Random(number).randrange(RECORDS)
     address = f"198.51.{100 + number // 250}.{number % 250 + 1}"
     command = [
-        kubectl(),
+        find_kubectl(),
         "--kubeconfig",
-        str(product.kubeconfig),
+        str(standalone.kubeconfig),
         "apply",
         "--server-side",
         "--force-conflicts",
@@ -66,20 +65,20 @@ def _edit(product: Product, number: int) -> float:
     manifest = json.dumps(record_set(0, record, address))
     subprocess.run(command, input=manifest, text=True, check=True, stdout=subprocess.DEVNULL)
     returned = time.monotonic()
-    _until_answered(product.dns_port, f"host-{record}.{domain(0)}", address)
+    _wait_for_answer(standalone.dns_port, f"host-{record}.{domain(0)}", address)
     return time.monotonic() - returned
 
 
-def _until_answered(port: int, name: str, address: str) -> None:
+def _wait_for_answer(port: int, name: str, address: str) -> None:
     query = dns.message.make_query(name, dns.rdatatype.A)
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
-        channel.connect(("127.0.0.1", port))
-        channel.settimeout(LIMIT_S)
-        deadline = time.monotonic() + LIMIT_S
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.connect(("127.0.0.1", port))
+        sock.settimeout(TIMEOUT_S)
+        deadline = time.monotonic() + TIMEOUT_S
         while time.monotonic() < deadline:
-            channel.send(query.to_wire())
-            answer = dns.message.from_wire(channel.recv(4096))
+            sock.send(query.to_wire())
+            answer = dns.message.from_wire(sock.recv(4096))
             if any(rdata.to_text() == address for rrset in answer.answer for rdata in rrset):
                 return
             time.sleep(0.001)
-    raise TimeoutError(f"{name} did not become {address} within {LIMIT_S:g} s")
+    raise TimeoutError(f"{name} did not become {address} within {TIMEOUT_S:g} s")

@@ -24,9 +24,9 @@ from zonemodel.name import to_wire
 
 SERVER_CORE: Final = 0
 LOAD_CORE: Final = 1
-START_S: Final = 30.0
-END_S: Final = 10.0
-_LOOK_AGAIN_S: Final = 0.005
+START_TIMEOUT_S: Final = 30.0
+STOP_TIMEOUT_S: Final = 10.0
+_POLL_INTERVAL_S: Final = 0.005
 ROOT: Final = Path(__file__).resolve().parents[1]
 
 Command = Callable[[Path, Path, int], Sequence[str]]
@@ -48,22 +48,22 @@ class NameServer:
         return shutil.which(self.program) is not None
 
 
-def _ours(folder: Path, zone: Path, port: int) -> Sequence[str]:
+def _dns_api(directory: Path, zone: Path, port: int) -> Sequence[str]:
     return (sys.executable, "-m", "server", "--listen", f"127.0.0.1:{port}", "--zonefile", str(zone))
 
 
-def _nsd(folder: Path, zone: Path, port: int) -> Sequence[str]:
-    (folder / "nsd.conf").write_text(
+def _nsd(directory: Path, zone: Path, port: int) -> Sequence[str]:
+    (directory / "nsd.conf").write_text(
         f"""server:
   ip-address: 127.0.0.1
   port: {port}
   server-count: 1
   username: ""
   database: ""
-  zonelistfile: {folder}/zone.list
-  pidfile: {folder}/nsd.pid
-  xfrdfile: {folder}/xfrd.state
-  zonesdir: {folder}
+  zonelistfile: {directory}/zone.list
+  pidfile: {directory}/nsd.pid
+  xfrdfile: {directory}/xfrd.state
+  zonesdir: {directory}
   minimal-responses: yes
   rrl-ratelimit: 0
   rrl-whitelist-ratelimit: 0
@@ -75,19 +75,19 @@ zone:
   provide-xfr: 127.0.0.0/8 NOKEY
 """
     )
-    return ("nsd", "-d", "-c", str(folder / "nsd.conf"))
+    return ("nsd", "-d", "-c", str(directory / "nsd.conf"))
 
 
-def _knot(folder: Path, zone: Path, port: int) -> Sequence[str]:
-    (folder / "knot.conf").write_text(
+def _knot(directory: Path, zone: Path, port: int) -> Sequence[str]:
+    (directory / "knot.conf").write_text(
         f"""server:
-  rundir: {folder}
+  rundir: {directory}
   listen: 127.0.0.1@{port}
   udp-workers: 1
   tcp-workers: 1
   background-workers: 1
 database:
-  storage: {folder}
+  storage: {directory}
 acl:
   - id: local
     address: 127.0.0.0/8
@@ -99,13 +99,13 @@ zone:
     zonefile-sync: -1
 """
     )
-    return ("knotd", "-c", str(folder / "knot.conf"))
+    return ("knotd", "-c", str(directory / "knot.conf"))
 
 
-def _bind(folder: Path, zone: Path, port: int) -> Sequence[str]:
-    (folder / "named.conf").write_text(
+def _bind(directory: Path, zone: Path, port: int) -> Sequence[str]:
+    (directory / "named.conf").write_text(
         f"""options {{
-  directory "{folder}"; pid-file "{folder}/named.pid"; session-keyfile "{folder}/session.key";
+  directory "{directory}"; pid-file "{directory}/named.pid"; session-keyfile "{directory}/session.key";
   listen-on port {port} {{ 127.0.0.1; }}; listen-on-v6 {{ none; }};
   recursion no; minimal-responses yes; notify no; querylog no; dnssec-validation no;
 }};
@@ -113,22 +113,22 @@ controls {{ }};
 zone "{ORIGIN}" {{ type primary; file "{zone}"; }};
 """
     )
-    return ("named", "-f", "-c", str(folder / "named.conf"), "-n", "1")
+    return ("named", "-f", "-c", str(directory / "named.conf"), "-n", "1")
 
 
-def _coredns(folder: Path, zone: Path, port: int) -> Sequence[str]:
-    (folder / "Corefile").write_text(f".:{port} {{\n  bind 127.0.0.1\n  file {zone} {ORIGIN}\n}}\n")
-    return (str(coredns.PROGRAM), "-quiet", "-conf", str(folder / "Corefile"))
+def _coredns(directory: Path, zone: Path, port: int) -> Sequence[str]:
+    (directory / "Corefile").write_text(f".:{port} {{\n  bind 127.0.0.1\n  file {zone} {ORIGIN}\n}}\n")
+    return (str(coredns.BINARY), "-quiet", "-conf", str(directory / "Corefile"))
 
 
 def _powerdns(cache_ttl_s: int) -> Command:
-    def command(folder: Path, zone: Path, port: int) -> Sequence[str]:
-        (folder / "zones.conf").write_text(f'zone "{ORIGIN}" {{ type master; file "{zone}"; }};\n')
+    def command(directory: Path, zone: Path, port: int) -> Sequence[str]:
+        (directory / "zones.conf").write_text(f'zone "{ORIGIN}" {{ type master; file "{zone}"; }};\n')
         options = {
-            "config-dir": folder,
-            "socket-dir": folder,
+            "config-dir": directory,
+            "socket-dir": directory,
             "launch": "bind",
-            "bind-config": folder / "zones.conf",
+            "bind-config": directory / "zones.conf",
             "local-address": "127.0.0.1",
             "local-port": port,
             "receiver-threads": 1,
@@ -141,19 +141,19 @@ def _powerdns(cache_ttl_s: int) -> Command:
     return command
 
 
-OURS: Final = NameServer("dns-api", sys.executable, _ours)
-OURS_IN_PYTHON: Final = NameServer("dns-api in Python", sys.executable, _ours, 200, {"DNS_API_PURE_PYTHON": "1"})
+DNS_API: Final = NameServer("dns-api", sys.executable, _dns_api)
+DNS_API_PYTHON: Final = NameServer("dns-api in Python", sys.executable, _dns_api, 200, {"DNS_API_PURE_PYTHON": "1"})
 NSD: Final = NameServer("NSD", "nsd", _nsd)
 KNOT: Final = NameServer("Knot", "knotd", _knot)
 BIND: Final = NameServer("BIND", "named", _bind, 200)
 POWERDNS: Final = NameServer("PowerDNS", "pdns_server", _powerdns(20), 200)
 POWERDNS_UNCACHED: Final = NameServer("PowerDNS, no packet cache", "pdns_server", _powerdns(0), 200)
-COREDNS: Final = NameServer("CoreDNS", str(coredns.PROGRAM), _coredns, 200, {"GOMAXPROCS": "1"})
+COREDNS: Final = NameServer("CoreDNS", str(coredns.BINARY), _coredns, 200, {"GOMAXPROCS": "1"})
 PEERS: Final = (NSD, KNOT, BIND, POWERDNS, POWERDNS_UNCACHED, COREDNS)
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
+class ServerProcess:
     """A process, with those that it has started, that answers on a port of loopback."""
 
     port: int
@@ -163,7 +163,7 @@ class Running:
         """Return the processor time that it has taken so far."""
         return sum(user + system for user, system in self._ticks().values()) / os.sysconf("SC_CLK_TCK")
 
-    def own_cpu_s(self) -> float:
+    def user_cpu_s(self) -> float:
         """Return how much of that it has taken outside of the kernel."""
         return sum(user for user, _ in self._ticks().values()) / os.sysconf("SC_CLK_TCK")
 
@@ -178,35 +178,35 @@ class Running:
 
     def _ticks(self) -> dict[int, tuple[int, int]]:
         """Return time outside of and in the kernel by process, for this one and those that it has started."""
-        found: dict[int, tuple[int, int, int]] = {}
+        stats: dict[int, tuple[int, int, int]] = {}
         for path in Path("/proc").glob("[0-9]*/stat"):
             with suppress(OSError):
                 fields = path.read_text().rpartition(")")[2].split()
-                found[int(path.parent.name)] = int(fields[1]), int(fields[11]), int(fields[12])
-        family = {self.pid}
-        while further := {pid for pid, (parent, _, _) in found.items() if parent in family} - family:
-            family |= further
-        return {pid: found[pid][1:] for pid in family if pid in found}
+                stats[int(path.parent.name)] = int(fields[1]), int(fields[11]), int(fields[12])
+        process_tree = {self.pid}
+        while children := {pid for pid, (parent, _, _) in stats.items() if parent in process_tree} - process_tree:
+            process_tree |= children
+        return {pid: stats[pid][1:] for pid in process_tree if pid in stats}
 
 
 @contextmanager
-def running(server: NameServer, folder: Path, zone: Path, owner: str = "") -> Iterator[Running]:
+def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "") -> Iterator[ServerProcess]:
     """Run a server on its core until it answers for the apex, or for the A record of `owner`; raises RuntimeError when it does not."""
-    folder.mkdir(parents=True, exist_ok=True)
+    directory.mkdir(parents=True, exist_ok=True)
     port = free_port()
-    command = ("taskset", "-c", str(SERVER_CORE), *server.command(folder, zone, port))
-    with (folder / "log").open("wb") as log:
+    command = ("taskset", "-c", str(SERVER_CORE), *server.command(directory, zone, port))
+    with (directory / "log").open("wb") as log:
         process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log, env={**os.environ, **server.environment})
     try:
-        _wait(server, port, process, folder / "log", owner)
-        yield Running(port, process.pid)
+        _wait_until_ready(server, port, process, directory / "log", owner)
+        yield ServerProcess(port, process.pid)
     finally:
         process.terminate()
         try:
-            process.wait(END_S)
+            process.wait(STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
-            process.wait(END_S)
+            process.wait(STOP_TIMEOUT_S)
 
 
 def free_port() -> int:
@@ -220,18 +220,18 @@ def free_port() -> int:
                 return port
 
 
-def _wait(server: NameServer, port: int, process: subprocess.Popen[bytes], log: Path, owner: str) -> None:
+def _wait_until_ready(server: NameServer, port: int, process: subprocess.Popen[bytes], log: Path, owner: str) -> None:
     name = f"{owner}.{ORIGIN}" if owner else ORIGIN
     query = b"\x12\x34\0\0\0\1\0\0\0\0\0\0" + to_wire(name) + (b"\0\1\0\1" if owner else b"\0\6\0\1")
-    until = time.monotonic() + START_S
+    deadline = time.monotonic() + START_TIMEOUT_S
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.settimeout(0.1)
-        while time.monotonic() < until and process.poll() is None:
+        while time.monotonic() < deadline and process.poll() is None:
             try:
                 sock.sendto(query, ("127.0.0.1", port))
                 if sock.recv(4096)[3] & 0xF == 0:
                     return
             except OSError:
                 pass
-            time.sleep(_LOOK_AGAIN_S)
+            time.sleep(_POLL_INTERVAL_S)
     raise RuntimeError(f"{server.name} does not answer: {log.read_text(errors='replace')[-1000:]}")

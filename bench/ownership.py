@@ -13,13 +13,19 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Final, TypeVar
 
-from bench.figure import Figure, median
-from ownership.codec.envelope import VALUE_MAX_BYTES
-from ownership.codec.manifest import ENTRIES_MAX, decode_manifest
-from ownership.codec.page import PAGE_PREFIX, decode_page
-from ownership.codec.snapshot import Snapshot, assemble, succeed
-from ownership.entry import Entry, claim
-from ownership.error import FormatError, SnapshotTooLargeError
+from bench.report import Measurement, median
+from ownership.codec.encoding import MAX_VALUE_BYTES
+from ownership.codec.snapshot import (
+    MAX_ENTRIES,
+    PAGE_PREFIX,
+    Snapshot,
+    assemble_snapshot,
+    decode_manifest,
+    decode_page,
+    next_snapshot,
+)
+from ownership.entry import Entry, build_entry
+from ownership.errors import FormatError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from zonemodel.name import Fqdn
@@ -33,79 +39,89 @@ CHANGES: Final = 200
 T = TypeVar("T")
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield times, memory and pages for as many claims as one snapshot may hold."""
-    entries = hosts(ENTRIES_MAX)
+    entries = hosts(MAX_ENTRIES)
     snapshot = _encode(entries)
-    yield Figure(f"{ENTRIES_MAX:,} claims: pages", len(snapshot.pages), "")
-    yield Figure(f"{ENTRIES_MAX:,} claims: encode, median of {RUNS}", _seconds(lambda: _encode(entries)), "s", LIMIT_S)
-    yield Figure(f"{ENTRIES_MAX:,} claims: decode, median of {RUNS}", _seconds(lambda: _decode(snapshot)), "s", LIMIT_S)
-    yield Figure(f"{ENTRIES_MAX:,} claims: encode, memory", _megabytes(lambda: _encode(entries)), "MB", LIMIT_MB)
-    yield Figure(f"{ENTRIES_MAX:,} claims: decode, memory", _megabytes(lambda: _decode(snapshot)), "MB", LIMIT_MB)
-    yield Figure("zip bomb refused, memory", _megabytes(_refuse_bomb), "MB", 1.0)
-    yield from _changes(snapshot)
-    yield Figure("unlike A records that one snapshot holds", _most_unlike(), "")
+    yield Measurement(f"{MAX_ENTRIES:,} claims: pages", len(snapshot.pages), "")
+    yield Measurement(
+        f"{MAX_ENTRIES:,} claims: encode, median of {RUNS}", _measure_seconds(lambda: _encode(entries)), "s", LIMIT_S
+    )
+    yield Measurement(
+        f"{MAX_ENTRIES:,} claims: decode, median of {RUNS}", _measure_seconds(lambda: _decode(snapshot)), "s", LIMIT_S
+    )
+    yield Measurement(
+        f"{MAX_ENTRIES:,} claims: encode, memory", _measure_peak_mb(lambda: _encode(entries)), "MB", LIMIT_MB
+    )
+    yield Measurement(
+        f"{MAX_ENTRIES:,} claims: decode, memory", _measure_peak_mb(lambda: _decode(snapshot)), "MB", LIMIT_MB
+    )
+    yield Measurement("zip bomb refused, memory", _measure_peak_mb(_decode_zip_bomb), "MB", 1.0)
+    yield from _measure_changes(snapshot)
+    yield Measurement("unlike A records that one snapshot holds", _max_random_entries(), "")
 
 
-def _changes(snapshot: Snapshot) -> Iterator[Figure]:
+def _measure_changes(snapshot: Snapshot) -> Iterator[Measurement]:
     """Yield the pages that single changes at random places rewrite, each after all changes before it."""
-    chance = random.Random(16)
+    rng = random.Random(16)
     pages, times = [], []
     for number in range(CHANGES):
         entries = list(snapshot.entries)
         if number % 2:
-            del entries[chance.randrange(len(entries))]
+            del entries[rng.randrange(len(entries))]
         else:
-            at = chance.randrange(len(entries))
-            entries[at] = claim(OWNER, entries[at].fqdn, Member(MemberType.A, f"192.0.2.{number}"))
+            at = rng.randrange(len(entries))
+            entries[at] = build_entry(OWNER, entries[at].fqdn, Member(MemberType.A, f"192.0.2.{number}"))
         started = time.perf_counter()
-        successor = succeed(snapshot, OWNER, entries, VALUE_MAX_BYTES)
+        successor = next_snapshot(snapshot, OWNER, entries, MAX_VALUE_BYTES)
         times.append(time.perf_counter() - started)
         pages.append(len({page.digest for page in successor.pages} - {page.digest for page in snapshot.pages}))
         snapshot = successor
-    yield Figure(f"one claim changed, {CHANGES} times: pages changed, median", median(pages), "", 1)
-    yield Figure(f"one claim changed, {CHANGES} times: pages changed, most", max(pages), "", 2)
-    yield Figure(f"one claim changed, {CHANGES} times: encode, median", 1000 * median(times), "ms")
+    yield Measurement(f"one claim changed, {CHANGES} times: pages changed, median", median(pages), "", 1)
+    yield Measurement(f"one claim changed, {CHANGES} times: pages changed, most", max(pages), "", 2)
+    yield Measurement(f"one claim changed, {CHANGES} times: encode, median", 1000 * median(times), "ms")
 
 
 def hosts(count: int) -> list[Entry]:
     """Return claims to hosts that point to the same place, as those of one ingress do."""
     member = Member(MemberType.CNAME, "ingress.example.net")
-    return [claim(OWNER, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
+    return [build_entry(OWNER, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
 
 
-def _most_unlike() -> int:
+def _max_random_entries() -> int:
     """Return how many claims with random names and addresses fit, to a hundred."""
-    chance = random.Random(17)
+    rng = random.Random(17)
     entries = [
-        claim(OWNER, Fqdn(f"{chance.randbytes(5).hex()}.example.com"), Member(MemberType.A, str(_address(chance))))
-        for _ in range(ENTRIES_MAX)
+        build_entry(OWNER, Fqdn(f"{rng.randbytes(5).hex()}.example.com"), Member(MemberType.A, str(_address(rng))))
+        for _ in range(MAX_ENTRIES)
     ]
-    least, most = 0, ENTRIES_MAX // 100 + 1
-    while most - least > 1:
-        middle = (least + most) // 2
+    minimum, maximum = 0, MAX_ENTRIES // 100 + 1
+    while maximum - minimum > 1:
+        middle = (minimum + maximum) // 2
         try:
             _encode(entries[: 100 * middle])
         except SnapshotTooLargeError:
-            most = middle
+            maximum = middle
         else:
-            least = middle
-    return 100 * least
+            minimum = middle
+    return 100 * minimum
 
 
-def _address(chance: random.Random) -> str:
-    return ".".join(str(octet) for octet in (10, *chance.randbytes(3)))
+def _address(rng: random.Random) -> str:
+    return ".".join(str(octet) for octet in (10, *rng.randbytes(3)))
 
 
 def _encode(entries: list[Entry]) -> Snapshot:
-    return succeed(None, OWNER, entries, VALUE_MAX_BYTES)
+    return next_snapshot(None, OWNER, entries, MAX_VALUE_BYTES)
 
 
 def _decode(snapshot: Snapshot) -> Snapshot:
-    return assemble(decode_manifest(snapshot.sealed.value), {page.digest: page.value for page in snapshot.pages})
+    return assemble_snapshot(
+        decode_manifest(snapshot.sealed.value), {page.digest: page.value for page in snapshot.pages}
+    )
 
 
-def _refuse_bomb() -> None:
+def _decode_zip_bomb() -> None:
     member = zlib.compressobj(9, zlib.DEFLATED, 31)
     text = base64.urlsafe_b64encode(member.compress(b"0" * 2_500_000) + member.flush()).rstrip(b"=")
     tracemalloc.reset_peak()
@@ -116,20 +132,20 @@ def _refuse_bomb() -> None:
     raise RuntimeError("the bomb was not refused")
 
 
-def _seconds(work: Callable[[], object]) -> float:
+def _measure_seconds(operation: Callable[[], object]) -> float:
     times = []
     for _ in range(RUNS):
         started = time.perf_counter()
-        work()
+        operation()
         times.append(time.perf_counter() - started)
     return median(times)
 
 
-def _megabytes(work: Callable[[], T]) -> float:
+def _measure_peak_mb(operation: Callable[[], T]) -> float:
     """Return the most memory that Python has for the work at any time, its result included."""
     tracemalloc.start()
     try:
-        work()
+        operation()
         return tracemalloc.get_traced_memory()[1] / 1e6
     finally:
         tracemalloc.stop()

@@ -18,21 +18,20 @@ import dns.message
 import dns.rdatatype
 
 from bench.dns_zone import ORIGIN, address, write_zone
-from bench.figure import Figure
-from bench.name_server import BIND, KNOT, NSD, OURS, running
+from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server
+from bench.report import Measurement
 from controllers.probe.address import Address
-from controllers.probe.answer import Answer, Question
-from controllers.probe.exchange import NetworkExchange
-from controllers.probe.pace import Pace
-from controllers.probe.prober import Plan, Prober
-from controllers.probe.round import Round
-from controllers.probe.subject import Subject, question_about
+from controllers.probe.answer import Answer, ProbeRecord, Question, build_question
+from controllers.probe.client import NetworkDnsClient
+from controllers.probe.prober import ProbePlan, Prober
+from controllers.probe.ratelimit import ServerRateLimiter
+from controllers.probe.round import ProbeRound
 from zonemodel.name import Fqdn
 
 RECORDS: Final = 500
 SERVERS: Final = 3
 LIMIT_S: Final = 20.0
-ALLOWED_PER_S: Final = 50.0
+MAX_QPS: Final = 50.0
 
 
 class TimedExchange:
@@ -40,66 +39,66 @@ class TimedExchange:
 
     def __init__(self) -> None:
         self.times: dict[Address, list[float]] = defaultdict(list)
-        self._network = NetworkExchange(_TimedPace(self.times))
+        self._network = NetworkDnsClient(_RecordingRateLimiter(self.times))
 
-    async def ask(
+    async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
         """Ask as the product does."""
-        return await self._network.ask(server, question, timeout_s, recursion=recursion)
+        return await self._network.query(server, question, timeout_s, recursion=recursion)
 
 
-class _TimedPace(Pace):
+class _RecordingRateLimiter(ServerRateLimiter):
     def __init__(self, times: dict[Address, list[float]]) -> None:
         super().__init__()
         self._times = times
 
-    async def wait_turn(self, server: Address) -> None:
-        await super().wait_turn(server)
+    async def acquire(self, server: Address) -> None:
+        await super().acquire(server)
         self._times[server].append(time.monotonic())
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the time of a look and the pace at the server that was asked fastest."""
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-probe-")))
-        folder.chmod(0o755)
-        zone = folder / "zone"
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-probe-")))
+        directory.chmod(0o755)
+        zone = directory / "zone"
         write_zone(zone)
-        peers = [each for each in (NSD, KNOT, BIND, OURS) if each.is_installed]
+        peers = [each for each in (NSD, KNOT, BIND, DNS_API) if each.is_installed]
         chosen = [peers[number % len(peers)] for number in range(SERVERS)]
         running_servers = [
-            stack.enter_context(running(each, folder / f"{number}", zone)) for number, each in enumerate(chosen)
+            stack.enter_context(run_server(each, directory / f"{number}", zone)) for number, each in enumerate(chosen)
         ]
         exchange = TimedExchange()
-        began = time.monotonic()
-        found = asyncio.run(_look(exchange, [Address("127.0.0.1", each.port) for each in running_servers]))
-        took_s = time.monotonic() - began
-    _check(found)
-    what = f"a look at {RECORDS} record sets at {SERVERS} servers"
-    yield Figure(what, took_s, "s", at_most=LIMIT_S)
-    yield Figure("queries in the fastest second at one server", _fastest_second(exchange), "", at_most=ALLOWED_PER_S)
+        started = time.monotonic()
+        result = asyncio.run(_probe_zone(exchange, [Address("127.0.0.1", each.port) for each in running_servers]))
+        elapsed_s = time.monotonic() - started
+    _check(result)
+    title = f"a look at {RECORDS} record sets at {SERVERS} servers"
+    yield Measurement(title, elapsed_s, "s", at_most=LIMIT_S)
+    yield Measurement("queries in the fastest second at one server", _peak_qps(exchange), "", at_most=MAX_QPS)
 
 
-async def _look(exchange: TimedExchange, servers: list[Address]) -> Round:
-    subjects = tuple(Subject(f"h{number}", dns.rdatatype.A) for number in range(RECORDS))
-    return await Prober(exchange, 53).probe(Plan(Fqdn(ORIGIN), subjects, name_servers=tuple(servers)))
+async def _probe_zone(exchange: TimedExchange, servers: list[Address]) -> ProbeRound:
+    keys = tuple(ProbeRecord(f"h{number}", dns.rdatatype.A) for number in range(RECORDS))
+    return await Prober(exchange, 53).probe(ProbePlan(Fqdn(ORIGIN), keys, name_servers=tuple(servers)))
 
 
-def _check(found: Round) -> None:
+def _check(result: ProbeRound) -> None:
     """Raise AssertionError unless every server has answered every question with what the zone has."""
     for number in range(RECORDS):
-        told = found.told(question_about(f"h{number}", dns.rdatatype.A, Fqdn(ORIGIN), found.label))
-        assert [answer.values for _, answer in told] == [frozenset({address(number)})] * SERVERS, told
+        answers = result.answers_for(build_question(f"h{number}", dns.rdatatype.A, Fqdn(ORIGIN), result.label))
+        assert [answer.values for _, answer in answers] == [frozenset({address(number)})] * SERVERS, answers
 
 
-def _fastest_second(exchange: TimedExchange) -> float:
+def _peak_qps(exchange: TimedExchange) -> float:
     """Return how many messages went to one server within one second, at most."""
-    most = 0
+    maximum = 0
     for times in exchange.times.values():
         start = 0
         for end, at in enumerate(times):
             while at - times[start] > 1.0:
                 start += 1
-            most = max(most, end - start + 1)
-    return float(most)
+            maximum = max(maximum, end - start + 1)
+    return float(maximum)

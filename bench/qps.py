@@ -18,30 +18,30 @@ from pathlib import Path
 from typing import Final
 
 from bench.dns_zone import write_queries, write_zone
-from bench.figure import Figure, median, told
-from bench.load_generator import echoing, flood, pace
+from bench.load_generator import flood, run_at_rate, run_echo_server
 from bench.name_server import (
     BIND,
     COREDNS,
+    DNS_API,
+    DNS_API_PYTHON,
     KNOT,
     NSD,
-    OURS,
-    OURS_IN_PYTHON,
     PEERS,
     POWERDNS,
     POWERDNS_UNCACHED,
     NameServer,
-    Running,
-    running,
+    ServerProcess,
+    run_server,
 )
+from bench.report import Measurement, chart_point, median
 
 ROUNDS: Final = 5
 FLOOD_S: Final = 1.0
-PACE_S: Final = 1.0
-PACE_QPS: Final = 10_000
+LATENCY_DURATION_S: Final = 1.0
+LATENCY_QPS: Final = 10_000
 MIX: Final = "mix"
 ECHO: Final = "bare echo"
-BARS: Final = (
+TARGETS: Final = (
     (NSD.name, 1.3),
     (KNOT.name, 1.3),
     (BIND.name, 1.0),
@@ -52,64 +52,70 @@ BARS: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class Runs:
+class Samples:
     """What was measured, by server, once a round."""
 
     qps: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     cpu_us: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
-    own_us: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    user_us: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     p99_us: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
 
     def rate(self, name: str) -> float:
         return median(self.qps[name])
 
-    def flood(self, name: str, server: Running, folder: Path, outstanding: int) -> None:
-        before_s, own_before_s = server.cpu_s(), server.own_cpu_s()
-        result = flood(server.port, folder / MIX, FLOOD_S, outstanding)
+    def flood(self, name: str, server: ServerProcess, directory: Path, outstanding: int) -> None:
+        before_s, user_before_s = server.cpu_s(), server.user_cpu_s()
+        result = flood(server.port, directory / MIX, FLOOD_S, outstanding)
         self.qps[name].append(result["qps"])
         self.cpu_us[name].append((server.cpu_s() - before_s) / result["replies"] * 1e6)
-        self.own_us[name].append((server.own_cpu_s() - own_before_s) / result["replies"] * 1e6)
+        self.user_us[name].append((server.user_cpu_s() - user_before_s) / result["replies"] * 1e6)
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the medians of all rounds, then the ratios; every round goes through all servers in turn."""
-    servers = [OURS, OURS_IN_PYTHON, *(peer for peer in PEERS if peer.is_installed)]
-    runs = Runs()
-    with tempfile.TemporaryDirectory(prefix="dns-api-qps-") as scratch:
-        folder = Path(scratch)
-        folder.chmod(0o755)  # some servers give up their rights before they read the zone
-        write_zone(folder / "zone")
-        write_queries(folder / MIX)
+    servers = [DNS_API, DNS_API_PYTHON, *(peer for peer in PEERS if peer.is_installed)]
+    samples = Samples()
+    with tempfile.TemporaryDirectory(prefix="dns-api-qps-") as temp_dir:
+        directory = Path(temp_dir)
+        directory.chmod(0o755)  # some servers give up their rights before they read the zone
+        write_zone(directory / "zone")
+        write_queries(directory / MIX)
         for number in range(ROUNDS):
-            _round(runs, servers, folder, number)
+            _run_round(samples, servers, directory, number)
     for name in (ECHO, *(server.name for server in servers)):
-        yield told("queries a second", name, runs.rate(name) / 1000, "k")
-        yield told("processor time for a reply", name, median(runs.cpu_us[name]), "us")
-        yield told("processor time for a reply outside of the kernel", name, median(runs.own_us[name]), "us")
+        yield chart_point("queries a second", name, samples.rate(name) / 1000, "k")
+        yield chart_point("processor time for a reply", name, median(samples.cpu_us[name]), "us")
+        yield chart_point("processor time for a reply outside of the kernel", name, median(samples.user_us[name]), "us")
         if name != ECHO:
-            yield told(f"99 % of replies at {PACE_QPS} a second", name, median(runs.p99_us[name]), "us")
-    yield from _ratios(runs)
+            yield chart_point(f"99 % of replies at {LATENCY_QPS} a second", name, median(samples.p99_us[name]), "us")
+    yield from _ratios(samples)
 
 
-def _round(runs: Runs, servers: list[NameServer], folder: Path, number: int) -> None:
-    with echoing() as echo:
-        runs.flood(ECHO, echo, folder, OURS.outstanding)
+def _run_round(samples: Samples, servers: list[NameServer], directory: Path, number: int) -> None:
+    with run_echo_server() as echo:
+        samples.flood(ECHO, echo, directory, DNS_API.outstanding)
     for server in servers:
-        with running(server, folder / f"{server.name}-{number}", folder / "zone") as process:
-            runs.flood(server.name, process, folder, server.outstanding)
-            runs.p99_us[server.name].append(pace(process.port, folder / MIX, PACE_S, PACE_QPS)["p99_us"])
+        with run_server(server, directory / f"{server.name}-{number}", directory / "zone") as process:
+            samples.flood(server.name, process, directory, server.outstanding)
+            samples.p99_us[server.name].append(
+                run_at_rate(process.port, directory / MIX, LATENCY_DURATION_S, LATENCY_QPS)["p99_us"]
+            )
 
 
-def _ratios(runs: Runs) -> Iterator[Figure]:
-    for name, bar in BARS:
-        if name in runs.qps:
-            ratio = runs.rate(OURS.name) / runs.rate(name)
-            yield Figure(f"queries a second, {OURS.name} : {name}", ratio, "x", at_least=bar)
-            cpu = median(runs.cpu_us[name]) / median(runs.cpu_us[OURS.name])
-            yield Figure(f"replies for the same processor time, {OURS.name} : {name}", cpu, "x")
-    if POWERDNS_UNCACHED.name in runs.p99_us:
-        ratio = runs.rate(OURS_IN_PYTHON.name) / runs.rate(POWERDNS_UNCACHED.name)
-        yield Figure(f"queries a second, {OURS_IN_PYTHON.name} : {POWERDNS_UNCACHED.name}", ratio, "x", at_least=1.0)
-    if NSD.name in runs.p99_us:
-        ratio = median(runs.p99_us[OURS.name]) / median(runs.p99_us[NSD.name])
-        yield Figure(f"99 % of replies at {PACE_QPS} a second, {OURS.name} : {NSD.name}", ratio, "x", at_most=1.0)
+def _ratios(samples: Samples) -> Iterator[Measurement]:
+    for name, target in TARGETS:
+        if name in samples.qps:
+            ratio = samples.rate(DNS_API.name) / samples.rate(name)
+            yield Measurement(f"queries a second, {DNS_API.name} : {name}", ratio, "x", at_least=target)
+            cpu = median(samples.cpu_us[name]) / median(samples.cpu_us[DNS_API.name])
+            yield Measurement(f"replies for the same processor time, {DNS_API.name} : {name}", cpu, "x")
+    if POWERDNS_UNCACHED.name in samples.p99_us:
+        ratio = samples.rate(DNS_API_PYTHON.name) / samples.rate(POWERDNS_UNCACHED.name)
+        yield Measurement(
+            f"queries a second, {DNS_API_PYTHON.name} : {POWERDNS_UNCACHED.name}", ratio, "x", at_least=1.0
+        )
+    if NSD.name in samples.p99_us:
+        ratio = median(samples.p99_us[DNS_API.name]) / median(samples.p99_us[NSD.name])
+        yield Measurement(
+            f"99 % of replies at {LATENCY_QPS} a second, {DNS_API.name} : {NSD.name}", ratio, "x", at_most=1.0
+        )

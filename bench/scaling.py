@@ -19,44 +19,46 @@ from pathlib import Path
 from typing import Final
 
 from bench.dns_zone import write_queries, write_zone
-from bench.figure import Figure, median, told
 from bench.load_generator import flood
-from bench.name_server import LOAD_CORE, OURS, SERVER_CORE, Command, running
+from bench.name_server import DNS_API, LOAD_CORE, SERVER_CORE, Command, run_server
+from bench.report import Measurement, chart_point, median
 
 ROUNDS: Final = 5
 FLOOD_S: Final = 1.5
 OUTSTANDING: Final = 250
 CORES: Final = (SERVER_CORE, LOAD_CORE)
 SOCKETS: Final = (1, 2)
-MOST: Final = 1.11
+MAX_CPU_RATIO: Final = 1.11
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the medians of all rounds; every round goes through both numbers of threads in turn."""
     qps, cpu_us = defaultdict[int, list[float]](list), defaultdict[int, list[float]](list)
-    with tempfile.TemporaryDirectory(prefix="dns-api-scaling-") as scratch:
-        folder = Path(scratch)
-        write_zone(folder / "zone")
-        write_queries(folder / "mix")
+    with tempfile.TemporaryDirectory(prefix="dns-api-scaling-") as temp_dir:
+        directory = Path(temp_dir)
+        write_zone(directory / "zone")
+        write_queries(directory / "mix")
         for number in range(ROUNDS):
             for sockets in SOCKETS:
-                server = replace(OURS, command=_command(sockets))
-                with running(server, folder / f"{sockets}-{number}", folder / "zone") as process:
+                server = replace(DNS_API, command=_command(sockets))
+                with run_server(server, directory / f"{sockets}-{number}", directory / "zone") as process:
                     before_s = process.cpu_s()
-                    results = _floods(process.port, folder / "mix")
-                    took_s = process.cpu_s() - before_s
+                    results = _flood_from_all_cores(process.port, directory / "mix")
+                    elapsed_s = process.cpu_s() - before_s
                 qps[sockets].append(sum(each["qps"] for each in results))
-                cpu_us[sockets].append(took_s / sum(each["replies"] for each in results) * 1e6)
+                cpu_us[sockets].append(elapsed_s / sum(each["replies"] for each in results) * 1e6)
     for sockets in SOCKETS:
         label = f"dns-api, {sockets} thread{'s' * (sockets > 1)}"
-        yield told("queries a second, load on the same two cores", label, median(qps[sockets]) / 1000, "k")
-        yield told("processor time for a reply, load on the same two cores", label, median(cpu_us[sockets]), "us")
+        yield chart_point("queries a second, load on the same two cores", label, median(qps[sockets]) / 1000, "k")
+        yield chart_point(
+            "processor time for a reply, load on the same two cores", label, median(cpu_us[sockets]), "us"
+        )
     ratio = median(cpu_us[2]) / median(cpu_us[1])
-    yield Figure("processor time for a reply, 2 threads : 1 thread", ratio, "x", at_most=MOST)
+    yield Measurement("processor time for a reply, 2 threads : 1 thread", ratio, "x", at_most=MAX_CPU_RATIO)
 
 
 def _command(sockets: int) -> Command:
-    def command(_folder: Path, zone: Path, port: int) -> Sequence[str]:
+    def command(_directory: Path, zone: Path, port: int) -> Sequence[str]:
         program = str(Path(sys.executable).with_name("dns-api"))
         where = ("--listen", f"127.0.0.1:{port}", "--zonefile", str(zone), "--udp-sockets", str(sockets))
         return ("taskset", "-c", ",".join(map(str, CORES)), program, "server", *where)
@@ -64,7 +66,7 @@ def _command(sockets: int) -> Command:
     return command
 
 
-def _floods(port: int, queries: Path) -> list[dict[str, float]]:
+def _flood_from_all_cores(port: int, queries: Path) -> list[dict[str, float]]:
     with ThreadPoolExecutor(len(CORES)) as pool:
         started = [pool.submit(flood, port, queries, FLOOD_S, OUTSTANDING, core) for core in CORES]
         return [each.result() for each in started]

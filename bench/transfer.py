@@ -16,37 +16,39 @@ from pathlib import Path
 from typing import Final
 
 from bench.dns_zone import ORIGIN, write_large_zone
-from bench.figure import Figure, median, told
-from bench.name_server import BIND, KNOT, NSD, OURS, running
+from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server
+from bench.report import Measurement, chart_point, median
 from zonemodel.name import to_wire
 
 RECORDS: Final = 100_000
 ROUNDS: Final = 3
-_AROUND: Final = 5
+_EXTRA_RECORDS: Final = 5
 """SOA at both ends, NS set, its address, and one to spare for servers that say nothing else."""
-_LIMIT_S: Final = 30.0
+_TIMEOUT_S: Final = 30.0
 
 
-def _with_transfer(_folder: Path, zone: Path, port: int) -> Sequence[str]:
+def _with_transfer(_directory: Path, zone: Path, port: int) -> Sequence[str]:
     listen = ("--listen", f"127.0.0.1:{port}", "--zonefile", str(zone), "--allow-transfer", "127.0.0.0/8")
     return (str(Path(sys.executable).with_name("dns-api")), "server", *listen)
 
 
-def measure() -> Iterator[Figure]:
+def measure() -> Iterator[Measurement]:
     """Yield the medians of all rounds; every round goes through all servers in turn."""
-    ours = replace(OURS, command=_with_transfer)
+    ours = replace(DNS_API, command=_with_transfer)
     servers = [ours, *(peer for peer in (NSD, KNOT, BIND) if peer.is_installed)]
-    took_s = defaultdict(list)
-    with tempfile.TemporaryDirectory(prefix="dns-api-transfer-") as scratch:
-        folder = Path(scratch)
-        folder.chmod(0o755)
-        write_large_zone(folder / "zone", RECORDS)
+    elapsed_s = defaultdict(list)
+    with tempfile.TemporaryDirectory(prefix="dns-api-transfer-") as temp_dir:
+        directory = Path(temp_dir)
+        directory.chmod(0o755)
+        write_large_zone(directory / "zone", RECORDS)
         for number in range(ROUNDS):
             for server in servers:
-                with running(server, folder / f"{server.name}-{number}", folder / "zone") as process:
-                    took_s[server.name].append(_transfer_s(process.port))
+                with run_server(server, directory / f"{server.name}-{number}", directory / "zone") as process:
+                    elapsed_s[server.name].append(_transfer_s(process.port))
     for server in servers:
-        yield told(f"whole transfer, {RECORDS:,} records", server.name, median(took_s[server.name]) * 1e3, "ms")
+        yield chart_point(
+            f"whole transfer, {RECORDS:,} records", server.name, median(elapsed_s[server.name]) * 1e3, "ms"
+        )
 
 
 def _transfer_s(port: int) -> float:
@@ -54,9 +56,9 @@ def _transfer_s(port: int) -> float:
     query = b"\0\1\0\0\0\1\0\0\0\0\0\0" + to_wire(ORIGIN) + b"\0\xfc\0\1"
     started = time.perf_counter()
     records = 0
-    with socket.create_connection(("127.0.0.1", port), _LIMIT_S) as sock, sock.makefile("rb") as stream:
+    with socket.create_connection(("127.0.0.1", port), _TIMEOUT_S) as sock, sock.makefile("rb") as stream:
         sock.sendall(len(query).to_bytes(2, "big") + query)
-        while records < RECORDS + _AROUND - 1:
+        while records < RECORDS + _EXTRA_RECORDS - 1:
             size = stream.read(2)
             message = stream.read(int.from_bytes(size, "big"))
             if len(message) < 12 or message[3] & 0xF:

@@ -10,24 +10,24 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final
 
-from standalone.printing.age import age
+from standalone.printing.age import format_age
 
 _GAP: Final = "   "
 
 
 @dataclass(slots=True)
-class Layout:
+class TableWriter:
     """Widths of columns; they grow with what is printed, so that later rows stand below earlier ones."""
 
     widths: list[int] = field(default_factory=list)
 
-    def lines(self, rows: Iterable[Sequence[str]]) -> list[str]:
+    def format_rows(self, rows: Iterable[Sequence[str]]) -> list[str]:
         """Return rows as lines; the cells of one column begin below one another."""
         rows = list(rows)
         for row in rows:
             self.widths += [0] * (len(row) - len(self.widths))
-            for at, cell in enumerate(row):
-                self.widths[at] = max(self.widths[at], len(cell))
+            for index, cell in enumerate(row):
+                self.widths[index] = max(self.widths[index], len(cell))
         return [_GAP.join(map(str.ljust, row, self.widths)).rstrip() for row in rows]
 
 
@@ -39,42 +39,45 @@ class Columns:
     """
 
     headers: tuple[str, ...]
-    shown: tuple[int, ...]
+    indexes: tuple[int, ...]
     prefix: str = ""
     with_namespace: bool = False
 
     @classmethod
-    def of(cls, table: Mapping[str, Any], *, wide: bool, prefix: str, with_namespace: bool) -> Columns:
+    def from_table(cls, table: Mapping[str, Any], *, wide: bool, prefix: str, with_namespace: bool) -> Columns:
         """Choose from the definitions of a Table; narrow ones leave out what has a priority above 0."""
         definitions = table.get("columnDefinitions") or ()
-        shown = tuple(at for at, column in enumerate(definitions) if wide or not column.get("priority"))
-        headers = tuple(str(definitions[at]["name"]).upper() for at in shown)
-        return cls(("NAMESPACE", *headers) if with_namespace else headers, shown, prefix, with_namespace)
+        indexes = tuple(index for index, column in enumerate(definitions) if wide or not column.get("priority"))
+        headers = tuple(str(definitions[index]["name"]).upper() for index in indexes)
+        return cls(("NAMESPACE", *headers) if with_namespace else headers, indexes, prefix, with_namespace)
 
     def rows(self, table: Mapping[str, Any]) -> list[tuple[str, ...]]:
         """Return the cells of each row. The Tables of later events need not repeat their definitions."""
         return [self._row(row) for row in table.get("rows") or ()]
 
     def _row(self, row: Mapping[str, Any]) -> tuple[str, ...]:
-        name, *rest = (_cell(row["cells"][at]) for at in self.shown)
+        name, *rest = (_format_cell(row["cells"][index]) for index in self.indexes)
         cells = (self.prefix + name, *rest)
         return (row["object"]["metadata"].get("namespace") or "", *cells) if self.with_namespace else cells
 
 
-def as_table(answer: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
+def as_table(response: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
     """Return a server's answer if it is a Table, else a Table of names and ages made from the object or list that it is."""
-    if answer.get("kind") == "Table":
-        return answer
-    objects = answer["items"] or () if "items" in answer else (answer,)
+    if response.get("kind") == "Table":
+        return response
+    objects = response["items"] or () if "items" in response else (response,)
     definitions = [{"name": "Name", "type": "string"}, {"name": "Age", "type": "string"}]
     rows = [
-        {"cells": [each["metadata"]["name"], age(each["metadata"].get("creationTimestamp"), now)], "object": each}
+        {
+            "cells": [each["metadata"]["name"], format_age(each["metadata"].get("creationTimestamp"), now)],
+            "object": each,
+        }
         for each in objects
     ]
-    return {"kind": "Table", "metadata": answer["metadata"], "columnDefinitions": definitions, "rows": rows}
+    return {"kind": "Table", "metadata": response["metadata"], "columnDefinitions": definitions, "rows": rows}
 
 
-def _cell(value: object) -> str:
+def _format_cell(value: object) -> str:
     """One line: the first of several, with a mark that there are more."""
     if value is None:
         return ""

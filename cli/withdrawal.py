@@ -13,20 +13,31 @@ from typing import Annotated, Any, Final
 import orjson
 import typer
 
-from cli.api.connection import AllNamespaces, Context, Kubeconfig, Namespace, connect, run
-from cli.api.refusal import CommandError
-from cli.table import Layout
+from cli.api.connection import (
+    AllNamespacesOption,
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    connect,
+    run_with_client,
+)
+from cli.table import TableWriter
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import DESCRIPTION
-from controllers.api.record_withdrawal import RECORD_WITHDRAWALS, RecordWithdrawal, parse_record_withdrawal
-from controllers.api.record_withdrawal_reason import WithdrawalCondition
-from controllers.api.record_withdrawal_waiver import RECORD_WITHDRAWAL_WAIVERS
-from controllers.core.withdrawal.digest import spec_digest
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWAL_WAIVERS,
+    RECORD_WITHDRAWALS,
+    RecordWithdrawal,
+    WithdrawalCondition,
+    parse_record_withdrawal,
+)
+from controllers.core.withdrawal.waiver import spec_digest
 from kube.client import Client
 from kube.errors import NotFound
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
-NOT_READY: Final = 1
+EXIT_NOT_READY: Final = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,15 +67,15 @@ def register(app: typer.Typer) -> None:
 
 
 def list_command(
-    namespace: Namespace = None,
-    all_namespaces: AllNamespaces = False,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    namespace: NamespaceOption = None,
+    all_namespaces: AllNamespacesOption = False,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """List withdrawals and how far each is proven. Exit status 0 when all are ready, 1 when one is not."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    run(connection, lambda client: _list(client, where))
+    run_with_client(connection, lambda client: _list(client, where))
 
 
 def waive_command(
@@ -79,19 +90,21 @@ def waive_command(
         str | None, typer.Option("--waiver", help="Name of the waiver, by default that of the claim.")
     ] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Have the API judge it, and print it instead.")] = False,
-    namespace: Namespace = None,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """Release an address although its withdrawal is not proven, by writing a RecordWithdrawalWaiver for exactly this claim.
 
     It holds for the claim's UID and spec only. Whoever still has the old answer reaches whoever gets the address next. A claim that is
     not accepted (Accepted=False) cannot be waived: nothing would come of it.
     """
-    held_by = parse_reservation(reservation, reservation_uid)
+    reservation_ref = parse_reservation(reservation, reservation_uid)
     connection = connect(kubeconfig, context)
     where = namespace or connection.namespace
-    run(connection, lambda client: _waive(client, where, name, waiver or name, reason, held_by, dry_run))
+    run_with_client(
+        connection, lambda client: _waive(client, where, name, waiver or name, reason, reservation_ref, dry_run)
+    )
 
 
 def parse_reservation(text: str, uid: str) -> Reservation:
@@ -106,7 +119,7 @@ def parse_reservation(text: str, uid: str) -> Reservation:
 
 async def _list(client: Client, namespace: str) -> int:
     claims = [
-        parse_record_withdrawal(each) for each in (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
+        parse_record_withdrawal(item) for item in (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
     ]
     if not claims:
         typer.echo("no RecordWithdrawals" + (f" in namespace {namespace}" if namespace else ""), err=True)
@@ -114,14 +127,14 @@ async def _list(client: Client, namespace: str) -> int:
     header = HEADER if namespace else ("NAMESPACE", *HEADER)
     ordered = sorted(claims, key=lambda claim: claim.key)
     rows = [_row(claim) if namespace else (claim.meta.namespace, *_row(claim)) for claim in ordered]
-    for line in Layout().lines([header, *rows]):
+    for line in TableWriter().format_rows([header, *rows]):
         typer.echo(line)
-    return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else NOT_READY
+    return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else EXIT_NOT_READY
 
 
 def _row(claim: RecordWithdrawal) -> tuple[str, ...]:
     spec = claim.spec
-    words = [
+    statuses = [
         _status(claim, kind)
         for kind in (WithdrawalCondition.ACCEPTED, WithdrawalCondition.WITHDRAWN, WithdrawalCondition.READY)
     ]
@@ -129,13 +142,20 @@ def _row(claim: RecordWithdrawal) -> tuple[str, ...]:
         find_condition(claim.status.conditions, kind)
         for kind in (WithdrawalCondition.ACCEPTED, WithdrawalCondition.READY)
     )
-    refused = accepted is not None and accepted.status == "False"
-    told = accepted if refused else ready
-    zone = spec.zone_ref.key_from(claim.meta.namespace)
-    return claim.meta.name, str(zone), spec.name, spec.address, *words, told.reason if told is not None else ""
+    rejected = accepted is not None and accepted.status == "False"
+    condition = accepted if rejected else ready
+    zone = spec.zone_ref.resolve_key(claim.meta.namespace)
+    return (
+        claim.meta.name,
+        str(zone),
+        spec.name,
+        spec.address,
+        *statuses,
+        condition.reason if condition is not None else "",
+    )
 
 
-def _refusal(claim: RecordWithdrawal) -> Condition | None:
+def _find_rejection(claim: RecordWithdrawal) -> Condition | None:
     """Return Accepted when it is False, of the claim as it is now."""
     found = find_condition(claim.status.conditions, WithdrawalCondition.ACCEPTED)
     current = found is not None and found.observed_generation == claim.meta.generation
@@ -149,19 +169,19 @@ def _status(claim: RecordWithdrawal, kind: WithdrawalCondition) -> str:
 
 
 async def _waive(
-    client: Client, namespace: str, name: str, waiver: str, reason: str, held_by: Reservation, dry_run: bool
+    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool
 ) -> int:
     try:
         claim = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, name=name, namespace=namespace))
     except NotFound as error:
         raise CommandError(f"RecordWithdrawal {namespace}/{name} does not exist") from error
-    if (refusal := _refusal(claim)) is not None:
-        told = f"{refusal.reason}: {refusal.message}" if refusal.message else refusal.reason
+    if (rejection := _find_rejection(claim)) is not None:
+        message = f"{rejection.reason}: {rejection.message}" if rejection.message else rejection.reason
         raise CommandError(
-            f"RecordWithdrawal {namespace}/{name} is not accepted ({told}), so a waiver would release nothing; mend what stands"
+            f"RecordWithdrawal {namespace}/{name} is not accepted ({message}), so a waiver would release nothing; mend what stands"
             " against the claim, or archive it: dns-api delete recordwithdrawal/" + f"{name} -n {namespace}"
         )
-    manifest = manifest_of(claim, waiver, reason, held_by)
+    manifest = build_waiver(claim, waiver, reason, reservation_ref)
     created = await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
     if dry_run:
         typer.echo(orjson.dumps(created, option=orjson.OPT_INDENT_2).decode())
@@ -174,7 +194,7 @@ async def _waive(
     return 0
 
 
-def manifest_of(claim: RecordWithdrawal, name: str, reason: str, held_by: Reservation) -> dict[str, Any]:
+def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_ref: Reservation) -> dict[str, Any]:
     """Return the waiver of a claim."""
     return {
         "apiVersion": RECORD_WITHDRAWAL_WAIVERS.api_version,
@@ -182,19 +202,19 @@ def manifest_of(claim: RecordWithdrawal, name: str, reason: str, held_by: Reserv
         "metadata": {
             "namespace": claim.meta.namespace,
             "name": name,
-            "annotations": {DESCRIPTION: f"Written by dns-api withdrawal waive, run by {_person()}."},
+            "annotations": {DESCRIPTION: f"Written by dns-api withdrawal waive, run by {_current_user()}."},
         },
         "spec": {
             "claimRef": {"name": claim.meta.name, "uid": claim.meta.uid},
             "specDigest": spec_digest(claim),
             "address": claim.spec.address,
             "reason": reason,
-            "reservationRef": held_by.dump(),
+            "reservationRef": reservation_ref.dump(),
         },
     }
 
 
-def _person() -> str:
+def _current_user() -> str:
     try:
         return getpass.getuser()
     except (KeyError, OSError):  # a container without an entry for its user

@@ -1,4 +1,8 @@
-"""The manager: caches, controllers and leader election of one process.
+"""Admission's view of other objects: the manager's caches, with a miss confirmed at the API server.
+
+A cache lags a little behind; without the second look a manifest applied right after the one it needs would be refused.
+
+The manager: caches, controllers and leader election of one process.
 
 Owns what runs together and in which order it starts. Knows no provider by name. Never decides anything about a zone. Admission is active
 in every process as soon as its caches are complete, controllers only in the one that holds the Lease.
@@ -7,10 +11,10 @@ in every process as soon as its caches are complete, controllers only in the one
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing, nullcontext
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import structlog
 
@@ -22,33 +26,63 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
-from controllers.api.provider import parse_provider
+from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import parse_record_set
-from controllers.api.zone import parse_zone
+from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnitParser
-from controllers.apps.endpoint.aggregation import Aggregation
-from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.apps.endpoint.front_proxy import front_proxy_informer, trust
-from controllers.apps.endpoint.kind import KINDS as ENDPOINT_KINDS
+from controllers.apps.endpoint.conversion_api import AggregatedApi, ConversionApi, front_proxy_informer, watch_client_ca
+from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.apps.registry import AppsConfig, attach_apps
-from controllers.apps.surroundings import AppSurroundings, AttachedApp
-from controllers.core.admission.handler import Admission
-from controllers.core.admission.server import WebhookConfig, WebhookServer
-from controllers.core.controller import Composer
-from controllers.core.grant import judge_granted
-from controllers.core.inputs import CoreInformers
-from controllers.core.unprogrammed import Unprogrammed
+from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.core.declaration.grant import evaluate_grants
+from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
+from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.ledger.registration import EnabledProvider
-from controllers.ledger.surroundings import LedgerInformers, Surroundings
-from controllers.lookup import InformerLookups
+from controllers.core.zoneunit.controller import CoreReconciler
+from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.zoneunit.metrics import UnprogrammedMetrics
+from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.shared.registration import EnabledProvider
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
+from kube.errors import KubeError, NotFound
 from kube.informer import Informer
-from kube.lease import LeaseElector
-from kube.object import ObjectMeta
+from kube.leader_election import LeaderElector
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+
+T = TypeVar("T")
+
+
+class CachedReader:
+    """Reads single objects for admission."""
+
+    def __init__(self, client: Client, informers: CoreInformers) -> None:
+        self._client = client
+        self._informers = informers
+
+    async def provider(self, name: str) -> Provider | None:
+        """Return the Provider of that name. Raises LookupUnavailableError."""
+        return await self._read(self._informers.providers, PROVIDERS, ObjectKey("", name), parse_provider)
+
+    async def zone(self, key: ObjectKey) -> Zone | None:
+        """Return the Zone of that key. Raises LookupUnavailableError."""
+        return await self._read(self._informers.zones, ZONES, key, parse_zone)
+
+    async def _read(
+        self, informer: Informer[T], ref: ResourceRef, key: ObjectKey, parse: Callable[[Mapping[str, Any]], T]
+    ) -> T | None:
+        cached = informer.get(key)
+        if cached is not None:
+            return cached
+        try:
+            return parse(await self._client.get(ref, name=key.name, namespace=key.namespace))
+        except NotFound:
+            return None
+        except (KubeError, ValueError) as error:
+            raise LookupUnavailableError(f"{ref.kind} {key} cannot be read: {error}") from error
+
 
 _log = structlog.get_logger(__name__)
 
@@ -85,24 +119,24 @@ class Manager:
             record_sets=Informer(client, RECORD_SETS, parse_record_set),
             zone_units=Informer(client, ZONE_UNITS, units),
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
-            withdrawals=WithdrawalInformers.over(client),
+            withdrawals=WithdrawalInformers.from_client(client),
         )
         self._core.register_indexes()
         self._core.zone_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
         self._recorder = EventRecorder(client, "dns-api", instance=config.identity)
-        shared = LedgerInformers(self._core.providers, self._core.zone_classes, self._core.zone_units)
+        shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.zone_units)
         shared.register_indexes()
-        surroundings = Surroundings(client, shared, self._recorder)
-        self._providers = [provider.attach(surroundings) for provider in config.providers]
+        context = ProviderContext(client, shared, self._recorder)
+        self._providers = [provider.attach(context) for provider in config.providers]
         self._apps = self._attach_apps(config.apps) if config.apps is not None else []
         self.conversion_apis = tuple(
-            ConversionApi(each.endpoint) for each in config.providers if each.endpoint is not None
+            ConversionApi(item.endpoint) for item in config.providers if item.endpoint is not None
         )
         """How the providers of this manager convert endpoints; whoever runs the manager serves them."""
         served = config.webhook is not None and self.conversion_apis
         self._front_proxy = front_proxy_informer(client) if served else None
-        own_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
-        self.admission = Admission(InformerLookups(client, self._core), own_kinds, self._core.zone_units.get)
+        extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
+        self.admission = AdmissionHandlers(CachedReader(client, self._core), extension_kinds, self._core.zone_units.get)
         self.synced = asyncio.Event()
         """Set once every cache is complete."""
         self._stopping = False
@@ -114,26 +148,26 @@ class Manager:
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         core, withdrawals = self._core, self._core.withdrawals
         assert withdrawals is not None, "the manager follows withdrawals"
-        surroundings = AppSurroundings(
+        context = AppContext(
             client=self._client,
             providers=core.providers,
             zones=core.zones,
             record_sets=core.record_sets,
             namespaces=core.namespaces,
             withdrawals=withdrawals.claims,
-            withdrawals_of=lambda zone: len(withdrawals.of_zone(zone)),
-            grant=judge_granted,
+            count_withdrawals=lambda zone: len(withdrawals.for_zone(zone)),
+            evaluate_grant=evaluate_grants,
             is_denied=core.directory.is_denied,
             recorder=self._recorder,
         )
-        return list(attach_apps(config, surroundings))
+        return list(attach_apps(config, context))
 
     async def run(self) -> None:
         """Follow the API, answer webhooks, compete for the Lease, and run the controllers while leading.
 
         Raises ListenError, in an ExceptionGroup, when the webhooks' address cannot be taken.
         """
-        elector = self._elector()
+        elector = self._build_elector()
         async with asyncio.TaskGroup() as tasks:
             for informer in (*self._informers(), *self._optional_informers()):
                 tasks.create_task(informer.run())
@@ -144,15 +178,15 @@ class Manager:
             _log.info("caches are complete")
             # Before the first write of a controller: an API server may ask this very process about it. And until after the
             # last one, with caches that still follow.
-            async with self._webhook():
+            async with self._build_webhook_server():
                 try:
-                    await elector.run(self._lead)
+                    await elector.run(self._run_controllers)
                 finally:
                     self._stopping = True
 
-    def _elector(self) -> LeaseElector:
+    def _build_elector(self) -> LeaderElector:
         config = self._config
-        return LeaseElector(
+        return LeaderElector(
             self._client,
             config.namespace,
             LEASE_NAME,
@@ -162,14 +196,14 @@ class Manager:
             renew_period_s=config.lease_duration_s / 3,
         )
 
-    def _webhook(self) -> AbstractAsyncContextManager[object]:
+    def _build_webhook_server(self) -> AbstractAsyncContextManager[object]:
         config = self._config.webhook
         if config is None:
             return nullcontext()
         mounts = []
         if self._front_proxy is not None:
-            trust(self._front_proxy, config.certificate.ask_clients)
-            mounts.append(Aggregation(self.conversion_apis, self._front_proxy).mount)
+            watch_client_ca(self._front_proxy, config.certificate.set_client_ca)
+            mounts.append(AggregatedApi(self.conversion_apis, self._front_proxy).mount)
         return WebhookServer(
             self.admission.hooks(),
             config.certificate,
@@ -179,30 +213,30 @@ class Manager:
             drain_delay_s=config.drain_delay_s,
         )
 
-    async def _lead(self) -> None:
+    async def _run_controllers(self) -> None:
         """Run fresh controllers: what a former leadership remembered may be out of date."""
-        composer = Composer(self._client, self._core, self._recorder)
-        with closing(composer), closing(Unprogrammed()) as unprogrammed:
-            unprogrammed.follow(self._core)
+        reconciler = CoreReconciler(self._client, self._core, self._recorder)
+        with closing(reconciler), closing(UnprogrammedMetrics()) as unprogrammed:
+            unprogrammed.watch(self._core)
             async with AsyncExitStack() as stack:
-                controllers: list[Controller[Any]] = [*composer.controllers]
-                conversions = [composer.conversions]
+                controllers: list[Controller[Any]] = [*reconciler.controllers]
+                conversions = [reconciler.conversions]
                 for provider in self._providers:
-                    leading = await stack.enter_async_context(provider.lead())
-                    controllers += leading.controllers
-                    conversions.append(leading.conversions)
+                    running = await stack.enter_async_context(provider.lead())
+                    controllers += running.controllers
+                    conversions.append(running.conversions)
                 for app in self._apps:
                     controllers += stack.enter_context(app.lead())
                 async with asyncio.TaskGroup() as tasks:
                     for controller in controllers:
                         tasks.create_task(controller.run())
-                    for desk in conversions:
-                        tasks.create_task(desk.run())
+                    for queue in conversions:
+                        tasks.create_task(queue.run())
 
     def _optional_informers(self) -> Iterator[Informer[Any]]:
         """Those that nothing waits for: a cluster may lack what they follow, or not let us read it."""
         for app in self._apps:
-            yield from app.optional
+            yield from app.optional_informers
         if self._front_proxy is not None:
             yield self._front_proxy
 

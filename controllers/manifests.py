@@ -13,45 +13,51 @@ from typing import Any
 
 import yaml
 
-from controllers.api.crd import custom_resource_definitions, definition_of
-from controllers.apps.endpoint.installation import api_service
-from controllers.apps.endpoint.kind import KINDS as ENDPOINT_KINDS
-from controllers.core.admission.handler import Admission
-from controllers.core.admission.installation import webhook_manifests
-from controllers.core.admission.lookup import NoLookups
+from controllers.api.crd import build_crd, custom_resource_definitions
+from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
+from controllers.apps.endpoint.resources import build_api_service
+from controllers.core.webhook.handler import AdmissionHandlers, NullReader
+from controllers.core.webhook.manifests import webhook_manifests
 from controllers.registry import REGISTRATIONS
 
 
-def files() -> Iterator[tuple[str, Mapping[str, Any]]]:
+def manifest_files() -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield (relative path, manifest) of every file, definitions before the objects that need them."""
-    yield from _installation()
+    yield from _base_manifests()
     # A kind without a handler could not be written at all, so those of providers that are off by default are left out.
-    kinds = [*ENDPOINT_KINDS, *(kind for each in REGISTRATIONS if each.enabled for kind in each.kinds)]
-    for name, manifest in webhook_manifests(Admission(NoLookups(), kinds).hooks()):
+    kinds = [
+        *ENDPOINT_KINDS,
+        *(kind for registration in REGISTRATIONS if registration.enabled for kind in registration.kinds),
+    ]
+    for name, manifest in webhook_manifests(AdmissionHandlers(NullReader(), kinds).hooks()):
         yield f"webhook/{name}", manifest
-    for conversion in (each.endpoint for each in REGISTRATIONS if each.enabled and each.endpoint is not None):
-        service = api_service(conversion)
+    for conversion in (
+        registration.endpoint
+        for registration in REGISTRATIONS
+        if registration.enabled and registration.endpoint is not None
+    ):
+        service = build_api_service(conversion)
         yield f"apiservices/{service['metadata']['name']}.yaml", service
 
 
 def manifests() -> list[Mapping[str, Any]]:
     """Return the manifests that every API needs, in the order to install them; how admission is reached is no part of them."""
-    return [manifest for _, manifest in _installation()]
+    return [manifest for _, manifest in _base_manifests()]
 
 
 def definitions() -> Iterator[dict[str, Any]]:
     """Yield the CustomResourceDefinition of every kind, those of apps and providers too."""
     yield from custom_resource_definitions()
-    yield from (definition_of(own.kind) for own in ENDPOINT_KINDS)
-    yield from (definition_of(own.kind) for each in REGISTRATIONS for own in each.kinds)
+    yield from (build_crd(extension.kind) for extension in ENDPOINT_KINDS)
+    yield from (build_crd(extension.kind) for registration in REGISTRATIONS for extension in registration.kinds)
 
 
-def _installation() -> Iterator[tuple[str, Mapping[str, Any]]]:
+def _base_manifests() -> Iterator[tuple[str, Mapping[str, Any]]]:
     for definition in definitions():
         yield f"{definition['metadata']['name']}.yaml", definition
-    for provider in (each.provider_manifest() for each in REGISTRATIONS):
+    for provider in (registration.provider_manifest() for registration in REGISTRATIONS):
         yield f"providers/{provider['metadata']['name']}.yaml", provider
-    for conversion in (each.endpoint for each in REGISTRATIONS if each.endpoint is not None):
+    for conversion in (registration.endpoint for registration in REGISTRATIONS if registration.endpoint is not None):
         capability = conversion.capability()
         yield f"capabilities/{capability['metadata']['name']}.yaml", capability
 
@@ -63,7 +69,7 @@ def render(manifest: Mapping[str, Any]) -> str:
 
 def write(directory: Path) -> None:
     """Write every manifest below `directory`."""
-    for name, manifest in files():
+    for name, manifest in manifest_files():
         path = directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(render(manifest), encoding="utf-8")

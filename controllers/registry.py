@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from controllers.ledger.registration import Registration
 from controllers.providers.cloudflare.registration import CLOUDFLARE
 from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.hosted.registration import HOSTED
 from controllers.providers.route53.registration import ROUTE53
+from controllers.providers.shared.registration import ProviderRegistration
 
-REGISTRATIONS: Final[tuple[Registration, ...]] = (HOSTED, ROUTE53, CLOUDFLARE, EXTERNAL)
+REGISTRATIONS: Final[tuple[ProviderRegistration, ...]] = (HOSTED, ROUTE53, CLOUDFLARE, EXTERNAL)

@@ -18,11 +18,10 @@ from kubernetes.aio.client import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
 from kubernetes.aio.config import ConfigException, incluster_config, kube_config
 
-from kube.access import Access
 from kube.client import Client
 from kube.errors import ConfigError
 from kube.tls import set_verify_flags
-from kube.transport import Warn
+from kube.transport import ClientConfig, WarningHandler
 
 HOME_KUBECONFIG: Final = Path(".kube/config")
 _HOST_VARIABLE: Final = "KUBERNETES_SERVICE_HOST"
@@ -53,7 +52,7 @@ def connect(
     field_manager: str = "dns-api",
     timeout_s: float = 30.0,
     environ: Mapping[str, str] = os.environ,
-    warn: Warn | None = None,
+    warn: WarningHandler | None = None,
 ) -> Client:
     """A client, to be used in `async with`, for the first of these that exists: `kubeconfig`, the files of the
     environment variable KUBECONFIG, the service account of our pod, `~/.kube/config`.
@@ -67,12 +66,12 @@ def connect(
         if context:
             raise ConfigError(f"context: found {context!r}, but in a cluster without a kubeconfig there are none")
 
-        async def load() -> Access:
+        async def load() -> ClientConfig:
             return await _load_in_cluster(environ)
 
     else:
 
-        async def load() -> Access:
+        async def load() -> ClientConfig:
             return await _load_kubeconfig(source, context)
 
     return Client(load, field_manager=field_manager, timeout_s=timeout_s, warn=warn)
@@ -85,11 +84,11 @@ def find_source(kubeconfig: Path | None, environ: Mapping[str, str]) -> Kubeconf
             raise ConfigError(f"kubeconfig: found no file at {kubeconfig}")
         return KubeconfigFiles((kubeconfig,), str(kubeconfig))
     tried = ["no kubeconfig was named"]
-    if listed := environ.get("KUBECONFIG", ""):
-        paths = tuple(Path(path).expanduser() for path in listed.split(os.pathsep) if path)
+    if path_list := environ.get("KUBECONFIG", ""):
+        paths = tuple(Path(path).expanduser() for path in path_list.split(os.pathsep) if path)
         if existing := tuple(path for path in paths if path.is_file()):
-            return KubeconfigFiles(existing, f"KUBECONFIG={listed}")
-        tried.append(f"KUBECONFIG={listed} names no file that exists")
+            return KubeconfigFiles(existing, f"KUBECONFIG={path_list}")
+        tried.append(f"KUBECONFIG={path_list} names no file that exists")
     else:
         tried.append("KUBECONFIG is not set")
     if environ.get(_HOST_VARIABLE) and environ.get(_PORT_VARIABLE):
@@ -102,7 +101,7 @@ def find_source(kubeconfig: Path | None, environ: Mapping[str, str]) -> Kubeconf
     raise ConfigError("found no API server to talk to: " + "; ".join(tried))
 
 
-async def _load_in_cluster(environ: Mapping[str, str]) -> Access:
+async def _load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
     async def load() -> Any:
         configuration: Any = Configuration()
         try:
@@ -115,12 +114,12 @@ async def _load_in_cluster(environ: Mapping[str, str]) -> Access:
 
     credentials = _Credentials(await load(), load)
     try:
-        return _access(credentials)
+        return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
         raise ConfigError(f"service account of the pod: {error}") from error
 
 
-async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> Access:
+async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> ClientConfig:
     async def load() -> Any:
         configuration: Any = Configuration(host="")
         files = os.pathsep.join(str(path) for path in source.paths)
@@ -138,7 +137,7 @@ async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> Acce
 
     credentials = _Credentials(await load(), load)
     try:
-        return _access(credentials)
+        return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
         raise ConfigError(f"kubeconfig {source.origin}: certificate files cannot be used: {error}") from error
 
@@ -187,15 +186,15 @@ class _Credentials:
         return value.strip() if value else None
 
     async def renew(self) -> bool:
-        refused = await self.authorization()
+        rejected = await self.authorization()
         self.configuration = await self._reload()
-        return await self.authorization() != refused
+        return await self.authorization() != rejected
 
 
-def _access(credentials: _Credentials) -> Access:
+def _build_client_config(credentials: _Credentials) -> ClientConfig:
     configuration = credentials.configuration
     tls = configuration.host.startswith("https:")
-    return Access(
+    return ClientConfig(
         url=configuration.host,
         ssl_context=set_verify_flags(RESTClientObject(configuration).ssl_context) if tls else None,
         tls_server_name=configuration.tls_server_name if tls else None,

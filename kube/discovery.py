@@ -8,11 +8,11 @@ from typing import Any
 
 from kube.client import Client
 from kube.errors import ResourceNotServed
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 
 
 @dataclass(frozen=True, slots=True)
-class Served:
+class ApiResource:
     """A resource and the names that people call it by."""
 
     ref: ResourceRef
@@ -33,48 +33,50 @@ class Discovery:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._known: dict[str, tuple[Served, ...]] = {}
+        self._cache: dict[str, tuple[ApiResource, ...]] = {}
 
-    async def resource_of(self, api_version: str, kind: str) -> ResourceRef:
+    async def resolve_kind(self, api_version: str, kind: str) -> ResourceRef:
         """Return the resource of a kind. Raises ResourceNotServed when the server does not serve it."""
         for refresh in (False, True):
-            if refresh or api_version not in self._known:
-                self._known[api_version] = await self._ask(api_version)
-            for served in self._known[api_version]:
-                if served.ref.kind == kind:
-                    return served.ref
-        others = await self._versions_of(api_version.rpartition("/")[0], kind)
-        hint = f"; it serves it in {', '.join(map(repr, others))}" if others else ""
+            if refresh or api_version not in self._cache:
+                self._cache[api_version] = await self._discover(api_version)
+            for resource in self._cache[api_version]:
+                if resource.ref.kind == kind:
+                    return resource.ref
+        other_versions = await self._list_versions(api_version.rpartition("/")[0], kind)
+        hint = f"; it serves it in {', '.join(map(repr, other_versions))}" if other_versions else ""
         raise ResourceNotServed(f"the server does not serve kind {kind!r} in {api_version!r}{hint}")
 
-    async def all_served(self) -> list[Served]:
+    async def list_preferred_resources(self) -> list[ApiResource]:
         """Return every resource of the preferred versions, core first, groups by name."""
-        groups = (await self._client.read("/apis"))["groups"]
+        groups = (await self._client.get_raw("/apis"))["groups"]
         versions = ["v1", *sorted(group["preferredVersion"]["groupVersion"] for group in groups)]
-        found = [await self._ask(version) for version in versions]
-        return [served for group in found for served in group]
+        resources = [await self._discover(version) for version in versions]
+        return [resource for group in resources for resource in group]
 
-    async def _versions_of(self, group: str, kind: str) -> list[str]:
+    async def _list_versions(self, group: str, kind: str) -> list[str]:
         """Return the versions of a group that have a kind, in the server's order; the group without a name has only one."""
         try:
-            versions = (await self._client.read(f"/apis/{group}"))["versions"] if group else []
+            versions = (await self._client.get_raw(f"/apis/{group}"))["versions"] if group else []
         except ResourceNotServed:
             return []
-        names = [each["groupVersion"] for each in versions]
-        return [name for name in names if any(served.ref.kind == kind for served in await self._ask(name))]
+        names = [item["groupVersion"] for item in versions]
+        return [name for name in names if any(resource.ref.kind == kind for resource in await self._discover(name))]
 
-    async def _ask(self, api_version: str) -> tuple[Served, ...]:
+    async def _discover(self, api_version: str) -> tuple[ApiResource, ...]:
         path = f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
         try:
-            answer = await self._client.read(path)
+            response = await self._client.get_raw(path)
         except ResourceNotServed:  # nobody serves the group, or no longer that version
             return ()
         group, _, version = api_version.rpartition("/")
-        return tuple(_parse(group, version, entry) for entry in answer["resources"] if "/" not in entry["name"])
+        return tuple(
+            _parse_resource(group, version, entry) for entry in response["resources"] if "/" not in entry["name"]
+        )
 
 
-def _parse(group: str, version: str, entry: dict[str, Any]) -> Served:
+def _parse_resource(group: str, version: str, entry: dict[str, Any]) -> ApiResource:
     ref = ResourceRef(group, version, entry["name"], entry["kind"], namespaced=entry["namespaced"])
-    return Served(
+    return ApiResource(
         ref, entry.get("singularName", ""), tuple(entry.get("shortNames", ())), frozenset(entry.get("verbs", ()))
     )

@@ -31,14 +31,14 @@ from typing import Any, Final
 
 import aiohttp
 
-from kube.body import parse
-from kube.http_time import retry_after_s
+from kube.objects import parse_json
+from kube.timestamp import parse_retry_after
 
-_TEXT_LIMIT_CHARACTERS: Final = 300
+_MAX_MESSAGE_LENGTH: Final = 300
 
 
 @dataclass(frozen=True, slots=True)
-class Cause:
+class StatusCause:
     """One fault in a refused object: `field` is a path such as `spec.ttl`, `reason` a CauseType of the API."""
 
     field: str
@@ -55,7 +55,7 @@ class KubeError(Exception):
         *,
         code: int = 0,
         reason: str = "",
-        causes: tuple[Cause, ...] = (),
+        causes: tuple[StatusCause, ...] = (),
         retry_after_s: float | None = None,
     ) -> None:
         super().__init__(message)
@@ -153,70 +153,72 @@ _ETCD_TOO_LARGE: Final = "etcdserver: request is too large"
 def from_response(status_code: int, body: bytes, retry_after: str | None = None) -> KubeError:
     """The error that an HTTP answer of 400 or more stands for; `retry_after` is the header of that name."""
     try:
-        status = parse(body)
+        status = parse_json(body)
     except ValueError:
         status = None
     if isinstance(status, dict) and status.get("kind") == "Status":
         return from_status(status, status_code, retry_after)
-    text = body[: 4 * _TEXT_LIMIT_CHARACTERS].decode(errors="replace").strip()[:_TEXT_LIMIT_CHARACTERS]
+    text = body[: 4 * _MAX_MESSAGE_LENGTH].decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
     message = text or f"the server answered HTTP {status_code} without an explanation"
     return from_status({"message": message}, status_code, retry_after)
 
 
 def from_status(status: Mapping[str, Any], status_code: int = 0, retry_after: str | None = None) -> KubeError:
     """The error that a `Status` object stands for, whether a response body or the object of an ERROR event."""
-    stated = status.get("code")
-    code = status_code or (stated if isinstance(stated, int) else 0)
+    body_code = status.get("code")
+    code = status_code or (body_code if isinstance(body_code, int) else 0)
     reason = str(status.get("reason") or "")
     details = status.get("details")
     if not isinstance(details, dict):
         details = {}
     message = str(status.get("message") or reason or f"the server answered HTTP {code} without an explanation")
-    kind = _kind_of(code, reason, details, message)
-    wait_s = retry_after_s(retry_after)
+    error_class = _select_error_class(code, reason, details, message)
+    wait_s = parse_retry_after(retry_after)
     if wait_s is None:
-        wait_s = retry_after_s(details.get("retryAfterSeconds"))
-    if wait_s is None and kind is TooManyRequests:
+        wait_s = parse_retry_after(details.get("retryAfterSeconds"))
+    if wait_s is None and error_class is TooManyRequests:
         wait_s = _DEFAULT_RETRY_AFTER_S
-    return kind(message, code=code, reason=reason, causes=_causes(details), retry_after_s=wait_s)
+    return error_class(message, code=code, reason=reason, causes=_parse_causes(details), retry_after_s=wait_s)
 
 
-def from_transport(error: aiohttp.ClientError | OSError, doing: str) -> Unavailable:
+def from_transport(error: aiohttp.ClientError | OSError, operation: str) -> Unavailable:
     """The error for a request that got no usable answer; `doing` names the request without its body."""
     if isinstance(error, TimeoutError):
-        return Unavailable(f"{doing}: no answer in time")
+        return Unavailable(f"{operation}: no answer in time")
     if isinstance(error, aiohttp.InvalidURL):
-        return Unavailable(f"{doing}: this is no URL")
+        return Unavailable(f"{operation}: this is no URL")
     if isinstance(error, aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError):
-        return Unavailable(f"{doing}: cannot connect to {error.host}:{error.port}: {_words(error)}")
-    return Unavailable(f"{doing}: {error or type(error).__name__}")
+        return Unavailable(
+            f"{operation}: cannot connect to {error.host}:{error.port}: {_describe_connect_error(error)}"
+        )
+    return Unavailable(f"{operation}: {error or type(error).__name__}")
 
 
-def _words(error: aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError) -> str:
+def _describe_connect_error(error: aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError) -> str:
     """Why there is no connection, in the system's words: the library's own tell its settings, too."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         return str(error.certificate_error)
     cause = error.os_error
     if isinstance(error, aiohttp.ClientConnectorSSLError) and "WRONG_VERSION" in str(cause):
         return "what answers there does not speak TLS"
-    system = cause.errno if type(cause).__module__ == "builtins" else None  # not one of TLS, nor of a resolver
-    return os.strerror(system) if system and system > 0 else str(cause.strerror or cause)
+    errno = cause.errno if type(cause).__module__ == "builtins" else None  # not one of TLS, nor of a resolver
+    return os.strerror(errno) if errno and errno > 0 else str(cause.strerror or cause)
 
 
-def _kind_of(code: int, reason: str, details: Mapping[str, Any], message: str) -> type[KubeError]:
+def _select_error_class(code: int, reason: str, details: Mapping[str, Any], message: str) -> type[KubeError]:
     if code == HTTPStatus.NOT_FOUND:
         return NotFound if details.get("name") else ResourceNotServed
-    if kind := _BY_REASON.get(reason) or _BY_CODE.get(code):
-        return kind
+    if error_class := _BY_REASON.get(reason) or _BY_CODE.get(code):
+        return error_class
     if _ETCD_TOO_LARGE in message:  # kube-apiserver passes etcd's refusal on as a 500
         return TooLarge
     return Unavailable if code >= HTTPStatus.INTERNAL_SERVER_ERROR else KubeError
 
 
-def _causes(details: Mapping[str, Any]) -> tuple[Cause, ...]:
+def _parse_causes(details: Mapping[str, Any]) -> tuple[StatusCause, ...]:
     causes = details.get("causes")
     return tuple(
-        Cause(str(cause.get("field") or ""), str(cause.get("reason") or ""), str(cause.get("message") or ""))
+        StatusCause(str(cause.get("field") or ""), str(cause.get("reason") or ""), str(cause.get("message") or ""))
         for cause in (causes if isinstance(causes, list) else ())
         if isinstance(cause, dict)
     )

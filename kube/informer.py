@@ -1,4 +1,8 @@
-"""`Informer`: a decoded, indexed copy of one resource in memory that follows the API server.
+"""The decoded objects of one resource in memory, with indexes and a diff against a complete listing.
+
+Plain synchronous state: every method leaves the store whole. Never performs I/O and never decodes.
+
+`Informer`: a decoded, indexed copy of one resource in memory that follows the API server.
 
 Owns listing, watching, resuming and recovering. Keeps only what `decode` returns. An object that cannot be decoded is
 unknown, not absent; a failed listing changes nothing. Never writes to the API.
@@ -9,31 +13,152 @@ from __future__ import annotations
 import asyncio
 import math
 import random
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 import structlog
 
 from kube import metrics
-from kube.backoff import Backoff
-from kube.client import Client
+from kube.client import Client, WatchEvent, WatchEventType
 from kube.errors import Gone, KubeError, Unavailable
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
-from kube.store import Change, Entry, IndexFunction, Store, Version
-from kube.watch import WatchEvent, WatchType
-
-_log = structlog.get_logger(__name__)
+from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import Backoff
 
 T = TypeVar("T")
 
-Handler = Callable[[Change[T]], None]
+IndexFunction = Callable[[T], Iterable[Hashable]]
+
+
+class ObjectVersion(NamedTuple):
+    """One state of one object. The uid tells a restored or recreated object with a number that was used before."""
+
+    uid: str
+    resource_version: str
+
+    @classmethod
+    def parse(cls, obj: Mapping[str, Any]) -> ObjectVersion:
+        """Version of a manifest. Raises KeyError when it has none."""
+        metadata = obj["metadata"]
+        return cls(metadata.get("uid") or "", metadata["resourceVersion"])
+
+
+@dataclass(frozen=True, slots=True)
+class Change(Generic[T]):
+    """What happened to one key: `old` is None for a new object, `new` is None for one that is gone."""
+
+    key: ObjectKey
+    old: T | None
+    new: T | None
+
+
+@dataclass(frozen=True, slots=True)
+class CacheEntry(Generic[T]):
+    """A decoded object, the version it was decoded from, and its values in each index."""
+
+    value: T
+    version: ObjectVersion
+    index_values: tuple[tuple[Hashable, ...], ...]
+
+
+class Indexer(Generic[T]):
+    """Objects by key; reads cost O(1) or are linear in their result."""
+
+    def __init__(self) -> None:
+        self._entries: dict[ObjectKey, CacheEntry[T]] = {}
+        self._index_functions: dict[str, IndexFunction[T]] = {}
+        self._indexes: dict[str, dict[Hashable, dict[ObjectKey, None]]] = {}
+
+    def add_index(self, name: str, function: IndexFunction[T]) -> None:
+        """Index by the values of `function`. Raises ValueError when the name is taken or objects are stored already."""
+        if name in self._indexes:
+            raise ValueError(f"index {name!r} exists already")
+        if self._entries:
+            raise ValueError(f"index {name!r}: indexes are added before the first object is stored")
+        self._index_functions[name] = function
+        self._indexes[name] = {}
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def get(self, key: ObjectKey) -> T | None:
+        """The object, or None."""
+        entry = self._entries.get(key)
+        return None if entry is None else entry.value
+
+    def items(self) -> Iterator[tuple[ObjectKey, T]]:
+        """All objects with their keys; the store must not change meanwhile."""
+        return ((key, entry.value) for key, entry in self._entries.items())
+
+    def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
+        """Keys of the objects for which the index function gives `value`."""
+        return list(self._indexes[name].get(value, ()))
+
+    def by_index(self, name: str, value: Hashable) -> list[T]:
+        """The objects for which the index function gives `value`."""
+        return [self._entries[key].value for key in self._indexes[name].get(value, ())]
+
+    def version(self, key: ObjectKey) -> ObjectVersion | None:
+        """The version that the object was decoded from."""
+        entry = self._entries.get(key)
+        return None if entry is None else entry.version
+
+    def build_entry(self, value: T, version: ObjectVersion) -> CacheEntry[T]:
+        """What `put` and `replace` take; raises whatever an index function raises, so that those cannot."""
+        indexed = tuple(tuple(dict.fromkeys(function(value))) for function in self._index_functions.values())
+        return CacheEntry(value, version, indexed)
+
+    def put(self, key: ObjectKey, entry: CacheEntry[T]) -> Change[T]:
+        """Store an object."""
+        old = self._entries.get(key)
+        if old is None or old.index_values != entry.index_values:
+            if old is not None:
+                self._unindex(key, old)
+            for index, values in zip(self._indexes.values(), entry.index_values, strict=True):
+                for value in values:
+                    index.setdefault(value, {})[key] = None
+        self._entries[key] = entry
+        return Change(key, None if old is None else old.value, entry.value)
+
+    def remove(self, key: ObjectKey) -> Change[T] | None:
+        """Forget an object; None when it was not there."""
+        old = self._entries.pop(key, None)
+        if old is None:
+            return None
+        self._unindex(key, old)
+        return Change(key, old.value, None)
+
+    def replace(self, listing: Mapping[ObjectKey, CacheEntry[T] | None]) -> list[Change[T]]:
+        """Make the store equal to a complete listing; an entry of None keeps what the store has under that key.
+
+        Returns removals first, then everything whose version differs. The store is never seen half way: there
+        is no await in here, and callers deliver the changes afterwards.
+        """
+        removed = [self.remove(key) for key in [key for key in self._entries if key not in listing]]
+        changes = [change for change in removed if change is not None]
+        for key, entry in listing.items():
+            if entry is not None and self.version(key) != entry.version:
+                changes.append(self.put(key, entry))
+        return changes
+
+    def _unindex(self, key: ObjectKey, old: CacheEntry[T]) -> None:
+        for index, values in zip(self._indexes.values(), old.index_values, strict=True):
+            for value in values:
+                keys = index[value]
+                del keys[key]
+                if not keys:
+                    del index[value]
+
+
+_log = structlog.get_logger(__name__)
+
+
+EventHandler = Callable[[Change[T]], None]
 
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
-_DECODE_BATCH: Final = 100
-_CALM_WATCH_S: Final = 1.0
+_DECODE_BATCH_SIZE: Final = 100
+_MIN_STABLE_WATCH_S: Final = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,8 +168,8 @@ class WatchPolicy:
     API servers send a bookmark about once a minute, so a healthy watch is never silent for long.
     """
 
-    shortest_s: float = 240.0
-    longest_s: float = 480.0
+    min_timeout_s: float = 240.0
+    max_timeout_s: float = 480.0
     idle_timeout_s: float = 150.0
     page_limit: int = 500
     backoff: Backoff = _BACKOFF
@@ -77,7 +202,7 @@ class Informer(Generic[T]):
         self._ref = ref
         self._decode = decode
         self._key = key
-        self._scope: dict[str, Any] = {
+        self._list_options: dict[str, Any] = {
             "namespace": namespace or "",
             "label_selector": label_selector,
             "field_selector": field_selector,
@@ -85,12 +210,12 @@ class Informer(Generic[T]):
         self._policy = policy or WatchPolicy()
         self._resource = f"{ref.plural}.{ref.group}" if ref.group else ref.plural
         self._log = _log.bind(resource=self._resource)
-        self._store: Store[T] = Store()
-        self._handlers: list[Handler[T]] = []
+        self._store: Indexer[T] = Indexer()
+        self._handlers: list[EventHandler[T]] = []
         self._undecodable: dict[ObjectKey, str] = {}
         self._resume_from: str | None = None
-        self._contact: float | None = None
-        self._failed = ""
+        self._last_contact: float | None = None
+        self._failure_key = ""
         self._loop: asyncio.AbstractEventLoop | None = None
 
     @property
@@ -103,18 +228,18 @@ class Informer(Generic[T]):
 
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
         """Make `by_index(name, value)` work; only before `run`. Raises ValueError otherwise."""
-        if self._contact is not None:
+        if self._last_contact is not None:
             raise ValueError(f"index {name!r}: indexes are added before the informer runs")
         self._store.add_index(name, function)
 
-    def subscribe(self, handler: Handler[T]) -> Callable[[], None]:
+    def subscribe(self, handler: EventHandler[T]) -> Callable[[], None]:
         """Call `handler` for every change; what is stored already is delivered to it at once.
 
         Returns the function that ends this.
         """
         self._handlers.append(handler)
         for key, value in list(self._store.items()):
-            self._deliver(handler, Change(key, None, value))
+            self._call_handler(handler, Change(key, None, value))
         return lambda: self._handlers.remove(handler)
 
     def get(self, key: ObjectKey) -> T | None:
@@ -138,9 +263,9 @@ class Informer(Generic[T]):
 
         May be asked from any thread.
         """
-        if self._contact is None or self._loop is None:
+        if self._last_contact is None or self._loop is None:
             return math.inf
-        return self._loop.time() - self._contact
+        return self._loop.time() - self._last_contact
 
     async def run(self) -> None:
         """Follow the resource until cancelled; API errors are logged and retried for ever with back-off."""
@@ -148,20 +273,20 @@ class Informer(Generic[T]):
         failures = 0
         while True:
             started = loop.time()
-            error = await self._attempt()
-            calm = loop.time() - started >= _CALM_WATCH_S
-            if error is not None or not calm:
+            error = await self._list_and_watch()
+            stable = loop.time() - started >= _MIN_STABLE_WATCH_S
+            if error is not None or not stable:
                 metrics.WATCH_RESTARTS.labels(self._resource).inc()
-            failures = 0 if calm else failures + 1
-            if error is None and calm:
+            failures = 0 if stable else failures + 1
+            if error is None and stable:
                 continue
             delay_s = self._policy.backoff.delay_s(max(failures - 1, 0))
             if error is not None:
                 delay_s = max(delay_s, error.retry_after_s or 0.0)
-                self._report(error, delay_s)
+                self._report_failure(error, delay_s)
             await asyncio.sleep(delay_s)
 
-    async def _attempt(self) -> KubeError | None:
+    async def _list_and_watch(self) -> KubeError | None:
         """List if there is nothing to resume from, then watch once; the error that ended it, if one did."""
         try:
             if self._resume_from is None:
@@ -174,48 +299,50 @@ class Informer(Generic[T]):
             return error
         return None
 
-    def _report(self, error: KubeError, delay_s: float) -> None:
+    def _report_failure(self, error: KubeError, delay_s: float) -> None:
         self.attempted.set()
         metrics.WATCH_FAILURES.labels(self._resource, type(error).__name__).inc()
         if isinstance(error, Gone):
             self._log.info("history expired, listing again", delay_s=round(delay_s, 3))
         else:
-            told = "following failed, will retry"
-            self._failed = self._client.outage.failed(self._log, told, self._resource, error, delay_s=round(delay_s, 3))
+            message = "following failed, will retry"
+            self._failure_key = self._client.failure_log.record_failure(
+                self._log, message, self._resource, error, delay_s=round(delay_s, 3)
+            )
 
     async def _relist(self) -> None:
         """Replace the copy by a complete listing in one step, once all of it has arrived."""
         try:
-            listing, version, undecodable = await self._gather(self._policy.page_limit)
+            listing, version, undecodable = await self._list_all(self._policy.page_limit)
         except Gone:  # the listing was older than the history before its last page came
-            listing, version, undecodable = await self._gather(0)
+            listing, version, undecodable = await self._list_all(0)
         changes = self._store.replace(listing)
         self._undecodable = undecodable
-        metrics.UNDECODABLE_NOW.labels(self._resource).set(len(undecodable))
+        metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(undecodable))
         self._resume_from = version
-        self._touch()
+        self._record_contact()
         metrics.RELISTS.labels(self._resource).inc()
         for change in changes:
-            self._publish(change)
+            self._notify_handlers(change)
         self.synced.set()
         self.attempted.set()
 
-    async def _gather(self, limit: int) -> tuple[dict[ObjectKey, Entry[T] | None], str, dict[ObjectKey, str]]:
+    async def _list_all(self, limit: int) -> tuple[dict[ObjectKey, CacheEntry[T] | None], str, dict[ObjectKey, str]]:
         """Everything there is: None for what is stored already or cannot be decoded, version, and the latter's faults."""
-        listing: dict[ObjectKey, Entry[T] | None] = {}
+        listing: dict[ObjectKey, CacheEntry[T] | None] = {}
         undecodable: dict[ObjectKey, str] = {}
         version = ""
-        async with aclosing(self._client.pages(self._ref, limit=limit, **self._scope)) as pages:
+        async with aclosing(self._client.list_pages(self._ref, limit=limit, **self._list_options)) as pages:
             async for page in pages:
-                for number, obj in enumerate(page.items):
-                    if number % _DECODE_BATCH == 0:
+                for index, obj in enumerate(page.items):
+                    if index % _DECODE_BATCH_SIZE == 0:
                         await asyncio.sleep(0)  # others share the loop
-                    key, found = self._identify(obj)
+                    key, object_version = self._identify(obj)
                     listing[key] = None
-                    if self._store.version(key) == found:
+                    if self._store.version(key) == object_version:
                         continue
-                    decoded = self._read(key, found, obj)
-                    if isinstance(decoded, Entry):
+                    decoded = self._decode_entry(key, object_version, obj)
+                    if isinstance(decoded, CacheEntry):
                         listing[key] = decoded
                     else:
                         undecodable[key] = decoded
@@ -228,75 +355,75 @@ class Informer(Generic[T]):
         events = self._client.watch(
             self._ref,
             resource_version=self._resume_from,
-            timeout_s=random.uniform(policy.shortest_s, policy.longest_s),
+            timeout_s=random.uniform(policy.min_timeout_s, policy.max_timeout_s),
             idle_timeout_s=policy.idle_timeout_s,
-            opened=self._touch,
-            **self._scope,
+            on_open=self._record_contact,
+            **self._list_options,
         )
         async with aclosing(events):
             async for event in events:
-                self._take(event)
+                self._handle_event(event)
 
-    def _take(self, event: WatchEvent) -> None:
-        self._require_progress(event.resource_version)
-        self._touch()
-        if event.type is not WatchType.BOOKMARK:
+    def _handle_event(self, event: WatchEvent) -> None:
+        self._check_version_order(event.resource_version)
+        self._record_contact()
+        if event.type is not WatchEventType.BOOKMARK:
             self._store_event(event)
         self._resume_from = event.resource_version
 
-    def _require_progress(self, version: str) -> None:
+    def _check_version_order(self, version: str) -> None:
         """Raise Gone when versions run backwards: the server was restored, and what it has is not what we have."""
         resumed = self._resume_from or ""
         if version.isdecimal() and resumed.isdecimal() and int(version) < int(resumed):
             raise Gone(f"{self._resource}: found resourceVersion {version} after {resumed}, the history is another one")
 
     def _store_event(self, event: WatchEvent) -> None:
-        key, found = self._identify(event.object)
-        known = self._undecodable.pop(key, None)
+        key, object_version = self._identify(event.object)
+        previous_error = self._undecodable.pop(key, None)
         change: Change[T] | None = None
-        if event.type is WatchType.DELETED:
+        if event.type is WatchEventType.DELETED:
             change = self._store.remove(key)
-        elif self._store.version(key) != found:
-            decoded = self._read(key, found, event.object)
-            if isinstance(decoded, Entry):
+        elif self._store.version(key) != object_version:
+            decoded = self._decode_entry(key, object_version, event.object)
+            if isinstance(decoded, CacheEntry):
                 change = self._store.put(key, decoded)
             else:
                 self._undecodable[key] = decoded
-        if known is not None or key in self._undecodable:
-            metrics.UNDECODABLE_NOW.labels(self._resource).set(len(self._undecodable))
+        if previous_error is not None or key in self._undecodable:
+            metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(self._undecodable))
         if change is not None:
-            self._publish(change)
+            self._notify_handlers(change)
 
-    def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, Version]:
+    def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, ObjectVersion]:
         """Raises Unavailable for what is no object at all."""
         try:
-            return self._key(obj), Version.parse(obj)
+            return self._key(obj), ObjectVersion.parse(obj)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
             raise Unavailable(f"{self._resource}: found an object without identity: {error}") from error
 
-    def _read(self, key: ObjectKey, version: Version, obj: Mapping[str, Any]) -> Entry[T] | str:
+    def _decode_entry(self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any]) -> CacheEntry[T] | str:
         """The decoded entry, or why there is none."""
         try:
-            return self._store.entry(self._decode(obj), version)
+            return self._store.build_entry(self._decode(obj), version)
         # whatever a decoder meets first in a manifest of another shape than it expects
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError) as error:
-            metrics.UNDECODABLE.labels(self._resource).inc()
+            metrics.DECODE_ERRORS.labels(self._resource).inc()
             self._log.error("object cannot be decoded, its last good state stays", key=str(key), error=str(error))
             return str(error) or type(error).__name__
 
-    def _publish(self, change: Change[T]) -> None:
+    def _notify_handlers(self, change: Change[T]) -> None:
         for handler in tuple(self._handlers):
-            self._deliver(handler, change)
+            self._call_handler(handler, change)
 
-    def _deliver(self, handler: Handler[T], change: Change[T]) -> None:
+    def _call_handler(self, handler: EventHandler[T], change: Change[T]) -> None:
         try:
             handler(change)
         except Exception:  # noqa: BLE001 - one subscriber's fault must not stop the others from following
             metrics.SUBSCRIBER_FAILURES.labels(self._resource).inc()
             self._log.exception("subscriber failed", key=str(change.key))
 
-    def _touch(self) -> None:
-        self._contact = asyncio.get_running_loop().time()
-        if self._failed:
-            self._client.outage.over(self._log, self._failed)
-            self._failed = ""
+    def _record_contact(self) -> None:
+        self._last_contact = asyncio.get_running_loop().time()
+        if self._failure_key:
+            self._client.failure_log.record_recovery(self._log, self._failure_key)
+            self._failure_key = ""

@@ -11,16 +11,16 @@ from prometheus_client import Counter, Gauge
 from prometheus_client.core import CounterMetricFamily, Metric
 from prometheus_client.registry import REGISTRY, Collector
 
-from kube.transport import REQUESTS
+from kube.transport import REQUEST_COUNTS
 
 RELISTS: Final = Counter("dns_api_informer_relists", "Complete listings that an informer made.", ("resource",))
 WATCH_FAILURES: Final = Counter(
     "dns_api_informer_failures", "Listings and watches that ended with an error.", ("resource", "error")
 )
-UNDECODABLE: Final = Counter(
+DECODE_ERRORS: Final = Counter(
     "dns_api_informer_undecodable", "Objects that an informer could not decode.", ("resource",)
 )
-UNDECODABLE_NOW: Final = Gauge(
+UNDECODABLE_OBJECTS: Final = Gauge(
     "dns_api_informer_undecodable_objects", "Objects of which only an older state, or none, can be used.", ("resource",)
 )
 SUBSCRIBER_FAILURES: Final = Counter(
@@ -29,7 +29,7 @@ SUBSCRIBER_FAILURES: Final = Counter(
 WATCH_RESTARTS: Final = Counter(
     "dns_api_watch_restarts", "Watches that ended before their time and were opened again.", ("resource",)
 )
-LEADING: Final = Gauge(
+LEADER_STATUS: Final = Gauge(
     "dns_api_leader_election_master_status", "Whether this process holds the Lease: 1, or 0.", ("name",)
 )
 
@@ -41,8 +41,8 @@ class _RequestCollector(Collector):
             "Requests to the API server by status code, `<error>` where no answer came.",
             labels=("code", "method"),
         )
-        for (code, method), number in tuple(REQUESTS.items()):
-            family.add_metric((code, method), number)
+        for (code, method), count in tuple(REQUEST_COUNTS.items()):
+            family.add_metric((code, method), count)
         yield family
 
 

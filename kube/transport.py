@@ -1,4 +1,6 @@
-"""One pooled HTTP session to one API server: bytes out, bytes in, every failure as a KubeError.
+"""`Access`: how to reach one API server. A plain value; never reads a file or the environment.
+
+One pooled HTTP session to one API server: bytes out, bytes in, every failure as a KubeError.
 
 Knows paths, queries, media types and timeouts. Never decodes a body and never retries, save once after renewed
 credentials.
@@ -9,9 +11,11 @@ from __future__ import annotations
 import asyncio
 import io
 import socket
+import ssl
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urlencode
@@ -23,17 +27,54 @@ from aiohttp.connector import Connection
 from yarl import URL
 
 from kube import errors
-from kube.access import Access
-from kube.leadership import assert_leading
+from kube.fencing import assert_leading
 from kube.tls import client_context
 
+
+async def _anonymous() -> str | None:
+    return None
+
+
+async def _no_refresh() -> bool:
+    return False
+
+
+@dataclass(frozen=True, slots=True)
+class ClientConfig:
+    """Where the API server is and what proves who we are.
+
+    `url` has a scheme and may have a path prefix. `authorization` gives the value of the Authorization header, asked
+    before every request. `renew` is asked once after a 401 and says whether another attempt makes sense.
+    """
+
+    url: str
+    ssl_context: ssl.SSLContext | None = None
+    tls_server_name: str | None = None
+    proxy: str | None = None
+    proxy_headers: Mapping[str, str] | None = None
+    authorization: Callable[[], Awaitable[str | None]] = field(default=_anonymous)
+    renew: Callable[[], Awaitable[bool]] = field(default=_no_refresh)
+
+
+def config_with_token(url: str, token: str, ssl_context: ssl.SSLContext | None = None) -> ClientConfig:
+    """Access by a fixed bearer token."""
+
+    async def authorization() -> str:
+        return f"Bearer {token}"
+
+    return ClientConfig(url, ssl_context, authorization=authorization)
+
+
+ConfigLoader = Callable[[], Awaitable[ClientConfig]]
+
+
 Query = Mapping[str, str]
-Warn = Callable[[str], None]
+WarningHandler = Callable[[str], None]
 """Gets the text of a server's Warning header (RFC 7234 section 5.5, as Kubernetes uses it), each text once."""
 
 CONNECT_TIMEOUT_S: Final = 10.0
-NO_ANSWER: Final = "<error>"
-REQUESTS: Final[Counter[tuple[str, str]]] = Counter()
+NO_RESPONSE_CODE: Final = "<error>"
+REQUEST_COUNTS: Final[Counter[tuple[str, str]]] = Counter()
 """How many requests this process has made, by status code, or NO_ANSWER, and method."""
 _LARGE_BODY_BYTES: Final = 256 * 1024
 _KEEP_ALIVE: Final = {"TCP_KEEPIDLE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
@@ -42,25 +83,27 @@ _KEEP_ALIVE: Final = {"TCP_KEEPIDLE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
 class Transport:
     """Owns the session; at most `connections` requests and watches are open at once, further ones wait."""
 
-    def __init__(self, access: Access, *, connections: int, user_agent: str, warn: Warn | None = None) -> None:
-        self._access = access
+    def __init__(
+        self, config: ClientConfig, *, connections: int, user_agent: str, warn: WarningHandler | None = None
+    ) -> None:
+        self._config = config
         self._report_warning = warn or _log_warning
-        self._base = access.url.rstrip("/")
-        self._renewal: asyncio.Task[bool] | None = None
+        self._base_url = config.url.rstrip("/")
+        self._refresh_task: asyncio.Task[bool] | None = None
         self._warned: set[str] = set()
-        tls = access.ssl_context or (client_context() if access.url.startswith("https:") else True)
+        tls = config.ssl_context or (client_context() if config.url.startswith("https:") else True)
         self._session = aiohttp.ClientSession(
-            connector=_AbortingConnector(limit=connections, ssl=tls, socket_factory=_keep_alive_socket),
+            connector=_AbortingConnector(limit=connections, ssl=tls, socket_factory=_create_keepalive_socket),
             request_class=_FencedRequest,
             headers={"Accept": "application/json", "Accept-Encoding": "identity", "User-Agent": user_agent},
             cookie_jar=aiohttp.DummyCookieJar(),
             auto_decompress=False,
         )
         self._options: dict[str, Any] = {"allow_redirects": False}
-        if access.tls_server_name:
-            self._options["server_hostname"] = access.tls_server_name
-        if access.proxy:
-            self._options |= {"proxy": access.proxy, "proxy_headers": access.proxy_headers}
+        if config.tls_server_name:
+            self._options["server_hostname"] = config.tls_server_name
+        if config.proxy:
+            self._options |= {"proxy": config.proxy, "proxy_headers": config.proxy_headers}
 
     async def close(self) -> None:
         """Close every connection."""
@@ -106,37 +149,37 @@ class Transport:
         media_type: str | None,
         accept: str | None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        url = URL(f"{self._base}{path}?{urlencode(query)}" if query else self._base + path, encoded=True)
+        url = URL(f"{self._base_url}{path}?{urlencode(query)}" if query else self._base_url + path, encoded=True)
         headers = {"Content-Type": media_type} if media_type else {}
         if accept:
             headers["Accept"] = accept
         try:
             response = await self._send(method, url, headers, body, timeout)
             async with response:
-                await self._judge(response)
+                await self._check_response(response)
                 yield response
         except (aiohttp.ClientError, OSError) as error:  # OSError includes TimeoutError
-            raise errors.from_transport(error, f"{method} {self._base}{path}") from error
+            raise errors.from_transport(error, f"{method} {self._base_url}{path}") from error
 
     async def _send(
         self, method: str, url: URL, headers: dict[str, str], body: bytes | None, timeout: aiohttp.ClientTimeout
     ) -> aiohttp.ClientResponse:
         """Send, and once more when the credentials were refused and there are newer ones."""
-        used = await self._access.authorization()
-        response = await self._send_as(used, method, url, headers, body, timeout)
+        authorization = await self._config.authorization()
+        response = await self._send_once(authorization, method, url, headers, body, timeout)
         if response.status != HTTPStatus.UNAUTHORIZED:
             return response
         try:
-            renewed = await self._renewed(used)
+            renewed = await self._refresh_credentials(authorization)
         except BaseException:
             response.release()
             raise
         if not renewed:
             return response
         response.release()
-        return await self._send_as(await self._access.authorization(), method, url, headers, body, timeout)
+        return await self._send_once(await self._config.authorization(), method, url, headers, body, timeout)
 
-    async def _send_as(
+    async def _send_once(
         self,
         authorization: str | None,
         method: str,
@@ -154,20 +197,20 @@ class Transport:
                 method, url, headers=headers, data=data, timeout=timeout, **self._options
             )
         except (aiohttp.ClientError, OSError):
-            REQUESTS[NO_ANSWER, method] += 1
+            REQUEST_COUNTS[NO_RESPONSE_CODE, method] += 1
             raise
-        REQUESTS[str(response.status), method] += 1
+        REQUEST_COUNTS[str(response.status), method] += 1
         return response
 
-    async def _renewed(self, refused: str | None) -> bool:
+    async def _refresh_credentials(self, rejected: str | None) -> bool:
         """Whether there are other credentials than the refused ones; renews once for all that ask meanwhile."""
-        if await self._access.authorization() != refused:
+        if await self._config.authorization() != rejected:
             return True
-        if self._renewal is None or self._renewal.done():
-            self._renewal = asyncio.ensure_future(self._access.renew())
-        return await asyncio.shield(self._renewal)
+        if self._refresh_task is None or self._refresh_task.done():
+            self._refresh_task = asyncio.ensure_future(self._config.renew())
+        return await asyncio.shield(self._refresh_task)
 
-    async def _judge(self, response: aiohttp.ClientResponse) -> None:
+    async def _check_response(self, response: aiohttp.ClientResponse) -> None:
         for warning in response.headers.getall("Warning", ()):
             self._warn(warning)
         if response.status >= HTTPStatus.MULTIPLE_CHOICES:
@@ -207,7 +250,7 @@ def _log_warning(text: str) -> None:
     structlog.get_logger(__name__).warning("api server warns", text=text)
 
 
-def _keep_alive_socket(address: tuple[Any, ...]) -> socket.socket:
+def _create_keepalive_socket(address: tuple[Any, ...]) -> socket.socket:
     """A socket that notices within about a minute that its peer has vanished, while a watch waits in silence."""
     family, kind, protocol, _, _ = address
     connection = socket.socket(family, kind, protocol)

@@ -64,20 +64,20 @@ class Member:
         """The same record in the spelling that all of its spellings have in common."""
         https = self.https
         if https is not None:
-            https = Https(https.priority, _plain_name(https.target_name), https.alpn)
+            https = Https(https.priority, _normalize_name(https.target_name), https.alpn)
         return Member(self.type, _canonical(self.type, self.target), self.srv, https)
 
     @property
-    def tells_a_record(self) -> bool:
+    def is_valid(self) -> bool:
         """Whether a record of the type can have this target; of a claim to one that none can have it is not known what is meant."""
         try:
-            return _can_be(self.type, self.target)
+            return _is_valid_target(self.type, self.target)
         except ValueError:
             return False
 
 
-_ADDRESSES: Final = {MemberType.A: 4, MemberType.AAAA: 6}
-_NAMES: Final = frozenset({MemberType.CNAME, MemberType.SRV, MemberType.NS})
+_IP_VERSIONS: Final = {MemberType.A: 4, MemberType.AAAA: 6}
+_NAME_TYPES: Final = frozenset({MemberType.CNAME, MemberType.SRV, MemberType.NS})
 
 
 def members_of(bodies: RecordBodies) -> Iterator[Member]:
@@ -99,29 +99,29 @@ def members_of(bodies: RecordBodies) -> Iterator[Member]:
 
 
 def _canonical(kind: MemberType, target: str) -> str:
-    if (version := _ADDRESSES.get(kind)) is not None:
+    if (version := _IP_VERSIONS.get(kind)) is not None:
         try:
             address = ip_address(target.strip())
         except ValueError:
             return target
         return str(address) if address.version == version else target
-    if kind in _NAMES:
-        return _plain_name(target)
+    if kind in _NAME_TYPES:
+        return _normalize_name(target)
     if kind is MemberType.MX:
         preference, _, exchange = target.partition(" ")
-        return f"{_plain_number(preference)} {_plain_name(exchange)}"
+        return f"{_normalize_number(preference)} {_normalize_name(exchange)}"
     if kind is MemberType.CAA:
         flags, _, rest = target.partition(" ")
         tag, _, value = rest.partition(" ")
-        return f"{_plain_number(flags)} {tag.lower()} {value}"  # tags have no case (RFC 8659 section 4.1)
+        return f"{_normalize_number(flags)} {tag.lower()} {value}"  # tags have no case (RFC 8659 section 4.1)
     return target
 
 
-def _can_be(kind: MemberType, target: str) -> bool:
+def _is_valid_target(kind: MemberType, target: str) -> bool:
     """Say whether a record can have this data, as far as the type tells. Raises ValueError for some that none can have."""
-    if (version := _ADDRESSES.get(kind)) is not None:
+    if (version := _IP_VERSIONS.get(kind)) is not None:
         return ip_address(target.strip()).version == version
-    if kind in _NAMES:
+    if kind in _NAME_TYPES:
         return bool(to_wire(target.strip()))
     if kind is MemberType.MX:
         preference, _, exchange = target.partition(" ")
@@ -132,13 +132,13 @@ def _can_be(kind: MemberType, target: str) -> bool:
     return True
 
 
-def _is_number(digits: str, highest: int) -> bool:
-    return digits.isascii() and digits.isdecimal() and len(digits) < 10 and int(digits) <= highest
+def _is_number(digits: str, maximum: int) -> bool:
+    return digits.isascii() and digits.isdecimal() and len(digits) < 10 and int(digits) <= maximum
 
 
-def _plain_number(digits: str) -> str:
+def _normalize_number(digits: str) -> str:
     return digits.lstrip("0") or "0" if digits.isdecimal() and digits.isascii() else digits
 
 
-def _plain_name(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return name.strip().lower().removesuffix(".")

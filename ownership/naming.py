@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 from typing import Final, NewType
 
-from ownership.error import FormatError
+from ownership.errors import FormatError
 from zonemodel.name import Fqdn, to_wire
 
 OwnerID = NewType("OwnerID", str)
@@ -20,14 +20,14 @@ MARKER_LABEL: Final = "_dnsweaver"
 OWNER_HASH_DIGITS: Final = 16
 PAGE_HASH_DIGITS: Final = 32
 
-_QUOTED_CHARS: Final = 60
+_MAX_QUOTED_CHARS: Final = 60
 
 
-def check_owner(owner: str) -> OwnerID:
+def parse_owner_id(owner: str) -> OwnerID:
     """Return the owner ID; raises FormatError for one that no marker could carry."""
     for character in owner:
         if character == "," or not character.isprintable():
-            message = f"found the owner ID {quoted(owner)}, allowed is printable text without commas"
+            message = f"found the owner ID {quote(owner)}, allowed is printable text without commas"
             raise FormatError(message)
     return OwnerID(owner)
 
@@ -65,7 +65,7 @@ def state_hash(name: Fqdn, zone: Fqdn) -> str | None:
     return digits if name == f"{STATE_LABEL}.{digits}.{zone}" and _is_hex(digits, OWNER_HASH_DIGITS) else None
 
 
-def tells_ownership(name: Fqdn, zone: Fqdn) -> bool:
+def is_ownership_name(name: Fqdn, zone: Fqdn) -> bool:
     """Say whether what stands at a name of the zone may be a manifest, a page or a marker."""
     is_page = name.startswith(f"{PAGE_LABEL}.") and name.endswith(f".{zone}")
     return is_page or is_marker_name(name, zone) or state_hash(name, zone) is not None
@@ -76,31 +76,31 @@ def is_marker_name(name: Fqdn, zone: Fqdn) -> bool:
     return name.startswith(f"{MARKER_LABEL}.") and name.endswith(f".{zone}")
 
 
-def marked_name(name: str) -> Fqdn:
+def parse_marker_name(name: str) -> Fqdn:
     """Return the name that the markers at `name` are about; raises FormatError when it is no normalized marker name."""
     fqdn = name.removeprefix(f"{MARKER_LABEL}.")
     if fqdn == name:
-        raise FormatError(f"found the name {quoted(name)}, allowed is {MARKER_LABEL}. and a domain name")
-    if not fqdn or fqdn.endswith(".") or fqdn != fqdn.lower() or not _is_plain(fqdn):
+        raise FormatError(f"found the name {quote(name)}, allowed is {MARKER_LABEL}. and a domain name")
+    if not fqdn or fqdn.endswith(".") or fqdn != fqdn.lower() or not _is_visible_ascii(fqdn):
         allowed = "lowercase ASCII without spaces and without a dot at the end"
-        raise FormatError(f"found the name {quoted(name)}, allowed is {allowed}")
+        raise FormatError(f"found the name {quote(name)}, allowed is {allowed}")
     try:
         to_wire(fqdn)
     except ValueError as error:
-        raise FormatError(f"found the name {quoted(name)}: {_shortened(str(error))}") from error
+        raise FormatError(f"found the name {quote(name)}: {_truncate(str(error))}") from error
     return Fqdn(fqdn)
 
 
-def quoted(text: str) -> str:
+def quote(text: str) -> str:
     """Return text for a message, escaped and not longer than people read."""
-    return _shortened(repr(text[: _QUOTED_CHARS + 1]))
+    return _truncate(repr(text[: _MAX_QUOTED_CHARS + 1]))
 
 
-def _shortened(text: str) -> str:
-    return text if len(text) <= _QUOTED_CHARS else f"{text[:_QUOTED_CHARS]}…"
+def _truncate(text: str) -> str:
+    return text if len(text) <= _MAX_QUOTED_CHARS else f"{text[:_MAX_QUOTED_CHARS]}…"
 
 
-def _is_plain(text: str) -> bool:
+def _is_visible_ascii(text: str) -> bool:
     return text.isascii() and all("!" <= character <= "~" for character in text)
 
 

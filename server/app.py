@@ -11,17 +11,17 @@ from typing import Final
 import structlog
 
 from server.config import Address, ServerConfig
-from server.counters import Counters
-from server.health.http import HealthServer
-from server.hosted.cache import SnapshotCache
-from server.hosted.follower import Follower
 from server.listeners import Listeners
-from server.plane.choice import make_plane
-from server.transfer.service import Transfers
-from server.transport import Reply, Transport
-from server.zone_files import ZoneFiles
+from server.monitoring import HealthServer
+from server.observe.counters import Counters
+from server.plane.factory import make_plane
+from server.protocol.wire import Reply, Transport
+from server.sources.files import ZoneFileSource
+from server.sources.hosted.cache import SnapshotCache
+from server.sources.hosted.watcher import HostedZoneWatcher
+from server.transfer.service import TransferService
 
-FIRST_VIEW_S: Final = 1.0
+INITIAL_SYNC_TIMEOUT_S: Final = 1.0
 """How long a start waits for an API server that neither answers nor refuses before it goes on with what the cache holds."""
 
 log = structlog.get_logger(__name__)
@@ -37,14 +37,14 @@ class NameServer:
         """Raises CookieSecretError, CertificateError or DnstapMissingError for what the configuration names and cannot be used."""
         plane = make_plane(config)
         self.catalog = plane.catalog
-        self.transfers = Transfers(
+        self.transfers = TransferService(
             config.transfer,
             self.catalog,
             config.cache_dir,
             config.listen,
-            self._answer_plain,
+            self._answer_unsigned,
             config.limits.udp_payload_bytes,
-            plane.packing,
+            plane.transfer_encoder,
         )
         self.listeners = Listeners(config, plane, self.transfers.delegate)
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -52,14 +52,14 @@ class NameServer:
         self._config = config
         self._started = False
         self._http: HealthServer | None = None
-        self.zone_files = ZoneFiles(config.zone_files, self.catalog, self.transfers.pulled)
-        self._follower = self._make_follower()
-        self._following: asyncio.Task[None] | None = None
+        self.zone_files = ZoneFileSource(config.zone_files, self.catalog, self.transfers.secondary_apexes)
+        self._watcher = self._make_watcher()
+        self._watch_task: asyncio.Task[None] | None = None
 
     @property
     def counters(self) -> Counters:
         """What has been counted up to now."""
-        self.listeners.tally()
+        self.listeners.sync_counters()
         return self.listeners.counters
 
     @property
@@ -87,11 +87,11 @@ class NameServer:
         """Whether queries are answered from zones: all of them known once, or at least those of the cache."""
         if not self._started or self.is_draining:
             return False
-        return self.catalog.complete or bool(self._follower and len(self._follower.serving))
+        return self.catalog.complete or bool(self._watcher and len(self._watcher.store))
 
     def snapshot_age_s(self) -> float | None:
         """Return how old the view of the API server is, infinite before the first; None when there is no API server."""
-        return None if self._follower is None else self._follower.contact_age_s()
+        return None if self._watcher is None else self._watcher.contact_age_s()
 
     async def start(self) -> None:
         """Take the addresses, load what there is to load, then answer.
@@ -105,11 +105,11 @@ class NameServer:
                 self._http = HealthServer(self, self._config.http)
             await self.transfers.load()
             await self.zone_files.load()
-            if self._follower is not None:
-                await self._follower.load()
-                self._following = asyncio.create_task(self._follower.run())
-                self._following.add_done_callback(self._on_following_ended)
-                await self._follower.await_first_view(FIRST_VIEW_S)
+            if self._watcher is not None:
+                await self._watcher.load()
+                self._watch_task = asyncio.create_task(self._watcher.run())
+                self._watch_task.add_done_callback(self._on_watch_done)
+                await self._watcher.wait_for_initial_sync(INITIAL_SYNC_TIMEOUT_S)
             else:
                 self.catalog.complete = True
             await self.listeners.start()
@@ -122,8 +122,8 @@ class NameServer:
         self._started = True
         log.info(
             "name server answers",
-            addresses=[str(each) for each in self.addresses],
-            tls=[str(each) for each in self.tls_addresses],
+            addresses=[str(address) for address in self.addresses],
+            tls=[str(address) for address in self.tls_addresses],
             http_port=self.http_port,
         )
 
@@ -131,7 +131,7 @@ class NameServer:
         """Say that no more is to come here, answer for as long as clients may not have heard of it, then close."""
         self.is_draining = True
         if self._started:
-            self.listeners.retire()
+            self.listeners.begin_drain()
             await asyncio.sleep(self._config.limits.linger_s)
         await self._close()
 
@@ -144,26 +144,28 @@ class NameServer:
     async def _close(self) -> None:
         self.is_draining = True
         await self.listeners.stop()
-        if self._following is not None:
-            self._following.cancel()
-            await asyncio.wait([self._following])
+        if self._watch_task is not None:
+            self._watch_task.cancel()
+            await asyncio.wait([self._watch_task])
         await self.transfers.stop()
-        if self._follower is not None:
-            self._follower.close()
+        if self._watcher is not None:
+            self._watcher.close()
         if self._http is not None:
             await self._http.stop()
 
-    def _answer_plain(self, packet: bytes, client: str, transport: Transport) -> Reply:
+    def _answer_unsigned(self, packet: bytes, client: str, transport: Transport) -> Reply:
         return self.listeners.matcher.answer(packet, client, transport)
 
-    def _make_follower(self) -> Follower | None:
+    def _make_watcher(self) -> HostedZoneWatcher | None:
         config = self._config
         if config.client is None:
             return None
         cache = None if config.cache_dir is None else SnapshotCache(config.cache_dir)
-        return Follower(config.client, config.namespace, config.name, self.catalog, self.zone_files.source_of, cache)
+        return HostedZoneWatcher(
+            config.client, config.namespace, config.name, self.catalog, self.zone_files.describe_source, cache
+        )
 
-    def _on_following_ended(self, task: asyncio.Task[None]) -> None:
+    def _on_watch_done(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or self.failed.done():
             return
         error = task.exception() or RuntimeError("following the API server ended")

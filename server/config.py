@@ -9,12 +9,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kube.client import Client
-from server.address import Address
-from server.answer.chaos import Chaos
-from server.network import PRIVATE, Networks
+from server.answer.chaos import ChaosConfig
+from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
 
-__all__ = ["Address", "Limits", "Observation", "RateLimit", "ServerConfig", "Tls", "ZoneFile"]
+__all__ = ["Address", "Limits", "ObservabilityConfig", "RateLimitConfig", "ServerConfig", "TlsConfig", "ZoneFile"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,13 +39,13 @@ class Limits:
     tcp_idle_s: float = 10.0
     tcp_connections: int = 10_000
     tcp_connections_per_client: int = 6_000
-    tcp_held_bytes: int = 64 * 1024 * 1024
+    tcp_buffered_bytes: int = 64 * 1024 * 1024
     linger_s: float = 0.0
     drain_s: float = 3.0
 
 
 @dataclass(frozen=True, slots=True)
-class RateLimit:
+class RateLimitConfig:
     """How many replies of one kind go to one network over UDP in a second, 0 for any number.
 
     The prefixes, whole octets of bits, say what one network is. Of the replies past the limit, one in `slip` is replaced by a short
@@ -58,16 +57,16 @@ class RateLimit:
     slip: int = 2
     ipv4_prefix: int = 24
     ipv6_prefix: int = 56
-    exempt: Networks = PRIVATE
+    exempt: NetworkSet = PRIVATE
 
     def __post_init__(self) -> None:
-        for name, value, most in (("ipv4_prefix", self.ipv4_prefix, 32), ("ipv6_prefix", self.ipv6_prefix, 128)):
-            if value % 8 or not 8 <= value <= most:
-                raise ValueError(f"{name}: found {value}, allowed are multiples of 8 from 8 to {most}")
+        for name, value, limit in (("ipv4_prefix", self.ipv4_prefix, 32), ("ipv6_prefix", self.ipv6_prefix, 128)):
+            if value % 8 or not 8 <= value <= limit:
+                raise ValueError(f"{name}: found {value}, allowed are multiples of 8 from 8 to {limit}")
 
 
 @dataclass(frozen=True, slots=True)
-class Tls:
+class TlsConfig:
     """DNS over TLS (RFC 7858): addresses, and the files of the certificate chain and its key in PEM form."""
 
     listen: tuple[Address, ...]
@@ -76,7 +75,7 @@ class Tls:
 
 
 @dataclass(frozen=True, slots=True)
-class Observation:
+class ObservabilityConfig:
     """What is told about queries: one in `log_one_in` is logged, 0 for none; `dnstap` is the socket of a collector of all."""
 
     log_one_in: int = 0
@@ -103,11 +102,11 @@ class ServerConfig:
     http: tuple[Address, ...] = ()
     limits: Limits = field(default_factory=Limits)
     udp_sockets: int = 1
-    tls: Tls | None = None
-    chaos: Chaos = field(default_factory=Chaos)
+    tls: TlsConfig | None = None
+    chaos: ChaosConfig = field(default_factory=ChaosConfig)
     nsid: bytes = b""
     cookie_secrets: Path | None = None
-    rate_limit: RateLimit = field(default_factory=RateLimit)
-    proxies: Networks = field(default_factory=Networks)
-    observation: Observation = field(default_factory=Observation)
+    rate_limit: RateLimitConfig = field(default_factory=RateLimitConfig)
+    proxies: NetworkSet = field(default_factory=NetworkSet)
+    observability: ObservabilityConfig = field(default_factory=ObservabilityConfig)
     transfer: TransferConfig = field(default_factory=TransferConfig)

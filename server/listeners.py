@@ -12,25 +12,24 @@ from typing import Final
 import structlog
 
 from server.answer.matcher import Matcher
-from server.answer.policy import AnswerPolicy, Delegate
 from server.answer.rate_limit import RateLimitLog
+from server.answer.responder import AnswerPolicy, QueryDelegate
 from server.config import Address, ServerConfig
-from server.counters import Counters
-from server.edns.cookie import Cookies, CookieSecretError, read_secrets
-from server.edns.reply import OptionReplies
-from server.listening.admission import Admission
-from server.listening.connection import Connection
-from server.listening.listen import Bound, Pair, open_pair, open_tls
-from server.listening.service import Service
-from server.listening.tcp import TcpListener
-from server.listening.tls import Certificate, stamp
+from server.listening.connection_limit import ConnectionLimiter
+from server.listening.context import ListenerContext
+from server.listening.sockets import DnsSockets, TlsSocket, open_dns_sockets, open_tls
+from server.listening.tcp import Connection, TcpListener
+from server.listening.tls import CertificateStore, file_stamp
 from server.listening.udp import UdpListener
-from server.observe.dnstap import Dnstap
+from server.observe.counters import Counters
+from server.observe.dnstap import DnstapSender
 from server.observe.query_log import QueryLog
 from server.plane.python import PythonPlane
+from server.protocol.cookie import CookieSecretError, ServerCookies, read_secrets
+from server.protocol.edns import OptionHandler
 
-_SECOND_S: Final = 1.0
-_FILES_PERIOD_S: Final = 10.0
+_TICK_INTERVAL_S: Final = 1.0
+_FILE_POLL_INTERVAL_S: Final = 10.0
 
 log = structlog.get_logger(__name__)
 
@@ -38,22 +37,22 @@ log = structlog.get_logger(__name__)
 class Listeners:
     """The addresses of one server."""
 
-    def __init__(self, config: ServerConfig, plane: PythonPlane, delegate: Delegate | None = None) -> None:
+    def __init__(self, config: ServerConfig, plane: PythonPlane, delegate: QueryDelegate | None = None) -> None:
         """Raises CookieSecretError, CertificateError or DnstapMissingError."""
         self.counters = Counters()
         self.limiter = plane.make_limiter(config.rate_limit) if config.rate_limit.responses_per_s else None
-        self.query_log = QueryLog(config.observation.log_one_in) if config.observation.log_one_in else None
-        dnstap = config.observation.dnstap
-        self.dnstap = None if dnstap is None else Dnstap(dnstap, config.name, f"dns-api {product_version()}")
+        self.query_log = QueryLog(config.observability.log_one_in) if config.observability.log_one_in else None
+        dnstap = config.observability.dnstap
+        self.dnstap = None if dnstap is None else DnstapSender(dnstap, config.name, f"dns-api {product_version()}")
         self._config = config
-        self._cookies = Cookies(() if config.cookie_secrets is None else read_secrets(config.cookie_secrets))
-        self._cookies_seen = self._cookie_stamp()
-        self._certificate = None if config.tls is None else Certificate(config.tls)
-        self._options = OptionReplies(self._cookies, config.nsid, config.limits.tcp_idle_s)
+        self._cookies = ServerCookies(() if config.cookie_secrets is None else read_secrets(config.cookie_secrets))
+        self._last_cookie_stamp = self._cookie_stamp()
+        self._certificate = None if config.tls is None else CertificateStore(config.tls)
+        self._options = OptionHandler(self._cookies, config.nsid, config.limits.tcp_idle_s)
         self._plane = plane
-        self._service = self._make_service(delegate)
-        self._pairs: list[Pair] = []
-        self._tls: list[Bound] = []
+        self._context = self._make_context(delegate)
+        self._sockets: list[DnsSockets] = []
+        self._tls: list[TlsSocket] = []
         self._udp: list[UdpListener] = []
         self._tcp: list[TcpListener] = []
         self._tasks: list[asyncio.Task[None]] = []
@@ -61,7 +60,7 @@ class Listeners:
     @property
     def addresses(self) -> tuple[Address, ...]:
         """The addresses for UDP and TCP with the ports that were really taken."""
-        return tuple(pair.address for pair in self._pairs)
+        return tuple(sockets.address for sockets in self._sockets)
 
     @property
     def tls_addresses(self) -> tuple[Address, ...]:
@@ -71,52 +70,54 @@ class Listeners:
     @property
     def matcher(self) -> Matcher:
         """What answers on all addresses."""
-        return self._service.matcher
+        return self._context.matcher
 
     @property
     def connections(self) -> list[Connection]:
         """The open connections."""
         return [connection for tcp in self._tcp for connection in tcp.connections]
 
-    def tally(self) -> None:
+    def sync_counters(self) -> None:
         """Bring the counters up to date."""
         for udp in self._udp:
-            udp.tally()
+            udp.sync_counters()
 
     def bind(self) -> None:
         """Take the addresses; raises ListenError, and `stop` gives back what was taken."""
         for address in self._config.listen:
-            self._pairs.append(open_pair(address, self._config.udp_sockets))
+            self._sockets.append(open_dns_sockets(address, self._config.udp_sockets))
         for address in self._config.tls.listen if self._config.tls is not None else ():
             self._tls.append(open_tls(address))
 
     async def start(self) -> None:
         """Answer."""
-        for pair in self._pairs:
-            self._tcp.append(TcpListener(pair.tcp, pair.address, self._service))
-            self._udp += (self._plane.make_udp_listener(sock, pair.address, self._service) for sock in pair.udp)
+        for sockets in self._sockets:
+            self._tcp.append(TcpListener(sockets.tcp, sockets.address, self._context))
+            self._udp += (self._plane.make_udp_listener(sock, sockets.address, self._context) for sock in sockets.udp)
         for bound in self._tls:
-            self._tcp.append(TcpListener(bound.tcp, bound.address, self._service, self._certificate))
+            self._tcp.append(TcpListener(bound.tcp, bound.address, self._context, self._certificate))
         for tcp in self._tcp:
             await tcp.start()
         for udp in self._udp:
             udp.start()
-        self._tasks.append(asyncio.create_task(self._keep_up()))
-        self._tasks += (asyncio.create_task(each.run()) for each in (self.query_log, self.dnstap) if each is not None)
+        self._tasks.append(asyncio.create_task(self._maintenance_loop()))
+        self._tasks += (
+            asyncio.create_task(observer.run()) for observer in (self.query_log, self.dnstap) if observer is not None
+        )
 
-    def retire(self) -> None:
+    def begin_drain(self) -> None:
         """Ask clients that keep connections open to close them."""
-        self._options.end_streams()
+        self._options.disable_keepalive()
 
     async def stop(self) -> None:
         """Answer what has been asked, then close."""
-        self.retire()
+        self.begin_drain()
         for udp in self._udp:
             udp.stop()
         await asyncio.gather(*(tcp.stop() for tcp in self._tcp))
         if not self._udp:  # never started: nobody else has the sockets
-            for pair in self._pairs:
-                pair.close()
+            for sockets in self._sockets:
+                sockets.close()
             for bound in self._tls:
                 bound.close()
         for task in self._tasks:
@@ -133,49 +134,49 @@ class Listeners:
         self._reload_cookies()
 
     def _reload_cookies(self) -> None:
-        self._cookies_seen = self._cookie_stamp()
+        self._last_cookie_stamp = self._cookie_stamp()
         if self._config.cookie_secrets is not None:
             try:
-                self._cookies.replace(read_secrets(self._config.cookie_secrets))
+                self._cookies.set_secrets(read_secrets(self._config.cookie_secrets))
             except CookieSecretError as error:
                 log.error("cookie secrets are broken, those before stay in use", reason=str(error))
 
-    async def _keep_up(self) -> None:
+    async def _maintenance_loop(self) -> None:
         """Begin each second of the limiter, let go of old versions, and look for new files now and then."""
-        until_files = _FILES_PERIOD_S
+        next_poll_s = _FILE_POLL_INTERVAL_S
         rate_limit_log = RateLimitLog()
         while True:
-            await asyncio.sleep(_SECOND_S)
-            self._plane.keep_up()
+            await asyncio.sleep(_TICK_INTERVAL_S)
+            self._plane.run_maintenance()
             if self.limiter is not None:
                 self.limiter.tick()
                 rate_limit_log.tick(self.limiter)
-            until_files -= _SECOND_S
-            if until_files <= 0:
-                until_files = _FILES_PERIOD_S
-                self._reload_what_was_replaced()
+            next_poll_s -= _TICK_INTERVAL_S
+            if next_poll_s <= 0:
+                next_poll_s = _FILE_POLL_INTERVAL_S
+                self._reload_changed_files()
 
-    def _reload_what_was_replaced(self) -> None:
+    def _reload_changed_files(self) -> None:
         """Read files again that are others than before: nobody sends a signal into a pod whose Secret has changed."""
         if self._certificate is not None:
-            self._certificate.reload_if_replaced()
-        if self._cookie_stamp() != self._cookies_seen:
+            self._certificate.reload_if_changed()
+        if self._cookie_stamp() != self._last_cookie_stamp:
             self._reload_cookies()
 
     def _cookie_stamp(self) -> tuple[int, int, int] | None:
         path = self._config.cookie_secrets
-        return None if path is None else stamp(path)
+        return None if path is None else file_stamp(path)
 
-    def _make_service(self, delegate: Delegate | None) -> Service:
+    def _make_context(self, delegate: QueryDelegate | None) -> ListenerContext:
         config = self._config
         policy = AnswerPolicy(config.limits.udp_payload_bytes, self._options, config.chaos, delegate)
-        return Service(
+        return ListenerContext(
             self._plane.make_matcher(policy),
             self.counters,
             config.limits,
-            Admission(config.limits, self.counters),
+            ConnectionLimiter(config.limits, self.counters),
             self.limiter,
-            tuple(each for each in (self.query_log, self.dnstap) if each is not None),
+            tuple(observer for observer in (self.query_log, self.dnstap) if observer is not None),
             config.proxies,
         )
 

@@ -20,16 +20,16 @@ import uvloop
 from kube.errors import KubeError
 from server.app import NameServer
 from server.config import ServerConfig
-from server.edns.cookie import CookieSecretError
-from server.hosted.cache import CacheError
-from server.listening.listen import ListenError
+from server.listening.sockets import ListenError
 from server.listening.tls import CertificateError
 from server.observe.dnstap import DnstapMissingError
-from server.transfer.key import KeyFileError
-from server.zone.judge import UnservableError
-from zonemodel.zonefile import ZoneFileError
+from server.protocol.cookie import CookieSecretError
+from server.protocol.keyring import KeyFileError
+from server.sources.hosted.cache import CacheError
+from server.zone.validation import InvalidZoneError
+from zonemodel.zonefile.codec import ZoneFileError
 
-_REASONS: Final = (
+_STARTUP_ERRORS: Final = (
     CacheError,
     CertificateError,
     CookieSecretError,
@@ -38,7 +38,7 @@ _REASONS: Final = (
     KubeError,
     ListenError,
     ZoneFileError,
-    UnservableError,
+    InvalidZoneError,
 )
 """What can keep a server from starting and is no fault of the program."""
 
@@ -52,19 +52,19 @@ def run(config: ServerConfig, *, ready_fd: int | None = None) -> int:
     Once the server answers, its addresses are written to `ready_fd`, one a line, those for TLS behind the word `tls`, and the
     descriptor is closed.
     """
-    allow_many_connections()
+    raise_open_file_limit()
     try:
         uvloop.run(_open_and_serve(config, ready_fd))
-    except _REASONS as error:
+    except _STARTUP_ERRORS as error:
         print(f"error: {error}", file=sys.stderr)
         return 1
     return 0
 
 
-def allow_many_connections() -> None:
+def raise_open_file_limit() -> None:
     """Take all the file descriptors that the system lets this process have: each TCP client needs one."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
 
 
 async def _open_and_serve(config: ServerConfig, ready_fd: int | None) -> None:
@@ -75,34 +75,34 @@ async def _open_and_serve(config: ServerConfig, ready_fd: int | None) -> None:
 async def _serve(config: ServerConfig, ready_fd: int | None) -> None:
     server = NameServer(config)
     loop = asyncio.get_running_loop()
-    told_to_end = asyncio.Event()
-    told_to_reload = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, told_to_end.set)
+    stop_requested = asyncio.Event()
+    reload_requested = asyncio.Event()
+    for signum in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(signum, stop_requested.set)
     # before the first answer, which may bring the first signal
-    loop.add_signal_handler(signal.SIGHUP, told_to_reload.set)
+    loop.add_signal_handler(signal.SIGHUP, reload_requested.set)
     await server.start()
     gc.collect()
     gc.freeze()  # zones stay: walking them again and again would only delay replies
-    ending: asyncio.Future[Any] = asyncio.create_task(told_to_end.wait())
-    reloading = asyncio.create_task(_reload_when_told(server, told_to_reload))
+    stop_task: asyncio.Future[Any] = asyncio.create_task(stop_requested.wait())
+    reload_task = asyncio.create_task(_reload_loop(server, reload_requested))
     try:
-        _announce(server, ready_fd)
-        await asyncio.wait([ending, server.failed], return_when=asyncio.FIRST_COMPLETED)
+        _signal_ready(server, ready_fd)
+        await asyncio.wait([stop_task, server.failed], return_when=asyncio.FIRST_COMPLETED)
     finally:
-        ending.cancel()
-        reloading.cancel()
-        await asyncio.wait([reloading])
+        stop_task.cancel()
+        reload_task.cancel()
+        await asyncio.wait([reload_task])
         await server.stop()
     if server.failed.done():
         server.failed.result()
 
 
-async def _reload_when_told(server: NameServer, told: asyncio.Event) -> None:
+async def _reload_loop(server: NameServer, requested: asyncio.Event) -> None:
     """Reload once for all the signals that came since the last time: each sees what was on disk when it was sent, or newer."""
     while True:
-        await told.wait()
-        told.clear()
+        await requested.wait()
+        requested.clear()
         await _reload(server)
 
 
@@ -113,8 +113,11 @@ async def _reload(server: NameServer) -> None:
         log.exception("reading files again failed")
 
 
-def _announce(server: NameServer, ready_fd: int | None) -> None:
+def _signal_ready(server: NameServer, ready_fd: int | None) -> None:
     if ready_fd is not None:
-        lines = [*(f"{address}\n" for address in server.addresses), *(f"tls {each}\n" for each in server.tls_addresses)]
+        lines = [
+            *(f"{address}\n" for address in server.addresses),
+            *(f"tls {tls_address}\n" for tls_address in server.tls_addresses),
+        ]
         os.write(ready_fd, "".join(lines).encode())
         os.close(ready_fd)

@@ -47,47 +47,47 @@ def version_priority(version: str) -> tuple[int, int, int, str]:
     return (_MATURITY[maturity], -int(major), -int(minor or 0), version)
 
 
-def api_versions(resources: Iterable[Resource], server_address: str = "") -> dict[str, Any]:
+def build_api_versions(resources: Iterable[Resource], server_address: str = "") -> dict[str, Any]:
     """The document of `GET /api`: the versions of the core group."""
-    versions = _versions(resource for resource in resources if not resource.group)
+    versions = _list_versions(resource for resource in resources if not resource.group)
     addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": server_address}]
     return {"kind": "APIVersions", "versions": versions, "serverAddressByClientCIDRs": addresses}
 
 
-def legacy_groups(resources: Sequence[Resource]) -> dict[str, Any]:
+def build_group_list(resources: Sequence[Resource]) -> dict[str, Any]:
     """The APIGroupList of `GET /apis`; the core group is not part of it."""
-    names = [name for name in _group_names(resources) if name]
+    names = [name for name in _list_groups(resources) if name]
     return {
         "kind": "APIGroupList",
         "apiVersion": "v1",
-        "groups": [_group(resources, name) for name in names],
+        "groups": [_build_group(resources, name) for name in names],
     }
 
 
-def api_group(resources: Sequence[Resource], group: str) -> dict[str, Any] | None:
+def build_api_group(resources: Sequence[Resource], group: str) -> dict[str, Any] | None:
     """The APIGroup of `GET /apis/GROUP`, or None when no resource is in that group."""
     if not group or all(resource.group != group for resource in resources):
         return None
-    return {"kind": "APIGroup", "apiVersion": "v1", **_group(resources, group)}
+    return {"kind": "APIGroup", "apiVersion": "v1", **_build_group(resources, group)}
 
 
-def resource_list(resources: Sequence[Resource], group_version: str) -> dict[str, Any] | None:
+def build_resource_list(resources: Sequence[Resource], group_version: str) -> dict[str, Any] | None:
     """The APIResourceList of `GET /api/v1` or `GET /apis/GROUP/VERSION`, or None when nothing has that version."""
-    served = _sorted(resource for resource in resources if resource.api_version == group_version)
+    served = _sort_by_plural(resource for resource in resources if resource.api_version == group_version)
     if not served:
         return None
-    entries = [entry for resource in served for entry in _legacy_entries(resource)]
+    entries = [entry for resource in served for entry in _build_legacy_entries(resource)]
     return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": entries}
 
 
-def aggregated_v2(resources: Sequence[Resource], *, core: bool) -> dict[str, Any]:
+def build_aggregated_discovery(resources: Sequence[Resource], *, core: bool) -> dict[str, Any]:
     """The APIGroupDiscoveryList of `/api` (core=True) or `/apis`, answered under AGGREGATED_CONTENT_TYPE."""
-    names = [name for name in _group_names(resources) if (name == "") is core]
+    names = [name for name in _list_groups(resources) if (name == "") is core]
     return {
         "kind": "APIGroupDiscoveryList",
         "apiVersion": "apidiscovery.k8s.io/v2",
         "metadata": {},
-        "items": [_aggregated_group(resources, name) for name in names],
+        "items": [_build_aggregated_group(resources, name) for name in names],
     }
 
 
@@ -108,28 +108,28 @@ def version_info() -> dict[str, str]:
     }
 
 
-def _group_names(resources: Iterable[Resource]) -> list[str]:
+def _list_groups(resources: Iterable[Resource]) -> list[str]:
     """Built-in groups in a fixed order, then the others by name: kubectl takes the first match of a short name."""
     rank = {name: position for position, name in enumerate(_BUILT_IN_ORDER)}
     names = {resource.group for resource in resources}
     return sorted(names, key=lambda name: (rank.get(name, len(rank)), name))
 
 
-def _versions(resources: Iterable[Resource]) -> list[str]:
+def _list_versions(resources: Iterable[Resource]) -> list[str]:
     return sorted({resource.version for resource in resources}, key=version_priority)
 
 
-def _sorted(resources: Iterable[Resource]) -> list[Resource]:
+def _sort_by_plural(resources: Iterable[Resource]) -> list[Resource]:
     return sorted(resources, key=lambda resource: resource.plural)
 
 
-def _group(resources: Iterable[Resource], name: str) -> dict[str, Any]:
-    versions = _versions(resource for resource in resources if resource.group == name)
+def _build_group(resources: Iterable[Resource], name: str) -> dict[str, Any]:
+    versions = _list_versions(resource for resource in resources if resource.group == name)
     entries = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
     return {"name": name, "versions": entries, "preferredVersion": entries[0]}
 
 
-def _legacy_entries(resource: Resource) -> list[dict[str, Any]]:
+def _build_legacy_entries(resource: Resource) -> list[dict[str, Any]]:
     entry: dict[str, Any] = {
         "name": resource.plural,
         "singularName": resource.singular,
@@ -151,31 +151,33 @@ def _legacy_entries(resource: Resource) -> list[dict[str, Any]]:
             "kind": resource.kind,
             "verbs": list(verbs),
         }
-        for name, verbs in _subresources(resource).items()
+        for name, verbs in _list_subresources(resource).items()
     ]
     return [entry, *subresources]
 
 
-def _subresources(resource: Resource) -> dict[str, Sequence[str]]:
+def _list_subresources(resource: Resource) -> dict[str, Sequence[str]]:
     """The verbs of each."""
     finalize = {"finalize": ("update",)} if resource.storage_key == ("", "namespaces") else {}
     return {**finalize, **({"status": _STATUS_VERBS} if resource.has_status else {})}
 
 
-def _aggregated_group(resources: Iterable[Resource], name: str) -> dict[str, Any]:
+def _build_aggregated_group(resources: Iterable[Resource], name: str) -> dict[str, Any]:
     members = [resource for resource in resources if resource.group == name]
     versions = [
         {
             "version": version,
-            "resources": [_aggregated_entry(each) for each in _sorted(r for r in members if r.version == version)],
+            "resources": [
+                _build_aggregated_entry(item) for item in _sort_by_plural(r for r in members if r.version == version)
+            ],
             "freshness": "Current",
         }
-        for version in _versions(members)
+        for version in _list_versions(members)
     ]
     return {"metadata": {"name": name} if name else {}, "versions": versions}
 
 
-def _aggregated_entry(resource: Resource) -> dict[str, Any]:
+def _build_aggregated_entry(resource: Resource) -> dict[str, Any]:
     response_kind = {"group": resource.group, "version": resource.version, "kind": resource.kind}
     entry: dict[str, Any] = {
         "resource": resource.plural,
@@ -188,7 +190,7 @@ def _aggregated_entry(resource: Resource) -> dict[str, Any]:
         entry["shortNames"] = list(resource.short_names)
     if resource.categories:
         entry["categories"] = list(resource.categories)
-    if subresources := _subresources(resource):
+    if subresources := _list_subresources(resource):
         entry["subresources"] = [
             {"subresource": name, "responseKind": response_kind, "verbs": list(verbs)}
             for name, verbs in subresources.items()

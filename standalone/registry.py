@@ -9,25 +9,29 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from standalone.apiserver.kinds.builtin import BUILT_IN, CUSTOM_RESOURCE_DEFINITION
-from standalone.apiserver.kinds.custom_resource import Definition, served_resources
-from standalone.apiserver.kinds.decoding import with_bytes
+from standalone.apiserver.kinds.resources import (
+    BUILTIN_RESOURCES,
+    CUSTOM_RESOURCE_DEFINITION,
+    Crd,
+    list_served_resources,
+    with_go_bytes_format,
+)
 from standalone.resource import Resource
 from standalone.schema.structural import StructuralSchema
 from standalone.store.record import Event, EventType
 
-Coordinates = tuple[str, str, str]
+GroupVersionResource = tuple[str, str, str]
 
 
 class Registry:
     """The table of served resources. `generation` counts its changes, so that documents made from it can be cached."""
 
-    def __init__(self, definitions: Iterable[Definition] = ()) -> None:
+    def __init__(self, crds: Iterable[Crd] = ()) -> None:
         self.generation = 0
-        self._definitions: dict[str, Definition] = {each["metadata"]["name"]: each for each in definitions}
-        self._further: list[Resource] = []
-        self._resources: dict[Coordinates, Resource] = {}
-        self._schemas: dict[Coordinates, StructuralSchema | None] = {}
+        self._crds: dict[str, Crd] = {item["metadata"]["name"]: item for item in crds}
+        self._virtual_resources: list[Resource] = []
+        self._resources: dict[GroupVersionResource, Resource] = {}
+        self._schemas: dict[GroupVersionResource, StructuralSchema | None] = {}
         self._rebuild()
 
     def lookup(self, group: str, version: str, plural: str) -> Resource | None:
@@ -44,71 +48,71 @@ class Registry:
     def resources(self) -> tuple[Resource, ...]:
         return tuple(self._resources.values())
 
-    def definition(self, resource: Resource) -> Definition | None:
+    def get_crd(self, resource: Resource) -> Crd | None:
         """The stored definition behind a custom resource."""
-        return self._definitions.get(f"{resource.plural}.{resource.group}")
+        return self._crds.get(f"{resource.plural}.{resource.group}")
 
-    def definitions_of_group(self, group: str) -> list[Definition]:
-        return [each for each in tuple(self._definitions.values()) if each["spec"]["group"] == group]
+    def list_crds(self, group: str) -> list[Crd]:
+        return [item for item in tuple(self._crds.values()) if item["spec"]["group"] == group]
 
     def schema(self, resource: Resource) -> StructuralSchema | None:
         """The compiled schema of a resource; None when it takes any content.
 
         A request that began before the definition changed may still ask for the earlier one, which is not kept for the later.
         """
-        coordinates = (resource.group, resource.version, resource.plural)
+        gvr = (resource.group, resource.version, resource.plural)
         schemas = self._schemas
-        if coordinates in schemas:
-            return schemas[coordinates]
-        declared = resource.schema if resource.custom else with_bytes(resource.schema)
+        if gvr in schemas:
+            return schemas[gvr]
+        declared = resource.schema if resource.custom else with_go_bytes_format(resource.schema)
         schema = StructuralSchema.parse(declared) if declared is not None else None
-        served = self._resources.get(coordinates)
+        served = self._resources.get(gvr)
         if served is not None and served.schema == resource.schema:
-            schemas[coordinates] = schema
+            schemas[gvr] = schema
         return schema
 
     def add(self, resource: Resource) -> None:
         """Serve a resource that neither is built in nor has a definition."""
-        self._further.append(resource)
+        self._virtual_resources.append(resource)
         self._rebuild()
 
-    def follow(self, event: Event) -> None:
+    def on_event(self, event: Event) -> None:
         """Take in a change to a stored definition; other events are ignored."""
         key = event.record.key
         if (key.group, key.plural) != CUSTOM_RESOURCE_DEFINITION.storage_key:
             return
         if event.type is EventType.DELETED:
-            self._definitions.pop(key.name, None)
+            self._crds.pop(key.name, None)
             self._rebuild()
             return
-        before = self._definitions.get(key.name)
-        definition = event.record.object()
-        self._definitions[key.name] = definition
-        if before is None or _serving(before) != _serving(definition):
+        previous = self._crds.get(key.name)
+        crd = event.record.object()
+        self._crds[key.name] = crd
+        if previous is None or _serving_state(previous) != _serving_state(crd):
             self._rebuild()
 
     def _rebuild(self) -> None:
-        resources = [*BUILT_IN, *self._further]
-        for name in sorted(self._definitions):
-            resources.extend(served_resources(self._definitions[name]))
-        before = self._resources
-        self._resources = {(each.group, each.version, each.plural): each for each in resources}
-        self._kinds = {(each.api_version, each.kind): each for each in resources}
-        self._stored = {each.storage_key: each for each in reversed(resources)}
+        resources = [*BUILTIN_RESOURCES, *self._virtual_resources]
+        for name in sorted(self._crds):
+            resources.extend(list_served_resources(self._crds[name]))
+        previous = self._resources
+        self._resources = {(item.group, item.version, item.plural): item for item in resources}
+        self._kinds = {(item.api_version, item.kind): item for item in resources}
+        self._stored = {item.storage_key: item for item in reversed(resources)}
         self._schemas = {
-            coordinates: schema
-            for coordinates, schema in tuple(self._schemas.items())
-            if coordinates in self._resources and before[coordinates].schema == self._resources[coordinates].schema
+            gvr: schema
+            for gvr, schema in tuple(self._schemas.items())
+            if gvr in self._resources and previous[gvr].schema == self._resources[gvr].schema
         }
         self.generation += 1
 
 
-def _serving(definition: Definition) -> tuple[Any, ...]:
+def _serving_state(crd: Crd) -> tuple[Any, ...]:
     """What a definition says about serving; the rest of its status changes without effect here."""
-    status = definition.get("status", {})
+    status = crd.get("status", {})
     return (
-        definition["spec"],
+        crd["spec"],
         status.get("acceptedNames"),
-        [(each["type"], each["status"]) for each in status.get("conditions", ())],
-        "deletionTimestamp" in definition["metadata"],
+        [(item["type"], item["status"]) for item in status.get("conditions", ())],
+        "deletionTimestamp" in crd["metadata"],
     )

@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from zonemodel.model import Model
-from zonemodel.record import TTL_MAX_S, RecordBodies, RecordType
+from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
 
 GROUP: Final = "hosted.dns.appthrust.io"
 VERSION: Final = "v1alpha1"
@@ -20,7 +20,7 @@ API_VERSION: Final = f"{GROUP}/{VERSION}"
 KIND: Final = "HostedZone"
 PLURAL: Final = "hostedzones"
 
-Ttl = Annotated[int, Field(ge=0, le=TTL_MAX_S)]
+Ttl = Annotated[int, Field(ge=0, le=MAX_TTL_S)]
 Digest = Annotated[str, Field(pattern=r"^sha256:[0-9a-f]{64}$")]
 
 
@@ -40,16 +40,16 @@ class SOATimers(Model):
     """Start of authority values that are the same for every zone of a kind (RFC 1035 section 3.3.13)."""
 
     refresh: Annotated[
-        int, Field(ge=1, le=TTL_MAX_S, description="Seconds between the refresh checks of secondaries.")
+        int, Field(ge=1, le=MAX_TTL_S, description="Seconds between the refresh checks of secondaries.")
     ] = 7200
     retry: Annotated[
-        int, Field(ge=1, le=TTL_MAX_S, description="Seconds before a secondary repeats a failed refresh.")
+        int, Field(ge=1, le=MAX_TTL_S, description="Seconds before a secondary repeats a failed refresh.")
     ] = 900
     expire: Annotated[
-        int, Field(ge=1, le=TTL_MAX_S, description="Seconds after which an unrefreshed secondary stops answering.")
+        int, Field(ge=1, le=MAX_TTL_S, description="Seconds after which an unrefreshed secondary stops answering.")
     ] = 1209600
     ttl: Annotated[
-        int, Field(ge=0, le=TTL_MAX_S, description="TTL in seconds of the SOA record and of the apex NS set.")
+        int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds of the SOA record and of the apex NS set.")
     ] = 3600
 
 
@@ -61,7 +61,7 @@ class SOA(SOATimers):
         str, Field(description="Mailbox of the person responsible, as a domain name without trailing dot.")
     ]
     minimum: Annotated[
-        int, Field(ge=0, le=TTL_MAX_S, description="Seconds that a negative answer may be cached (RFC 2308).")
+        int, Field(ge=0, le=MAX_TTL_S, description="Seconds that a negative answer may be cached (RFC 2308).")
     ] = 300
 
 
@@ -102,7 +102,7 @@ class HostedRecordSet(RecordBodies):
 
     name: Annotated[str, Field(description="Owner name relative to the zone: @, *, *.rel or rel.")]
     type: Annotated[RecordType, Field(description="Record type.")]
-    ttl: Annotated[int, Field(ge=0, le=TTL_MAX_S, description="TTL in seconds.")]
+    ttl: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds.")]
 
 
 RecordSets = Annotated[

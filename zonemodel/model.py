@@ -1,4 +1,6 @@
-"""The one pydantic configuration of every type that crosses an API edge.
+"""The one JSON form that digests and comparisons of record sets rest on.
+
+The one pydantic configuration of every type that crosses an API edge.
 
 Owns spelling (camelCase outside, snake_case inside) and immutability. Never owns a field.
 """
@@ -7,8 +9,15 @@ from __future__ import annotations
 
 from typing import Any
 
+import orjson
 from pydantic import BaseModel, ConfigDict
 from pydantic.alias_generators import to_camel
+
+
+def encode_canonical(value: Any) -> bytes:
+    """Return JSON as UTF-8 with sorted keys and without spaces; raises TypeError for what has no JSON form."""
+    # Copied, because the encoder's own result keeps its spare room, which is most of it for something short.
+    return bytes(memoryview(orjson.dumps(value, option=orjson.OPT_SORT_KEYS)))
 
 
 class Model(BaseModel):

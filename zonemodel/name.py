@@ -3,11 +3,17 @@
 `OwnerName` is relative to a zone (`@`, `*`, `www`, `*.app`), `Fqdn` is absolute, lowercase and without the trailing dot,
 `WireName` is the uncompressed octet form of RFC 1035 section 3.1. Nothing is normalised here: a name is canonical or it is
 objected to.
+
+Which owner of a zone answers for a name: the name itself, or a wildcard above it (RFC 1034 section 4.3.2, RFC 4592).
+
+Pure. Knows names only, neither records nor delegations.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from typing import Final, NewType
 
 OwnerName = NewType("OwnerName", str)
@@ -92,17 +98,17 @@ def from_labels(labels: list[bytes]) -> WireName:
     return WireName(b"".join(bytes((len(label),)) + label for label in labels) + b"\0")
 
 
-def object_to_domain(text: str) -> str | None:
+def validate_domain_name(text: str) -> str | None:
     """Say why `text` is not a canonical absolute domain name (zone apex, NS, MX target), or None when it is."""
-    return _object_to_labels(text, _LDH, "[a-z0-9-]")
+    return _validate_labels(text, _LDH, "[a-z0-9-]")
 
 
-def object_to_target(text: str) -> str | None:
+def validate_target_name(text: str) -> str | None:
     """Like `object_to_domain`, but labels may begin with an underscore, as CNAME targets do (RFC 8552)."""
-    return _object_to_labels(text, _UNDERSCORED, "[a-z0-9-], optionally with a leading underscore")
+    return _validate_labels(text, _UNDERSCORED, "[a-z0-9-], optionally with a leading underscore")
 
 
-def object_to_owner(text: str, *, underscore: bool) -> str | None:
+def validate_owner_name(text: str, *, allow_underscore: bool) -> str | None:
     """Say why `text` is not an owner name (`@`, `*`, `*.rel`, `rel`), or None when it is.
 
     `underscore` allows labels that begin with an underscore, as TXT and CNAME owners need (RFC 8552).
@@ -110,19 +116,19 @@ def object_to_owner(text: str, *, underscore: bool) -> str | None:
     if text in {"@", "*"}:
         return None
     rest = text[2:] if text.startswith("*.") else text
-    return object_to_target(rest) if underscore else object_to_domain(rest)
+    return validate_target_name(rest) if allow_underscore else validate_domain_name(rest)
 
 
-def object_to_length(owner: OwnerName, domain: Fqdn) -> str | None:
+def validate_name_length(owner: OwnerName, domain: Fqdn) -> str | None:
     """Say why the owner does not fit in the zone by its length on the wire (RFC 1035 section 2.3.4), or None."""
     fqdn = owner_fqdn(owner, domain)
     octets = len(fqdn) + 2
     if octets > MAX_NAME_OCTETS:
-        return f"the name {_abbreviated(fqdn)} takes {octets} octets on the wire, allowed are {MAX_NAME_OCTETS}"
+        return f"the name {_abbreviate(fqdn)} takes {octets} octets on the wire, allowed are {MAX_NAME_OCTETS}"
     return None
 
 
-def _object_to_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str | None:
+def _validate_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str | None:
     if not text:
         return "must not be empty"
     if not text.isascii():
@@ -143,5 +149,37 @@ def _object_to_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str 
     return None
 
 
-def _abbreviated(text: str) -> str:
+def _abbreviate(text: str) -> str:
     return text if len(text) <= 64 else f"{text[:61]}..."
+
+
+@dataclass(frozen=True, slots=True)
+class NameTree:
+    """All relative names that exist in a zone, those too that have nothing but names below them."""
+
+    names: frozenset[str]
+
+    @classmethod
+    def from_owners(cls, owners: Iterable[str]) -> NameTree:
+        """Return the tree of a zone whose records have these owners."""
+        return cls(frozenset(name for owner in owners for name in _with_parents(owner)))
+
+    def matching_owner(self, name: str) -> str | None:
+        """Return the owner whose records answer for a relative name, None when the name does not exist."""
+        if name in self.names or name == APEX:
+            return name
+        encloser = name
+        while encloser not in self.names:
+            if "." not in encloser:
+                return "*" if "*" in self.names else None
+            encloser = encloser.partition(".")[2]
+        wildcard = f"*.{encloser}"
+        return wildcard if wildcard in self.names else None
+
+
+def _with_parents(owner: str) -> Iterator[str]:
+    while True:
+        yield owner
+        _, dot, owner = owner.partition(".")
+        if not dot:
+            return

@@ -15,7 +15,7 @@ from pydantic import Field
 from zonemodel.model import Model
 from zonemodel.name import to_wire
 
-TTL_MAX_S: Final = 2**31 - 1
+MAX_TTL_S: Final = 2**31 - 1
 MAX_STRING_OCTETS: Final = 255
 
 
@@ -50,14 +50,16 @@ _CODES: Final = {
     RecordType.CAA: 257,
 }
 
-ListSet = Field(json_schema_extra={"x-kubernetes-list-type": "atomic"})
+ATOMIC_LIST = Field(json_schema_extra={"x-kubernetes-list-type": "atomic"})
 
 
 class ABody(Model):
     """IPv4 addresses of the owner (RFC 1035 section 3.4.1)."""
 
     addresses: Annotated[
-        tuple[str, ...], Field(min_length=1, description="IPv4 addresses in dotted decimal form, each once."), ListSet
+        tuple[str, ...],
+        Field(min_length=1, description="IPv4 addresses in dotted decimal form, each once."),
+        ATOMIC_LIST,
     ]
 
 
@@ -65,7 +67,9 @@ class AAAABody(Model):
     """IPv6 addresses of the owner (RFC 3596)."""
 
     addresses: Annotated[
-        tuple[str, ...], Field(min_length=1, description="IPv6 addresses, each once however it is spelled."), ListSet
+        tuple[str, ...],
+        Field(min_length=1, description="IPv6 addresses, each once however it is spelled."),
+        ATOMIC_LIST,
     ]
 
 
@@ -78,7 +82,7 @@ class TXTBody(Model):
             min_length=1,
             description="Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets are split on the wire.",
         ),
-        ListSet,
+        ATOMIC_LIST,
     ]
 
 
@@ -109,7 +113,7 @@ class MXBody(Model):
     records: Annotated[
         tuple[MXRecord, ...],
         Field(min_length=1, description="Mail exchanges, each pair of preference and exchange once."),
-        ListSet,
+        ATOMIC_LIST,
     ]
 
 
@@ -129,7 +133,7 @@ class CAABody(Model):
     records: Annotated[
         tuple[CAARecord, ...],
         Field(min_length=1, description="Restrictions, each triple of flags, tag and value once."),
-        ListSet,
+        ATOMIC_LIST,
     ]
 
 
@@ -141,7 +145,7 @@ class NSBody(Model):
         Field(
             min_length=1, description="Names of the servers of the child zone: absolute, lowercase, no trailing dot."
         ),
-        ListSet,
+        ATOMIC_LIST,
     ]
 
 
@@ -157,9 +161,9 @@ class RecordBodies(Model):
     ns: Annotated[NSBody | None, Field(description="Body of an NS record set: the delegation of a child zone.")] = None
 
 
-def bodies_present(bodies: RecordBodies) -> tuple[RecordType, ...]:
+def present_body_types(bodies: RecordBodies) -> tuple[RecordType, ...]:
     """Return the types whose body is present."""
-    return tuple(each for each in RecordType if getattr(bodies, each.field) is not None)
+    return tuple(record_type for record_type in RecordType if getattr(bodies, record_type.field) is not None)
 
 
 def encode_bodies(bodies: RecordBodies) -> tuple[bytes, ...]:
@@ -167,24 +171,24 @@ def encode_bodies(bodies: RecordBodies) -> tuple[bytes, ...]:
 
     Raises ValueError when no body is present or when a value has no wire form.
     """
-    found: set[bytes] = set()
+    rdatas: set[bytes] = set()
     if bodies.a is not None:
-        found.update(IPv4Address(text).packed for text in bodies.a.addresses)
+        rdatas.update(IPv4Address(text).packed for text in bodies.a.addresses)
     if bodies.aaaa is not None:
-        found.update(IPv6Address(text).packed for text in bodies.aaaa.addresses)
+        rdatas.update(IPv6Address(text).packed for text in bodies.aaaa.addresses)
     if bodies.txt is not None:
-        found.update(encode_text(text) for text in bodies.txt.values)
+        rdatas.update(encode_text(text) for text in bodies.txt.values)
     if bodies.cname is not None:
-        found.add(to_wire(bodies.cname.target))
+        rdatas.add(to_wire(bodies.cname.target))
     if bodies.mx is not None:
-        found.update(mx.preference.to_bytes(2, "big") + to_wire(mx.exchange) for mx in bodies.mx.records)
+        rdatas.update(mx.preference.to_bytes(2, "big") + to_wire(mx.exchange) for mx in bodies.mx.records)
     if bodies.caa is not None:
-        found.update(_encode_caa(caa) for caa in bodies.caa.records)
+        rdatas.update(_encode_caa(caa) for caa in bodies.caa.records)
     if bodies.ns is not None:
-        found.update(to_wire(name) for name in bodies.ns.name_servers)
-    if not found:
+        rdatas.update(to_wire(name) for name in bodies.ns.name_servers)
+    if not rdatas:
         raise ValueError("a record set needs a body")
-    return tuple(sorted(found))
+    return tuple(sorted(rdatas))
 
 
 def encode_text(text: str) -> bytes:

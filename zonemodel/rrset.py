@@ -11,13 +11,13 @@ from typing import Final
 
 from zonemodel.name import WireName
 
-_MESSAGE_OCTETS: Final = 65535
-_BESIDE_ANSWER_OCTETS: Final = 12 + 255 + 4 + 11
+_MAX_MESSAGE_OCTETS: Final = 65535
+_MESSAGE_OVERHEAD_OCTETS: Final = 12 + 255 + 4 + 11
 """Header, longest question and OPT record."""
-_RECORD_OCTETS: Final = 12
+_RECORD_OVERHEAD_OCTETS: Final = 12
 """A record beside its data, its owner compressed."""
 
-ANSWER_MAX_OCTETS: Final = _MESSAGE_OCTETS - _BESIDE_ANSWER_OCTETS
+MAX_ANSWER_OCTETS: Final = _MAX_MESSAGE_OCTETS - _MESSAGE_OVERHEAD_OCTETS
 """The longest set that an answer can hold whatever the question, even over TCP (RFC 1035 section 4.2.2)."""
 
 
@@ -41,9 +41,9 @@ class ZoneData:
     origin: WireName
     rrsets: tuple[RRset, ...]
     warnings: tuple[str, ...] = field(default=(), compare=False)
-    left_out: int = field(default=0, compare=False)
+    skipped: int = field(default=0, compare=False)
 
 
 def answer_octets(rdatas: Iterable[bytes]) -> int:
     """Return how many octets a set of these rdatas takes in an answer."""
-    return sum(len(rdata) + _RECORD_OCTETS for rdata in rdatas)
+    return sum(len(rdata) + _RECORD_OVERHEAD_OCTETS for rdata in rdatas)

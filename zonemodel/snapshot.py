@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from zonemodel.canonical import encode_canonical
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
+from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
-from zonemodel.record import RecordType, bodies_present, encode_bodies
+from zonemodel.record import RecordType, encode_bodies, present_body_types
 from zonemodel.rrset import RRset
 
 SOA_CODE: Final = 6
-INLINE_LIMIT_BYTES: Final = 64 * 1024
+MAX_INLINE_BYTES: Final = 64 * 1024
 PAGE_TARGET_BYTES: Final = 256 * 1024
 
 
@@ -52,7 +52,7 @@ class MissingPages:
 
 def record_sets_digest(record_sets: Iterable[HostedRecordSet]) -> str:
     """Return the digest of a page's record sets; their order does not matter."""
-    lines = sorted(encode_canonical(each.dump()) for each in record_sets)
+    lines = sorted(encode_canonical(record_set.dump()) for record_set in record_sets)
     return _sha256(b"\n".join(lines))
 
 
@@ -60,25 +60,28 @@ def snapshot_digest(
     domain_name: Fqdn, soa: SOA, name_servers: Sequence[NameServer], transfer: Transfer, page_digests: Iterable[str]
 ) -> str:
     """Return the digest that names a snapshot: its head and the digests of its pages, whatever their order."""
-    head = {
+    header = {
         "domainName": domain_name,
         "soa": soa.dump(),
         "nameServers": sorted((server.dump() for server in name_servers), key=lambda server: str(server["name"])),
         "transfer": transfer.dump(),
         "pages": sorted(page_digests),
     }
-    return _sha256(encode_canonical(head))
+    return _sha256(encode_canonical(header))
 
 
-def spread(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tuple[HostedRecordSet, ...]]:
+def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tuple[HostedRecordSet, ...]]:
     """Spread record sets over `page_count` pages by a stable hash of the owner name; empty pages are left out.
 
     An edit of one owner touches one page as long as the count stays.
     """
     pages: dict[int, list[HostedRecordSet]] = {}
-    for each in record_sets:
-        pages.setdefault(_bucket(each.name, page_count), []).append(each)
-    return [tuple(sorted(pages[index], key=lambda each: (each.name, each.type))) for index in sorted(pages)]
+    for record_set in record_sets:
+        pages.setdefault(_bucket(record_set.name, page_count), []).append(record_set)
+    return [
+        tuple(sorted(pages[index], key=lambda record_set: (record_set.name, record_set.type)))
+        for index in sorted(pages)
+    ]
 
 
 def page_count_for(size_bytes: int, current: int) -> int:
@@ -87,7 +90,7 @@ def page_count_for(size_bytes: int, current: int) -> int:
     `current` is the count in use (0 for inline): it is kept until pages would be twice too large or a quarter of the
     target, so that a zone at a boundary is not spread anew at each edit.
     """
-    if size_bytes <= (INLINE_LIMIT_BYTES if not current else INLINE_LIMIT_BYTES // 2):
+    if size_bytes <= (MAX_INLINE_BYTES if not current else MAX_INLINE_BYTES // 2):
         return 0
     if (
         current
@@ -113,18 +116,18 @@ def assemble(manifest: HostedZoneSpec, pages: Mapping[str, Page]) -> Snapshot | 
     missing = tuple(ref.name for ref in manifest.pages if ref.name not in pages)
     if missing:
         return MissingPages(missing)
-    found: dict[str, tuple[HostedRecordSet, ...]] = {}
+    by_digest: dict[str, tuple[HostedRecordSet, ...]] = {}
     for ref in manifest.pages:
         if (actual := record_sets_digest(pages[ref.name].record_sets)) != ref.digest:
             raise SnapshotError(f"page {ref.name} has the digest {actual}, the manifest names {ref.digest}")
-        found[ref.digest] = pages[ref.name].record_sets
+        by_digest[ref.digest] = pages[ref.name].record_sets
     if manifest.record_sets:
-        found[record_sets_digest(manifest.record_sets)] = manifest.record_sets
+        by_digest[record_sets_digest(manifest.record_sets)] = manifest.record_sets
     transfer = manifest.transfer or Transfer()
-    actual = snapshot_digest(Fqdn(domain_name), soa, manifest.name_servers, transfer, found)
+    actual = snapshot_digest(Fqdn(domain_name), soa, manifest.name_servers, transfer, by_digest)
     if actual != digest:
         raise SnapshotError(f"the snapshot has the digest {actual}, the manifest names {digest}")
-    return Snapshot(Fqdn(domain_name), serial, soa, manifest.name_servers, transfer, digest, found)
+    return Snapshot(Fqdn(domain_name), serial, soa, manifest.name_servers, transfer, digest, by_digest)
 
 
 def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
@@ -137,19 +140,19 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
     if snapshot.name_servers:
         names = tuple(sorted(to_wire(server.name) for server in snapshot.name_servers))
         yield RRset(to_wire(snapshot.domain_name), RecordType.NS.code, snapshot.soa.ttl, names)
-    synthesised = name_server_addresses(snapshot)
-    for each in snapshot.record_sets:
-        synthesised.pop((each.name, each.type), None)
-        yield record_set_rrset(each, snapshot.domain_name)
-    yield from synthesised.values()
+    synthesized = name_server_addresses(snapshot)
+    for record_set in snapshot.record_sets:
+        synthesized.pop((record_set.name, record_set.type), None)
+        yield to_rrset(record_set, snapshot.domain_name)
+    yield from synthesized.values()
 
 
-def record_set_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
+def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
     """Return one record set of a zone as wire data.
 
     Raises ValueError when a value has no wire form or the body is not the one that the type names.
     """
-    if (present := bodies_present(record_set)) != (record_set.type,):
+    if (present := present_body_types(record_set)) != (record_set.type,):
         found = ", ".join(each.field for each in present) or "none"
         raise ValueError(
             f"{record_set.name} {record_set.type} has the bodies {found}, allowed is {record_set.type.field} alone"
@@ -168,7 +171,7 @@ def apex_soa(snapshot: Snapshot) -> RRset:
 
 def name_server_addresses(snapshot: Snapshot) -> dict[tuple[str, RecordType], RRset]:
     """Return the address sets of name servers inside the zone, by (owner name, type)."""
-    found: dict[tuple[str, RecordType], RRset] = {}
+    by_key: dict[tuple[str, RecordType], RRset] = {}
     for server in snapshot.name_servers:
         owner = relative_to(Fqdn(server.name), snapshot.domain_name)
         if owner is None:
@@ -177,8 +180,8 @@ def name_server_addresses(snapshot: Snapshot) -> dict[tuple[str, RecordType], RR
         for rtype, version in ((RecordType.A, 4), (RecordType.AAAA, 6)):
             rdatas = tuple(sorted(address.packed for address in packed if address.version == version))
             if rdatas:
-                found[owner, rtype] = RRset(to_wire(server.name), rtype.code, snapshot.soa.ttl, rdatas)
-    return found
+                by_key[owner, rtype] = RRset(to_wire(server.name), rtype.code, snapshot.soa.ttl, rdatas)
+    return by_key
 
 
 def next_serial(previous: int | None, now_s: int) -> int:

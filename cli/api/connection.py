@@ -1,4 +1,8 @@
-"""The options by which a daily command finds its API, and what it says when the API cannot be used.
+"""What the daily commands say when something is refused: one line for what, one indented line for each fault.
+
+Owns words only.
+
+The options by which a daily command finds its API, and what it says when the API cannot be used.
 
 Owns exit codes: 0 all is well, 1 something is refused, absent or late, 2 wrong options.
 """
@@ -7,8 +11,9 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import ssl
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Final
@@ -16,11 +21,63 @@ from typing import Annotated, Final
 import typer
 
 from cli.api import kubeconfig as configuration
-from cli.api.refusal import CommandError, faults
 from kube.client import Client
-from kube.errors import ConfigError, KubeError, ResourceNotServed, Unauthorized, Unavailable
+from kube.errors import (
+    ConfigError,
+    Conflict,
+    KubeError,
+    NotFound,
+    ResourceNotServed,
+    StatusCause,
+    Unauthorized,
+    Unavailable,
+)
 
-Kubeconfig = Annotated[
+_TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
+_STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')
+_MISSING_NAMESPACE_PATTERN: Final = re.compile(r'namespaces "(?P<name>[^"]+)" not found')
+_FORCE_HINT: Final = (
+    "other field managers own these fields: leave them out of the manifest, or take them over with --force"
+)
+
+
+class CommandError(Exception):
+    """A command cannot go on; the message is a whole answer for the person who gave it."""
+
+
+def format_api_error(error: KubeError) -> Iterator[str]:
+    """Yield every fault that an answer of the API tells, `spec.ttl: found 0, …`, or its message when it tells none."""
+    causes = parse_causes(error)
+    if not causes:
+        yield from error.message.splitlines()
+    for cause in causes:
+        yield f"{cause.field}: {cause.message}" if cause.field else cause.message
+    if isinstance(error, NotFound) and (absent := _MISSING_NAMESPACE_PATTERN.fullmatch(error.message)):
+        yield f"create it with `kubectl create namespace {absent['name']}`, or put a Namespace among the manifests"
+    if isinstance(error, Conflict) and any(cause.reason == "FieldManagerConflict" for cause in causes):
+        yield _FORCE_HINT
+
+
+def parse_causes(error: KubeError) -> list[StatusCause]:
+    """Return the faults by field: those of the answer's details, else those that its message lists.
+
+    Fields that a schema does not have, or has with another type, are told in the message alone: by server-side apply and by
+    strict decoding.
+    """
+    if error.causes:
+        return [StatusCause(_field_path(each.field), each.reason, each.message) for each in error.causes]
+    for pattern in (_TYPE_ERROR_PATTERN, _STRICT_ERROR_PATTERN):
+        if found := list(pattern.finditer(error.message)):
+            return [StatusCause(each["field"], "FieldValueInvalid", each["message"]) for each in found]
+    return []
+
+
+def _field_path(field: str) -> str:
+    """The API writes `<nil>` where a remark is about no field."""
+    return "" if field == "<nil>" else field.removeprefix(".")
+
+
+KubeconfigOption = Annotated[
     Path | None,
     typer.Option(
         "--kubeconfig",
@@ -28,21 +85,21 @@ Kubeconfig = Annotated[
         help="Configuration of the API; by default KUBECONFIG, ./.dns-api/kubeconfig, the pod's own, ~/.kube/config.",
     ),
 ]
-Context = Annotated[
+ContextOption = Annotated[
     str | None,
     typer.Option("--context", metavar="NAME", help="Context of the kubeconfig, by default the current one."),
 ]
-Namespace = Annotated[
+NamespaceOption = Annotated[
     str | None,
     typer.Option("--namespace", "-n", metavar="NAME", help="Namespace, by default the context's, else `default`."),
 ]
-AllNamespaces = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Every namespace.")]
-Selector = Annotated[
+AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Every namespace.")]
+SelectorOption = Annotated[
     str | None, typer.Option("--selector", "-l", metavar="LABELS", help="Label selector, such as app=web,tier!=test.")
 ]
 
 FIELD_MANAGER: Final = "dns-api"
-_POD_NAMESPACE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+_POD_NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,88 +109,88 @@ class Connection:
     client: Client
     namespace: str
     server: str
-    of_up: bool = False
+    is_standalone: bool = False
 
     @property
-    def advice(self) -> str:
+    def hint(self) -> str:
         """What to do when nothing answers."""
-        return "start it with `dns-api up`" if self.of_up else "see that it runs and that the address is right"
+        return "start it with `dns-api up`" if self.is_standalone else "see that it runs and that the address is right"
 
 
-Work = Callable[[Client], Awaitable[int]]
+CommandAction = Callable[[Client], Awaitable[int]]
 
 
 def connect(kubeconfig: Path | None, context: str | None) -> Connection:
     """Find the API; ends the command with a message when there is none."""
     try:
         files = configuration.find_files(kubeconfig, os.environ, Path())
-        return _connect_pod(context) if files is None else _connect(files, context)
+        return _connect_in_cluster(context) if files is None else _connect_kubeconfig(files, context)
     except ConfigError as error:
-        raise _ended(error.message) from error
+        raise _fail(error.message) from error
 
 
-def run(connection: Connection, work: Work) -> None:
+def run_with_client(connection: Connection, action: CommandAction) -> None:
     """Do the work with an open client; ends the command with its exit code."""
 
     async def work_with_client() -> int:
         async with connection.client as client:
-            return await work(client)
+            return await action(client)
 
     try:
         code = asyncio.run(work_with_client())
     except (KubeError, CommandError) as error:
-        raise _ended(_explanation(error, connection)) from error
+        raise _fail(_format_error(error, connection)) from error
     if code:
         raise typer.Exit(code)
 
 
-def complain(message: str) -> None:
+def print_error(message: str) -> None:
     """Say what is wrong on standard error."""
     typer.echo(f"error: {message}", err=True)
 
 
-def _connect(files: configuration.Files, context: str | None) -> Connection:
-    view = configuration.read(files, context)
+def _connect_kubeconfig(files: configuration.KubeconfigFiles, context: str | None) -> Connection:
+    view = configuration.read_context(files, context)
     if view.access is not None:
-        client = Client(view.access, field_manager=FIELD_MANAGER, warn=_show_warning)
+        client = Client(view.access, field_manager=FIELD_MANAGER, warn=_print_warning)
     else:
         from kube.config import connect as connect_any  # takes longer to import than everything else together
 
         environ = {"KUBECONFIG": os.pathsep.join(str(path) for path in files.paths)}
-        client = connect_any(None, context, field_manager=FIELD_MANAGER, environ=environ, warn=_show_warning)
-    return Connection(client, view.namespace, f"{view.server} ({files.origin})", files.of_up)
+        client = connect_any(None, context, field_manager=FIELD_MANAGER, environ=environ, warn=_print_warning)
+    return Connection(client, view.namespace, f"{view.server} ({files.origin})", files.is_standalone)
 
 
-def _connect_pod(context: str | None) -> Connection:
+def _connect_in_cluster(context: str | None) -> Connection:
     from kube.config import connect as connect_any
 
-    client = connect_any(None, context, field_manager=FIELD_MANAGER, warn=_show_warning)
-    namespace = _POD_NAMESPACE.read_text(encoding="utf-8").strip() if _POD_NAMESPACE.is_file() else "default"
+    client = connect_any(None, context, field_manager=FIELD_MANAGER, warn=_print_warning)
+    namespace = _POD_NAMESPACE_FILE.read_text(encoding="utf-8").strip() if _POD_NAMESPACE_FILE.is_file() else "default"
     return Connection(client, namespace, "of the cluster")
 
 
-def _explanation(error: KubeError | CommandError, connection: Connection) -> str:
+def _format_error(error: KubeError | CommandError, connection: Connection) -> str:
     if isinstance(error, CommandError):
         return str(error)
     if isinstance(error, Unavailable) and not error.code:
         untrusted = isinstance(error.__cause__, ssl.CertificateError)
-        advice = "its certificate is not by the authority that the kubeconfig names" if untrusted else connection.advice
+        hint = "its certificate is not by the authority that the kubeconfig names" if untrusted else connection.hint
         other = "or name another one with --kubeconfig or KUBECONFIG"
-        return f"no answer from the API {connection.server}\n  {error.message}\n  {advice}, {other}"
+        return f"no answer from the API {connection.server}\n  {error.message}\n  {hint}, {other}"
     if isinstance(error, ResourceNotServed):
-        advice = "wait until it says that it is up" if connection.of_up else "install dns-api there"
+        hint = "wait until it says that it is up" if connection.is_standalone else "install dns-api there"
         other = "or name another API with --kubeconfig or KUBECONFIG"
-        return f"the API {connection.server} does not serve what this takes: {error.message}\n  {advice}, {other}"
+        return f"the API {connection.server} does not serve what this takes: {error.message}\n  {hint}, {other}"
     if isinstance(error, Unauthorized):
         return f"the API {connection.server} does not take the credentials: {error.message}"
-    return "\n  ".join(faults(error))
+    return "\n  ".join(format_api_error(error))
 
 
-def _ended(message: str) -> typer.Exit:
-    complain(message)
+def _fail(message: str) -> typer.Exit:
+    print_error(message)
     return typer.Exit(1)
 
 
-def _show_warning(header: str) -> None:
+def _print_warning(header: str) -> None:
     """Show the text of a header such as `299 - "x.io/v1 Thing is deprecated"`."""
     typer.echo(f"warning: {header.partition(' - ')[2].strip(chr(34)) or header}", err=True)

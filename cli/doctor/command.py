@@ -11,19 +11,19 @@ from typing import Annotated
 import orjson
 import typer
 
-from cli.api.connection import Context, Kubeconfig, connect, run
-from cli.dns.name_server import SystemNamespace
-from cli.doctor.finding import Finding, is_healthy, lines, ok, unanswered
+from cli.api.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from cli.doctor.finding import Finding, format_findings, from_api_error, is_healthy, ok
 from cli.doctor.installation import (
-    examine_admission,
-    examine_definitions,
-    examine_lease,
-    examine_providers,
+    check_admission,
+    check_crds,
+    check_lease,
+    check_providers,
+    check_webhook,
 )
-from cli.doctor.rights import examine_rights
-from cli.doctor.webhook import examine_webhook
-from cli.doctor.zone import examine_delegations, examine_objects, examine_servers
-from cli.options.form import Form, FormOption
+from cli.doctor.rbac import check_rbac
+from cli.doctor.zones import check_delegations, check_objects, check_servers
+from cli.flags import OutputFormat, OutputFormatOption
+from cli.verify import SystemNamespaceOption
 from kube.client import Client
 from kube.errors import KubeError
 
@@ -46,53 +46,53 @@ def doctor_command(
             "Objects of every namespace are examined.",
         ),
     ] = None,
-    system_namespace: SystemNamespace = "dns-api-system",
-    output: FormOption = Form.TABLE,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    system_namespace: SystemNamespaceOption = "dns-api-system",
+    output: OutputFormatOption = OutputFormat.TABLE,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """Examine API access, definitions, Providers, admission, rights, the manager, objects, name servers and delegations."""
     connection = connect(kubeconfig, context)
 
     async def work(client: Client) -> int:
-        version = await client.read("/version")  # without the API there is nothing to examine
+        version = await client.get_raw("/version")  # without the API there is nothing to examine
         findings = [ok("api", connection.server, f"it answers: {version.get('gitVersion', 'version unknown')}")]
-        for name, check in _checks(client, namespace or connection.namespace, system_namespace).items():
-            findings += await _findings(name, check)
-        if output is Form.JSON:
+        for name, check in _build_checks(client, namespace or connection.namespace, system_namespace).items():
+            findings += await _run_check(name, check)
+        if output is OutputFormat.JSON:
             report = {"healthy": is_healthy(findings), "findings": [each.dump() for each in findings]}
             typer.echo(orjson.dumps(report, option=orjson.OPT_INDENT_2).decode())
         else:
-            typer.echo("\n".join(lines(findings)))
+            typer.echo("\n".join(format_findings(findings)))
         return 0 if is_healthy(findings) else 1
 
-    run(connection, work)
+    run_with_client(connection, work)
 
 
-def _checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+def _build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
     return {
-        "definitions": lambda: examine_definitions(client),
-        "providers": lambda: examine_providers(client),
-        "admission": lambda: _one(examine_admission(client, namespace)),
-        "webhook": lambda: examine_webhook(client, system),
-        "rights": lambda: examine_rights(client, system),
-        "manager": lambda: _one(examine_lease(client, system)),
-        "objects": lambda: examine_objects(client),
-        "servers": lambda: examine_servers(client, system),
-        "delegation": lambda: examine_delegations(client),
+        "definitions": lambda: check_crds(client),
+        "providers": lambda: check_providers(client),
+        "admission": lambda: _as_iterator(check_admission(client, namespace)),
+        "webhook": lambda: check_webhook(client, system),
+        "rights": lambda: check_rbac(client, system),
+        "manager": lambda: _as_iterator(check_lease(client, system)),
+        "objects": lambda: check_objects(client),
+        "servers": lambda: check_servers(client, system),
+        "delegation": lambda: check_delegations(client),
     }
 
 
-async def _one(finding: Awaitable[Finding]) -> AsyncIterator[Finding]:
+async def _as_iterator(finding: Awaitable[Finding]) -> AsyncIterator[Finding]:
     yield await finding
 
 
-async def _findings(name: str, check: Check) -> list[Finding]:
+async def _run_check(name: str, check: Check) -> list[Finding]:
     """Return what a check brings; one that the API does not answer keeps no other back."""
-    found: list[Finding] = []
+    findings: list[Finding] = []
     try:
         async for each in check():
-            found.append(each)  # noqa: PERF401 - what came before an error is kept
+            findings.append(each)  # noqa: PERF401 - what came before an error is kept
     except KubeError as error:
-        found.append(unanswered(name, "the API", error))
-    return found
+        findings.append(from_api_error(name, "the API", error))
+    return findings

@@ -11,16 +11,16 @@ from dataclasses import asdict, dataclass
 from enum import StrEnum
 from typing import Final
 
-from cli.table import Layout
+from cli.table import TableWriter
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
 
-INSTALL: Final = (
+INSTALL_HINT: Final = (
     "install the chart of this version, its definitions first (helm show crds CHART | kubectl apply --server-side --force-conflicts "
     "-f -), or start `dns-api up` of this version"
 )
 
 
-class Result(StrEnum):
+class CheckResult(StrEnum):
     """How something stands; only FAILED makes the command end with 1."""
 
     OK = "ok"
@@ -35,7 +35,7 @@ class Finding:
 
     check: str
     subject: str
-    result: Result
+    result: CheckResult
     message: str
     remedy: str = ""
 
@@ -45,27 +45,27 @@ class Finding:
 
 
 def ok(check: str, subject: str, message: str) -> Finding:
-    return Finding(check, subject, Result.OK, message)
+    return Finding(check, subject, CheckResult.OK, message)
 
 
 def failed(check: str, subject: str, message: str, remedy: str) -> Finding:
-    return Finding(check, subject, Result.FAILED, message, remedy)
+    return Finding(check, subject, CheckResult.FAILED, message, remedy)
 
 
 def warning(check: str, subject: str, message: str, remedy: str) -> Finding:
-    return Finding(check, subject, Result.WARNING, message, remedy)
+    return Finding(check, subject, CheckResult.WARNING, message, remedy)
 
 
 def skipped(check: str, subject: str, message: str, remedy: str) -> Finding:
-    return Finding(check, subject, Result.SKIPPED, message, remedy)
+    return Finding(check, subject, CheckResult.SKIPPED, message, remedy)
 
 
-def unanswered(check: str, subject: str, error: KubeError) -> Finding:
+def from_api_error(check: str, subject: str, error: KubeError) -> Finding:
     """Return what comes of a part that the API did not answer, or not to these credentials."""
     if isinstance(error, Forbidden):
         return skipped(check, subject, error.message, "run it as somebody who may read that: kubectl auth can-i --list")
     if isinstance(error, ResourceNotServed):
-        return failed(check, subject, error.message, INSTALL)
+        return failed(check, subject, error.message, INSTALL_HINT)
     if isinstance(error, NotFound):
         return failed(check, subject, error.message, "see that the chart is installed there: helm list -A")
     return failed(check, subject, error.message, "see that the API answers: kubectl get --raw /readyz?verbose")
@@ -73,16 +73,18 @@ def unanswered(check: str, subject: str, error: KubeError) -> Finding:
 
 def is_healthy(findings: Iterable[Finding]) -> bool:
     """Say whether nothing has failed."""
-    return all(each.result is not Result.FAILED for each in findings)
+    return all(finding.result is not CheckResult.FAILED for finding in findings)
 
 
-def lines(findings: Sequence[Finding]) -> list[str]:
+def format_findings(findings: Sequence[Finding]) -> list[str]:
     """Return the table, then what to do about each thing that is not well, then a sum."""
-    rows = [(each.result.value.upper(), each.check, each.subject, each.message) for each in findings]
-    shown = Layout().lines([("RESULT", "CHECK", "SUBJECT", "FOUND"), *rows])
+    rows = [(finding.result.value.upper(), finding.check, finding.subject, finding.message) for finding in findings]
+    displayed = TableWriter().format_rows([("RESULT", "CHECK", "SUBJECT", "FOUND"), *rows])
     remedies = [
-        f"{each.result.value}: {each.check} {each.subject}\n  {each.remedy}" for each in findings if each.remedy
+        f"{finding.result.value}: {finding.check} {finding.subject}\n  {finding.remedy}"
+        for finding in findings
+        if finding.remedy
     ]
-    counts = Counter(each.result for each in findings)
-    total = ", ".join(f"{counts[result]} {result.value}" for result in Result)
-    return [*shown, *([""] if remedies else []), *remedies, "", total]
+    counts = Counter(finding.result for finding in findings)
+    total = ", ".join(f"{counts[result]} {result.value}" for result in CheckResult)
+    return [*displayed, *([""] if remedies else []), *remedies, "", total]

@@ -1,30 +1,119 @@
-"""`dns-api migrate external-dns`: reads what external-dns keeps in a zone and prints what makes dns-api keep it.
+"""Where `dns-api migrate` reads a zone: a master file, a transfer, or questions about names that are known.
+
+Owns reading only. What could not be read is an error, never an empty zone.
+
+`dns-api migrate external-dns`: reads what external-dns keeps in a zone and prints what makes dns-api keep it.
 
 Owns options and exit codes. Writes to no zone and to no API.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Annotated, Final
 
+import dns.exception
+import dns.flags
+import dns.message
+import dns.name
+import dns.query
+import dns.rcode
+import dns.rdatatype
+import dns.rrset
+import dns.tsig
+import dns.xfr
+import dns.zone
 import typer
 
-from cli.dns.exchange import Carrier, ExchangeError, find_server
-from cli.migrate.plan import Plan, Wish, plan_migration
-from cli.migrate.registry import Affix
-from cli.migrate.source import SourceError, ask_for, read_key, transfer
-from cli.options.reference import object_name, provider_ref
-from cli.zone.claim import Target
-from cli.zone.manifest import Format, dump
-from cli.zone.name import zone_object_name
-from controllers.api.reference import NamespacedRef
-from zonemodel.name import Fqdn, object_to_domain
-from zonemodel.rrset import ZoneData
-from zonemodel.zonefile import ZoneFileError, read_zone_file
+from cli.dns_client import QueryError, Server, Transport, resolve_server
+from cli.migrate.plan import Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
+from cli.zone.builder import ImportTarget, parse_object_name, parse_provider_ref, zone_object_name
+from cli.zone.manifests import ManifestFormat, dump_manifests
+from controllers.api.meta import NamespacedRef
+from server.protocol.keyring import KeyFileError, read_keys
+from zonemodel.name import Fqdn, to_wire, validate_domain_name
+from zonemodel.rrset import RRset, ZoneData
+from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text, read_zone_file
 
-EXIT_REFUSED: Final = 1
-EXIT_LEFT_OUT: Final = 3
+QUERIED_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA, dns.rdatatype.CNAME, dns.rdatatype.MX, dns.rdatatype.NS)
+
+
+class SourceError(Exception):
+    """The zone cannot be read; the message says from where and why."""
+
+
+def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s: float) -> ZoneData:
+    """Return a zone that a server lets us transfer (RFC 5936). Raises SourceError, ZoneFileError."""
+    found = dns.zone.Zone(dns.name.from_text(zone), relativize=False)
+    query, _ = dns.xfr.make_query(found)
+    if key is not None:
+        query.use_tsig(key, algorithm=key.algorithm)
+    try:
+        dns.query.inbound_xfr(server.host, found, query, server.port, timeout_s, None)
+    except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
+        raise SourceError(f"{server} refuses to transfer {zone}: {error or type(error).__name__}") from error
+    except (OSError, EOFError, dns.exception.DNSException) as error:
+        raise SourceError(f"no transfer of {zone} from {server}: {error or type(error).__name__}") from error
+    return parse_zone_text(found.to_text(relativize=False, want_origin=True), zone, f"the transfer from {server}")
+
+
+def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, timeout_s: float) -> ZoneData:
+    """Return what a server answers about names, and about those where their registry entries may stand. Raises SourceError."""
+    sets: dict[tuple[bytes, int], RRset] = {}
+    for name in names:
+        questions = [(name, rdtype) for rdtype in QUERIED_TYPES]
+        questions += [
+            (each, dns.rdatatype.TXT) for each in txt_names(name, affix) if each == zone or each.endswith(f".{zone}")
+        ]
+        for each, rdtype in questions:
+            for found in _query(each, rdtype, server, timeout_s):
+                sets[found.owner, found.rdtype] = found
+    return ZoneData(to_wire(zone), tuple(sets.values()))
+
+
+def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
+    """Return the one key of a file, or the one of that name. Raises SourceError."""
+    if files is None:
+        return None
+    try:
+        keys = {_key_name(each.name): each for each in read_keys((files,)).values()}
+    except KeyFileError as error:
+        raise SourceError(str(error)) from error
+    wanted = [name.lower().rstrip(".")] if name is not None else list(keys)
+    if len(wanted) != 1 or wanted[0] not in keys:
+        raise SourceError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
+    key = keys[wanted[0]]
+    return dns.tsig.Key(wanted[0], key.secret, f"hmac-{key.algorithm.hash_name}")
+
+
+def _query(name: str, rdtype: dns.rdatatype.RdataType, server: Server, timeout_s: float) -> Iterator[RRset]:
+    query = dns.message.make_query(dns.name.from_text(name), rdtype, flags=0)
+    try:
+        reply, _ = dns.query.udp_with_fallback(query, server.host, timeout_s, server.port)
+    except (OSError, EOFError, dns.exception.DNSException) as error:
+        raise SourceError(
+            f"no answer about {name} {rdtype.name} from {server}: {error or type(error).__name__}"
+        ) from error
+    if reply.rcode() not in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} or not reply.flags & dns.flags.AA:
+        code = dns.rcode.to_text(reply.rcode())
+        raise SourceError(f"{server} is no authority for {name}: it answered {code}")
+    wanted = dns.name.from_text(name)
+    yield from (_to_rrset(each) for each in reply.answer if each.name == wanted and each.rdtype == rdtype)
+
+
+def _to_rrset(found: dns.rrset.RRset) -> RRset:
+    rdatas: Sequence[bytes] = [each.to_digestable() for each in found]
+    owner = to_wire(found.name.canonicalize().to_text())
+    return RRset(owner, int(found.rdtype), found.ttl, tuple(dict.fromkeys(rdatas)))
+
+
+def _key_name(wire: bytes) -> str:
+    return dns.name.from_wire(wire, 0)[0].to_text(omit_final_dot=True)
+
+
+EXIT_ERROR: Final = 1
+EXIT_SKIPPED: Final = 3
 ROUTE53_PROVIDER: Final = "route53.dns.appthrust.io/v1alpha1"
 _HELP: Final = (
     "Print manifests for the records that external-dns keeps in a zone, as its TXT registry tells, with adoption.\n\n"
@@ -80,31 +169,33 @@ def external_dns_command(
     ] = None,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
     zone_name: Annotated[str | None, typer.Option(help="Name of the Zone object, by default the domain name.")] = None,
-    form: Annotated[Format, typer.Option("--format", "-o", help="Form of the manifests.")] = Format.YAML,
+    output_format: Annotated[
+        ManifestFormat, typer.Option("--format", "-o", help="Form of the manifests.")
+    ] = ManifestFormat.YAML,
 ) -> None:
     """Print the plan; the help of the command says what is in it."""
     if not plan:
         raise typer.BadParameter("the command only plans: say so", param_hint="--plan")
-    domain = _domain(zone)
+    domain = _parse_domain(zone)
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
-    target = Target(
-        object_name(zone_name or zone_object_name(domain), "--zone-name"),
+    target = ImportTarget(
+        parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
         namespace,
-        NamespacedRef(name=object_name(zone_class, "--zone-class")),
-        provider_ref(provider, ROUTE53_PROVIDER),
+        NamespacedRef(name=parse_object_name(zone_class, "--zone-class")),
+        parse_provider_ref(provider, ROUTE53_PROVIDER),
     )
     try:
-        data = _read(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
-    except (ZoneFileError, SourceError, ExchangeError, OSError) as error:
+        data = _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
+    except (ZoneFileError, SourceError, QueryError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
-        raise typer.Exit(EXIT_REFUSED) from error
-    found = plan_migration(data, Wish(target, affix, owner_id, leave_to_sources, adopt_zone))
-    _tell(found)
-    typer.echo(dump(found.manifests, form), nl=False)
-    raise typer.Exit(EXIT_LEFT_OUT if found.notes else 0)
+        raise typer.Exit(EXIT_ERROR) from error
+    found = plan_migration(data, MigrationOptions(target, affix, owner_id, leave_to_sources, adopt_zone))
+    _print_summary(found)
+    typer.echo(dump_manifests(found.manifests, output_format), nl=False)
+    raise typer.Exit(EXIT_SKIPPED if found.warnings else 0)
 
 
-def _read(
+def _read_zone(
     domain: Fqdn,
     zone_file: Path | None,
     server: str | None,
@@ -118,18 +209,18 @@ def _read(
         raise typer.BadParameter("give one of them: where the zone is", param_hint="--server, --zone-file")
     if zone_file is not None:
         return read_zone_file(zone_file, domain)
-    found = find_server(str(server), Carrier.TCP)
+    found = resolve_server(str(server), Transport.TCP)
     if not names:
-        return transfer(domain, found, read_key(tsig_keys, tsig_key), timeout_s)
+        return transfer_zone(domain, found, read_tsig_key(tsig_keys, tsig_key), timeout_s)
     inside = [each.lower().rstrip(".") for each in names]
     for each in inside:
         if each != domain and not each.endswith(f".{domain}"):
             raise typer.BadParameter(f"found {each!r}, allowed are names within {domain}", param_hint="--name")
-    return ask_for(domain, inside, affix, found, timeout_s)
+    return query_names(domain, inside, affix, found, timeout_s)
 
 
-def _tell(plan: Plan) -> None:
-    for note in plan.notes:
+def _print_summary(plan: MigrationPlan) -> None:
+    for note in plan.warnings:
         typer.echo(note, err=True)
     typer.echo(
         f"{plan.domain}: external-dns keeps {plan.owned} record sets, {len(plan.manifests) - 1} of them are in the plan; "
@@ -138,8 +229,8 @@ def _tell(plan: Plan) -> None:
     )
 
 
-def _domain(text: str) -> Fqdn:
+def _parse_domain(text: str) -> Fqdn:
     domain = text.lower().rstrip(".")
-    if fault := object_to_domain(domain):
-        raise typer.BadParameter(f"found {text!r}: it {fault}", param_hint="--zone")
+    if error := validate_domain_name(domain):
+        raise typer.BadParameter(f"found {text!r}: it {error}", param_hint="--zone")
     return Fqdn(domain)

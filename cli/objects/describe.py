@@ -1,24 +1,203 @@
-"""`dns-api describe`: objects for people, with their conditions, what they wait for, and their events."""
+"""An object described for people: what it is, what it asks for, how that stands, what it waits for, what happened.
+
+Pure: manifests in, lines out. Never shows what a Secret holds.
+
+`dns-api describe`: objects for people, with their conditions, what they wait for, and their events.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import json
 from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Annotated, Any
+from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import AllNamespaces, Context, Kubeconfig, Namespace, Selector, complain, connect, run
-from cli.api.kind import OWN_GROUP, Kind, types_that_begin
-from cli.objects.description import describe
-from cli.objects.event import Event
-from cli.objects.events import EVENTS
-from cli.objects.listing import PARALLEL_READS, Output, Request, read_all
-from cli.zone.membership import zone_of
+from cli.api.conditions import get_conditions, observed_generation, pending_reasons
+from cli.api.connection import (
+    AllNamespacesOption,
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    SelectorOption,
+    connect,
+    print_error,
+    run_with_client,
+)
+from cli.api.discovery import API_GROUP, ApiResource, complete_resource_type
+from cli.objects import events as event
+from cli.objects.events import EVENTS, Event
+from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all
+from cli.table import TableWriter
+from cli.zone.manifests import zone_ref_key
 from kube.client import Client
 from kube.errors import Forbidden
+from kube.text import pluralize
+from standalone.printing.age import format_age
+
+Manifest = Mapping[str, Any]
+Rows = list[tuple[str, ...]]
+
+MAX_ROWS: Final = 60
+MAX_EVENTS: Final = 20
+MAX_VALUE_CHARS: Final = 300
+_CONDITION_HEADERS: Final = ("TYPE", "STATUS", "REASON", "SINCE", "GENERATION", "MESSAGE")
+_EVENT_HEADERS: Final = ("LAST SEEN", "TYPE", "REASON", "FROM", "MESSAGE")
+_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"  # the spec once more, for kubectl's own use
+_NON_SPEC_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "status"})
+
+
+def format_description(
+    kind: ApiResource, obj: Manifest, events: Sequence[Event], now: datetime, claims: Sequence[Manifest] = ()
+) -> list[str]:
+    """Return the lines; `events` are those about the object, `claims` the RecordSets of a Zone."""
+    lines = [f"{kind.label}/{obj['metadata']['name']}", *_indent(_metadata_rows(obj, now))]
+    name = f"{kind.ref.plural} {obj['metadata']['name']}"
+    lines += _section("Spec", _limit_rows(_spec_rows(obj), f"dns-api get {name} -o yaml shows all"))
+    lines += _section("Conditions", _condition_rows(obj, now))
+    status = obj.get("status") or {}
+    lines += _section("Name servers", [(str(each),) for each in status.get("nameServers") or ()])
+    data = (status.get("provider") or {}).get("data")
+    lines += _section("Provider data", _limit_rows(list(_flatten("", data)), "") if data else [])
+    lines += _section(
+        "Record sets", _limit_rows(_record_set_rows(claims), "dns-api get recordsets -A shows all") if claims else []
+    )
+    pending = pending_reasons(obj)
+    if pending or get_conditions(obj):
+        lines += _section("Waits for", [(text,) for text in pending or ["nothing: all is as declared"]])
+    lines += _section("Events", _event_rows(events, now) or [("none",)])
+    return lines
+
+
+def _metadata_rows(obj: Manifest, now: datetime) -> Rows:
+    metadata = obj["metadata"]
+    deleted = metadata.get("deletionTimestamp")
+    created = metadata.get("creationTimestamp")
+    rows = [
+        ("Namespace", metadata.get("namespace")),
+        ("Type", f"{obj.get('kind')} of {obj.get('apiVersion')}"),
+        ("Created", f"{created} ({format_age(created, now)} ago)" if created else None),
+        ("Deleted", f"{deleted} ({format_age(deleted, now)} ago), see what it waits for" if deleted else None),
+        ("Generation", metadata.get("generation")),
+        ("UID", metadata.get("uid")),
+        ("Labels", _format_pairs(metadata.get("labels"))),
+        ("Annotations", _format_pairs(_without_last_applied(metadata.get("annotations")))),
+        ("Finalizers", ", ".join(metadata.get("finalizers") or ())),
+        ("Owned by", ", ".join(f"{each['kind']} {each['name']}" for each in metadata.get("ownerReferences") or ())),
+    ]
+    return [(name, str(value)) for name, value in rows if value]
+
+
+def _without_last_applied(annotations: Mapping[str, str] | None) -> Mapping[str, str]:
+    return {name: value for name, value in (annotations or {}).items() if name != _LAST_APPLIED}
+
+
+def _spec_rows(obj: Manifest) -> Rows:
+    """What the object asks for: its spec, or the fields of a kind that has none."""
+    if "spec" in obj:
+        return list(_flatten("", obj["spec"]))
+    fields = {name: value for name, value in obj.items() if name not in _NON_SPEC_FIELDS}
+    if obj.get("kind") == "Secret":
+        return [
+            (f"{name}.{key}", "hidden") for name in ("data", "stringData") for key in sorted(fields.get(name) or {})
+        ]
+    return list(_flatten("", fields))
+
+
+def _flatten(path: str, value: object) -> Iterator[tuple[str, ...]]:
+    """Yield a row for each value: mappings by path, lists of plain values in one, of mappings one row for each."""
+    if isinstance(value, dict) and value:
+        for name, inner in value.items():
+            yield from _flatten(f"{path}.{name}" if path else str(name), inner)
+    elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
+        for at, each in enumerate(value):
+            yield f"{path}[{at}]", _truncate(_format_inline(each))
+    elif isinstance(value, list):
+        yield path, _truncate(", ".join(map(_format_scalar, value)) or "none")
+    else:
+        yield path, _truncate(_format_scalar(value))
+
+
+def _format_inline(value: object) -> str:
+    if isinstance(value, dict) and not any(isinstance(each, dict | list) for each in value.values()):
+        return ", ".join(f"{name}: {_format_scalar(each)}" for name, each in value.items())
+    return json.dumps(value, ensure_ascii=False)
+
+
+def _format_scalar(value: object) -> str:
+    """A text as it is unless its ends would be lost to the eye; anything else as JSON."""
+    if isinstance(value, str) and value and value == " ".join(value.split()) and "," not in value:
+        return value
+    return json.dumps(value, ensure_ascii=False)
+
+
+def _truncate(text: str) -> str:
+    return text if len(text) <= MAX_VALUE_CHARS else f"{text[:MAX_VALUE_CHARS]}… ({len(text):,} characters)"
+
+
+def _limit_rows(rows: Rows, hint: str) -> Rows:
+    if len(rows) <= MAX_ROWS:
+        return rows
+    return [*rows[:MAX_ROWS], (f"… and {len(rows) - MAX_ROWS:,} more", hint)]
+
+
+def _condition_rows(obj: Manifest, now: datetime) -> Rows:
+    rows = [
+        (
+            str(each["type"]),
+            str(each.get("status", "")),
+            str(each.get("reason", "")),
+            format_age(each.get("lastTransitionTime"), now),
+            _format_generation(obj, each),
+            " ".join(str(each.get("message", "")).split()),
+        )
+        for each in get_conditions(obj)
+    ]
+    return [_CONDITION_HEADERS, *rows] if rows else []
+
+
+def _record_set_rows(claims: Sequence[Manifest]) -> Rows:
+    """How many there are, and those that are not as declared."""
+    pending = [(each, reasons) for each in claims if (reasons := pending_reasons({**each, "kind": "RecordSet"}))]
+    good = len(claims) - len(pending)
+    rows: Rows = [(f"{pluralize(len(claims), 'record set')}: {good:,} as declared, {len(pending):,} not",)]
+    rows += [
+        (f"{each['metadata']['namespace']}/{each['metadata']['name']}: {'; '.join(reasons)}",)
+        for each, reasons in pending
+    ]
+    return rows
+
+
+def _format_generation(obj: Manifest, condition: Manifest) -> str:
+    """Which generation was judged, with the present one where that is another."""
+    observed, now = observed_generation(obj, condition), obj["metadata"].get("generation")
+    if observed is None or observed == now:
+        return "" if observed is None else str(observed)
+    return f"{observed} of {now}"
+
+
+def _event_rows(events: Sequence[Event], now: datetime) -> Rows:
+    rows: Rows = []
+    for each in event.sort_events(events)[-MAX_EVENTS:]:
+        seen, kind, reason, _, message = event.event_row(each, now)
+        rows.append((seen, kind, reason, event.event_source(each), message))
+    return [_EVENT_HEADERS, *rows] if rows else []
+
+
+def _format_pairs(values: Mapping[str, str] | None) -> str:
+    return ", ".join(f"{name}={_truncate(value)}" for name, value in sorted((values or {}).items()))
+
+
+def _section(title: str, rows: Rows) -> list[str]:
+    return ["", title, *_indent(rows)] if rows else []
+
+
+def _indent(rows: Rows) -> list[str]:
+    return [f"  {line}" for line in TableWriter().format_rows(rows)]
 
 
 def register(app: typer.Typer) -> None:
@@ -27,76 +206,76 @@ def register(app: typer.Typer) -> None:
 
 
 def describe_command(
-    words: Annotated[
+    args: Annotated[
         list[str],
         typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=types_that_begin, help="What to describe."
+            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="What to describe."
         ),
     ],
-    namespace: Namespace = None,
-    all_namespaces: AllNamespaces = False,
-    selector: Selector = None,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    namespace: NamespaceOption = None,
+    all_namespaces: AllNamespacesOption = False,
+    selector: SelectorOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """Show what an object is, what it asks for, its conditions, what it waits for, and its events."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    request = Request(words, where, Output.JSON, selector)
-    run(connection, lambda client: _describe(client, request))
+    request = GetRequest(args, where, GetFormat.JSON, selector)
+    run_with_client(connection, lambda client: _describe_objects(client, request))
 
 
-async def _describe(client: Client, request: Request) -> int:
-    found = await read_all(client, request)
-    objects = [(each.kind, obj) for each in found for obj in each.objects()]
-    failed = any(each.failed for each in found)
+async def _describe_objects(client: Client, request: GetRequest) -> int:
+    results = await fetch_all(client, request)
+    objects = [(each.kind, obj) for each in results for obj in each.objects()]
+    failed = any(each.failed for each in results)
     if not objects and not failed:
         where = f" in namespace {request.namespace}" if request.namespace else ""
-        typer.echo(f"no {', '.join(each.kind.ref.plural for each in found)} found{where}", err=True)
-    slots = asyncio.Semaphore(PARALLEL_READS)
+        typer.echo(f"no {', '.join(each.kind.ref.plural for each in results)} found{where}", err=True)
+    semaphore = asyncio.Semaphore(MAX_CONCURRENT_READS)
 
     async def events_about(obj: dict[str, Any]) -> list[Event]:
-        async with slots:
-            return await _events(client, obj)
+        async with semaphore:
+            return await _list_events(client, obj)
 
     events = await asyncio.gather(*(events_about(obj) for _, obj in objects))
     now = datetime.now(UTC)
     zones = next((kind for kind, _ in objects if _is_zone(kind)), None)
-    claims = await _claims(client, zones) if zones is not None else {}
+    claims = await _list_record_sets(client, zones) if zones is not None else {}
     descriptions = [
-        describe(kind, obj, told, now, claims.get(_name(obj), ()) if _is_zone(kind) else ())
-        for (kind, obj), told in zip(objects, events, strict=True)
+        format_description(kind, obj, object_events, now, claims.get(_zone_key(obj), ()) if _is_zone(kind) else ())
+        for (kind, obj), object_events in zip(objects, events, strict=True)
     ]
     if descriptions:
         typer.echo("\n\n\n".join("\n".join(lines) for lines in descriptions))
     return int(failed)
 
 
-async def _events(client: Client, obj: dict[str, Any]) -> list[Event]:
+async def _list_events(client: Client, obj: dict[str, Any]) -> list[Event]:
     """Return the events about an object; who may not read events gets a note in their place."""
     selector = f"involvedObject.uid={obj['metadata']['uid']}"
     namespace = obj["metadata"].get("namespace") or ""
     try:
         return [*(await client.list(EVENTS, namespace=namespace, field_selector=selector)).items]
     except Forbidden as error:
-        complain(f"events are left out: {error.message}")
+        print_error(f"events are left out: {error.message}")
         return []
 
 
-async def _claims(client: Client, zones: Kind) -> dict[tuple[str, str], list[dict[str, Any]]]:
+async def _list_record_sets(client: Client, zones: ApiResource) -> dict[tuple[str, str], list[dict[str, Any]]]:
     """Return all RecordSets by their Zones; who may not read those of every namespace gets a note in their place."""
-    found = defaultdict(list)
+    results = defaultdict(list)
     try:
-        for each in (await client.list(replace(zones.ref, plural="recordsets", kind="RecordSet"))).items:
-            found[zone_of(each)].append(each)
+        for item in (await client.list(replace(zones.ref, plural="recordsets", kind="RecordSet"))).items:
+            results[zone_ref_key(item)].append(item)
     except Forbidden as error:
-        complain(f"record sets are left out: {error.message}")
-    return found
+        print_error(f"record sets are left out: {error.message}")
+    return results
 
 
-def _is_zone(kind: Kind) -> bool:
-    return (kind.ref.group, kind.ref.kind) == (OWN_GROUP, "Zone")
+def _is_zone(kind: ApiResource) -> bool:
+    return (kind.ref.group, kind.ref.kind) == (API_GROUP, "Zone")
 
 
-def _name(zone: dict[str, Any]) -> tuple[str, str]:
+def _zone_key(zone: dict[str, Any]) -> tuple[str, str]:
     return zone["metadata"]["namespace"], zone["metadata"]["name"]

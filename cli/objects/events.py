@@ -1,33 +1,87 @@
-"""`dns-api events`: what controllers tell about objects, the latest last, once or as it happens."""
+"""Events of core/v1 as rows of a table, the latest last.
+
+Pure. Owns which of an event's many timestamps counts.
+
+`dns-api events`: what controllers tell about objects, the latest last, once or as it happens.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import AllNamespaces, Context, Kubeconfig, Namespace, connect, run
-from cli.api.follow import Scope, follow
-from cli.api.kind import Kinds, parse_words
-from cli.api.refusal import CommandError
-from cli.objects.event import HEADERS, Event, latest_last, row
-from cli.table import Layout
+from cli.api.connection import (
+    AllNamespacesOption,
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    connect,
+    run_with_client,
+)
+from cli.api.discovery import ResourceMapper, parse_resource_args
+from cli.api.watch import WatchScope, list_and_watch
+from cli.table import TableWriter
 from kube.client import Client
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
+from standalone.printing.age import format_age, parse_time
+
+Event = Mapping[str, Any]
+
+HEADERS: Final = ("LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE")
+_NEVER: Final = datetime.min.replace(tzinfo=UTC)
+
+
+def sort_events(events: Iterable[Event]) -> list[Event]:
+    """Return events in the order in which they were last seen."""
+    return sorted(events, key=lambda event: (parse_time(last_seen(event)) or _NEVER, event["metadata"]["name"]))
+
+
+def last_seen(event: Event) -> str | None:
+    """Return when the event happened last, as the API wrote it."""
+    series = event.get("series") or {}
+    times = (series.get("lastObservedTime"), event.get("lastTimestamp"), event.get("eventTime"))
+    created = event["metadata"].get("creationTimestamp")
+    return next((str(time) for time in (*times, created) if time), None)
+
+
+def event_row(event: Event, now: datetime) -> tuple[str, ...]:
+    """Return the cells below HEADERS."""
+    about = event.get("involvedObject") or {}
+    name = f"{str(about.get('kind', '')).lower()}/{about.get('name', '')}"
+    message = " ".join(str(event.get("message") or "").split())
+    return format_last_seen(event, now), event.get("type") or "", event.get("reason") or "", name, message
+
+
+def format_last_seen(event: Event, now: datetime) -> str:
+    """Return how long ago it happened last, and how often since when if more than once: `5s (x3 over 2m)`."""
+    ago = format_age(last_seen(event), now)
+    count = (event.get("series") or {}).get("count") or event.get("count") or 1
+    if count < 2:
+        return ago
+    first = event.get("firstTimestamp") or event.get("eventTime") or event["metadata"].get("creationTimestamp")
+    return f"{ago} (x{count} over {format_age(first, now)})"
+
+
+def event_source(event: Event) -> str:
+    """Return the component that told it."""
+    return (event.get("source") or {}).get("component") or event.get("reportingComponent") or ""
+
 
 EVENTS: Final = ResourceRef("", "v1", "events", "Event")
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class EventsRequest:
     """Which events; an empty namespace means all."""
 
     namespace: str
-    about: str | None
+    involved_object: str | None
     watch: bool
 
 
@@ -37,60 +91,64 @@ def register(app: typer.Typer) -> None:
 
 
 def events_command(
-    about: Annotated[str | None, typer.Option("--for", metavar="TYPE/NAME", help="Events of one object.")] = None,
-    namespace: Namespace = None,
-    all_namespaces: AllNamespaces = False,
+    involved_object: Annotated[
+        str | None, typer.Option("--for", metavar="TYPE/NAME", help="Events of one object.")
+    ] = None,
+    namespace: NamespaceOption = None,
+    all_namespaces: AllNamespacesOption = False,
     watch: Annotated[bool, typer.Option("--watch", "-w", help="Go on with every new event, until Ctrl-C.")] = False,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """List events, the latest last."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    request = Request(where, about, watch)
-    run(connection, lambda client: _events(client, request))
+    request = EventsRequest(where, involved_object, watch)
+    run_with_client(connection, lambda client: _list_events(client, request))
 
 
-async def _events(client: Client, request: Request) -> int:
-    scope = await _scope(client, request)
-    layout = Layout()
+async def _list_events(client: Client, request: EventsRequest) -> int:
+    scope = await _build_scope(client, request)
+    layout = TableWriter()
     first = True
-    async with aclosing(follow(client, scope, lambda message: typer.echo(f"warning: {message}", err=True))) as steps:
+    async with aclosing(
+        list_and_watch(client, scope, lambda message: typer.echo(f"warning: {message}", err=True))
+    ) as steps:
         async for changes in steps:
-            events = latest_last(change.obj for change in changes if change.obj is not None)
-            _show(layout, request, events, first=first)
+            events = sort_events(change.obj for change in changes if change.obj is not None)
+            _print_events(layout, request, events, first=first)
             if not request.watch:
                 return 0
             first = False
     return 0
 
 
-async def _scope(client: Client, request: Request) -> Scope:
-    if request.about is None:
-        return Scope(EVENTS, request.namespace)
-    if "/" not in request.about:
-        raise CommandError(f"--for: found {request.about!r}, allowed is TYPE/NAME, such as zone/example")
-    (wanted, *_) = parse_words(await Kinds.ask(client), [request.about])
-    fields = f"involvedObject.kind={wanted.kind.ref.kind},involvedObject.name={wanted.name}"
+async def _build_scope(client: Client, request: EventsRequest) -> WatchScope:
+    if request.involved_object is None:
+        return WatchScope(EVENTS, request.namespace)
+    if "/" not in request.involved_object:
+        raise CommandError(f"--for: found {request.involved_object!r}, allowed is TYPE/NAME, such as zone/example")
+    (resource_arg, *_) = parse_resource_args(await ResourceMapper.discover(client), [request.involved_object])
+    fields = f"involvedObject.kind={resource_arg.kind.ref.kind},involvedObject.name={resource_arg.name}"
     # events about what has no namespace are kept in `default`
-    namespace = request.namespace if wanted.kind.ref.namespaced else ""
-    return Scope(EVENTS, namespace, field_selector=fields)
+    namespace = request.namespace if resource_arg.kind.ref.namespaced else ""
+    return WatchScope(EVENTS, namespace, field_selector=fields)
 
 
-def _show(layout: Layout, request: Request, events: Sequence[Event], *, first: bool) -> None:
+def _print_events(layout: TableWriter, request: EventsRequest, events: Sequence[Event], *, first: bool) -> None:
     now = datetime.now(UTC)
     rows = [_row(event, now, with_namespace=not request.namespace) for event in events]
     if first and not rows and not request.watch:
         where = f" in namespace {request.namespace}" if request.namespace else ""
-        about = f" about {request.about}" if request.about else ""
-        typer.echo(f"no events found{about}{where}", err=True)
+        involved_object = f" about {request.involved_object}" if request.involved_object else ""
+        typer.echo(f"no events found{involved_object}{where}", err=True)
         return
     if first:
         rows.insert(0, HEADERS if request.namespace else ("NAMESPACE", *HEADERS))
     if rows:
-        typer.echo("\n".join(layout.lines(rows)))
+        typer.echo("\n".join(layout.format_rows(rows)))
 
 
 def _row(event: Event, now: datetime, *, with_namespace: bool) -> tuple[str, ...]:
-    cells = row(event, now)
+    cells = event_row(event, now)
     return (event["metadata"].get("namespace") or "", *cells) if with_namespace else cells

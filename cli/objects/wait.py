@@ -1,27 +1,215 @@
-"""`dns-api wait`: until objects are Programmed, Accepted, gone, or whatever a condition says."""
+"""Waits until objects reach a goal, and tells meanwhile what they wait for.
+
+Owns deadlines and progress lines. Never changes an object.
+
+`dns-api wait`: until objects are Programmed, Accepted, gone, or whatever a condition says.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Annotated
+import asyncio
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, field
+from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.condition import ConditionGoal, Goal, GoneGoal
-from cli.api.connection import AllNamespaces, Context, Kubeconfig, Namespace, Selector, connect, run
-from cli.api.kind import Kinds, parse_words, types_that_begin
-from cli.api.refusal import CommandError
-from cli.objects.waiting import complain_of, find_subjects, wait_until
-from cli.options.duration import parse_seconds
+from cli.api.conditions import ConditionGoal, DeletionGoal, Goal
+from cli.api.connection import (
+    AllNamespacesOption,
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    SelectorOption,
+    connect,
+    print_error,
+    run_with_client,
+)
+from cli.api.discovery import ApiResource, ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
+from cli.api.watch import ObjectChange, WatchScope, list_and_watch
+from cli.flags import parse_duration
 from kube.client import Client
+from kube.objects import ObjectKey
+
+FIRST_PROGRESS_S: Final = 1.0
+REPEATED_PROGRESS_S: Final = 30.0
+MAX_WATCHES: Final = 16
+MAX_REPORTED_ERRORS: Final = 20
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class ObjectRef:
+    """One object, called `zone.dns.appthrust.io/example` in messages."""
+
+    kind: ApiResource
+    key: ObjectKey
+
+    def __str__(self) -> str:
+        return f"{self.kind.label}/{self.key.name}"
+
+
+async def resolve_objects(
+    client: Client, args: Iterable[ResourceArg], namespace: str, selector: str | None
+) -> list[ObjectRef]:
+    """Return the named objects, whether they exist or not, and all there are of kinds without names.
+
+    An empty namespace means all. Raises CommandError when a name has no one namespace, or a selector beside it; KubeError.
+    """
+    found: list[ObjectRef] = []
+    for kind, name in ((resource_arg.kind, resource_arg.name) for resource_arg in args):
+        where = namespace if kind.ref.namespaced else ""
+        if name and selector:
+            raise CommandError(f"found the name {name!r} and the selector {selector!r}: give one of them")
+        if not name:
+            listed = await client.list(kind.ref, namespace=where, label_selector=selector)
+            found += [ObjectRef(kind, ObjectKey.parse(obj)) for obj in listed.items]
+        elif kind.ref.namespaced and not where:
+            raise CommandError(f"{kind.ref.plural} {name!r}: a name is looked up in one namespace: give -n, not -A")
+        else:
+            found.append(ObjectRef(kind, ObjectKey(where, name)))
+    return found
+
+
+@dataclass(slots=True)
+class WaitTracker:
+    """The objects that are waited for. `pending` says what each lacks, `failed` why an object can never reach the goal."""
+
+    goal: Goal
+    pending: dict[ObjectRef, str]
+    uids: Mapping[ObjectRef, str] = field(default_factory=dict)
+    failed: dict[ObjectRef, str] = field(default_factory=dict)
+    done: asyncio.Event = field(default_factory=asyncio.Event)
+    api_error: str = ""
+
+    def observe(self, kind: ApiResource, changes: Iterable[ObjectChange]) -> None:
+        """Judge what objects have become. An object with another uid is another object: the one waited for is gone."""
+        self.api_error = ""
+        for key, obj in changes:
+            target = ObjectRef(kind, key)
+            if target in self.pending:
+                self._evaluate(target, obj)
+
+    def observe_missing(self, kind: ApiResource, seen: set[ObjectKey], namespace: str) -> None:
+        """Take those that a whole listing does not hold as gone."""
+        absent = [
+            each
+            for each in self.pending
+            if each.kind == kind and (not namespace or each.key.namespace == namespace) and each.key not in seen
+        ]
+        self.observe(kind, [ObjectChange(each.key, None) for each in absent])
+
+    def _evaluate(self, target: ObjectRef, obj: Mapping[str, Any] | None) -> None:
+        uid = self.uids.get(target)
+        if obj is not None and uid is not None and obj["metadata"]["uid"] != uid:
+            obj = None
+        result = self.goal.evaluate(obj)
+        if not result.reached and not result.terminal:
+            self.pending[target] = result.message
+            return
+        del self.pending[target]
+        if result.terminal:
+            self.failed[target] = result.message
+        else:
+            typer.echo(f"{target} {self.goal.label}")
+        if not self.pending:
+            self.done.set()
+
+
+async def wait_until(
+    client: Client,
+    targets: Sequence[ObjectRef],
+    goal: Goal,
+    timeout_s: float,
+    uids: Mapping[ObjectRef, str] | None = None,
+) -> dict[ObjectRef, str]:
+    """Wait for all; return what those lack that have not reached the goal in time, or never can.
+
+    Prints each object as it reaches the goal, and from the first second on what the others wait for. `uids` fixes which objects are
+    meant, where names may be taken again. Raises the KubeError of the first listing.
+    """
+    tracker = WaitTracker(goal, dict.fromkeys(targets, "not seen yet"), uids or {})
+    if not targets:
+        return {}
+    watchers = [asyncio.create_task(_watch(client, scope, kind, tracker)) for kind, scope in _watch_scopes(targets)]
+    progress = asyncio.create_task(_report_progress(tracker))
+    ended = asyncio.create_task(tracker.done.wait())
+    try:
+        await asyncio.wait({ended, *watchers}, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+        for watcher in watchers:
+            if watcher.done():
+                watcher.result()
+    finally:
+        for task in (progress, ended, *watchers):
+            task.cancel()
+        await asyncio.gather(progress, ended, *watchers, return_exceptions=True)
+    suffix = f"; the API does not answer: {tracker.api_error}" if tracker.api_error else ""
+    return tracker.failed | {target: missing + suffix for target, missing in tracker.pending.items()}
+
+
+def print_unmet(unmet: Mapping[ObjectRef, str], state: str) -> None:
+    """Tell what the first of many objects lack, `zone.dns.appthrust.io/x is not Programmed: …`, and how many there are more."""
+    for target, missing in list(unmet.items())[:MAX_REPORTED_ERRORS]:
+        print_error(f"{target} {state}: {missing}")
+    if len(unmet) > MAX_REPORTED_ERRORS:
+        print_error(f"and {len(unmet) - MAX_REPORTED_ERRORS:,} more")
+
+
+def _watch_scopes(targets: Sequence[ObjectRef]) -> list[tuple[ApiResource, WatchScope]]:
+    """Return what to watch: one object, or all of its kind in its namespace, or in all where there are many namespaces."""
+    groups: dict[tuple[ApiResource, str], list[str]] = {}
+    for each in targets:
+        groups.setdefault((each.kind, each.key.namespace), []).append(each.key.name)
+    if len(groups) > MAX_WATCHES:
+        return [(kind, WatchScope(kind.ref)) for kind in dict.fromkeys(kind for kind, _ in groups)]
+    return [
+        (kind, WatchScope(kind.ref, namespace, names[0] if len(names) == 1 else ""))
+        for (kind, namespace), names in groups.items()
+    ]
+
+
+async def _watch(client: Client, scope: WatchScope, kind: ApiResource, tracker: WaitTracker) -> None:
+    def on_error(message: str) -> None:
+        tracker.api_error = message
+
+    first = True
+    async with aclosing(list_and_watch(client, scope, on_error)) as steps:
+        async for changes in steps:
+            tracker.observe(kind, changes)
+            if first:
+                tracker.observe_missing(kind, {key for key, _ in changes}, scope.namespace)
+                first = False
+
+
+async def _report_progress(tracker: WaitTracker, clock: Callable[[], float] = time.monotonic) -> None:
+    """Print what is waited for when it has changed, at most once a second, and again now and then when it has not."""
+    started = printed_at = clock()
+    last_text = ""
+    while True:
+        await asyncio.sleep(FIRST_PROGRESS_S)
+        text = _format_progress(tracker)
+        if text and (text != last_text or clock() - printed_at >= REPEATED_PROGRESS_S):
+            typer.echo(f"waiting ({clock() - started:.0f}s): {text}", err=True)
+            last_text, printed_at = text, clock()
+
+
+def _format_progress(tracker: WaitTracker) -> str:
+    if tracker.api_error:
+        return f"the API does not answer, trying again: {tracker.api_error}"
+    if not tracker.pending:
+        return ""
+    target, missing = next(iter(tracker.pending.items()))
+    others = f" (and {len(tracker.pending) - 1:,} more)" if len(tracker.pending) > 1 else ""
+    return f"{target}: {missing}{others}"
+
+
+@dataclass(frozen=True, slots=True)
+class WaitRequest:
     """What to wait for; an empty namespace means all."""
 
-    words: Sequence[str]
+    args: Sequence[str]
     namespace: str
     selector: str | None
     goal: Goal
@@ -34,10 +222,10 @@ def register(app: typer.Typer) -> None:
 
 
 def wait_command(
-    words: Annotated[
+    args: Annotated[
         list[str],
         typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=types_that_begin, help="What to wait for."
+            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="What to wait for."
         ),
     ],
     goal: Annotated[
@@ -45,11 +233,11 @@ def wait_command(
         typer.Option("--for", metavar="GOAL", help="Programmed, Accepted, delete, or condition=TYPE[=STATUS]."),
     ] = "Programmed",
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long, such as 30s or 5m.")] = "60s",
-    namespace: Namespace = None,
-    all_namespaces: AllNamespaces = False,
-    selector: Selector = None,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    namespace: NamespaceOption = None,
+    all_namespaces: AllNamespacesOption = False,
+    selector: SelectorOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """Wait for objects, by default until they are Programmed, that is, served.
 
@@ -57,17 +245,17 @@ def wait_command(
     Exit code 1 when the time is up; what is missing is told.
     """
     goal_ = parse_goal(goal)
-    timeout_s = parse_seconds(timeout, "--timeout")
+    timeout_s = parse_duration(timeout, "--timeout")
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    request = Request(words, where, selector, goal_, timeout_s)
-    run(connection, lambda client: _wait(client, request))
+    request = WaitRequest(args, where, selector, goal_, timeout_s)
+    run_with_client(connection, lambda client: _wait(client, request))
 
 
 def parse_goal(text: str) -> Goal:
     """Return what `--for` names; raises typer.BadParameter."""
     if text.lower() == "delete":
-        return GoneGoal()
+        return DeletionGoal()
     kind, equals, rest = text.partition("=")
     if kind.lower() == "condition" and equals:
         name, _, status = rest.partition("=")
@@ -80,14 +268,14 @@ def parse_goal(text: str) -> Goal:
     return goal
 
 
-async def _wait(client: Client, request: Request) -> int:
-    words = parse_words(await Kinds.ask(client), request.words)
-    subjects = await find_subjects(client, words, request.namespace, request.selector)
-    if not subjects and not isinstance(request.goal, GoneGoal):
+async def _wait(client: Client, request: WaitRequest) -> int:
+    args = parse_resource_args(await ResourceMapper.discover(client), request.args)
+    targets = await resolve_objects(client, args, request.namespace, request.selector)
+    if not targets and not isinstance(request.goal, DeletionGoal):
         where = f" in namespace {request.namespace}" if request.namespace else ""
         raise CommandError(f"found nothing to wait for{where}")
-    unmet = await wait_until(client, subjects, request.goal, request.timeout_s)
+    unmet = await wait_until(client, targets, request.goal, request.timeout_s)
     if unmet:
-        complain_of(unmet, f"is not {request.goal.done}")
-        typer.echo(f"{len(unmet):,} of {len(subjects):,} not {request.goal.done}", err=True)
+        print_unmet(unmet, f"is not {request.goal.label}")
+        typer.echo(f"{len(unmet):,} of {len(targets):,} not {request.goal.label}", err=True)
     return int(bool(unmet))

@@ -1,25 +1,49 @@
 """What `dns-api ownership` tells: tables for people, one JSON document for programs.
 
 Owns words and fields. Decides nothing.
+
+What `dns-api ownership verify` finds: ambiguities, and what is only worth knowing.
+
+Pure. Owns the judging of a zone's state as a whole.
+
+How commands on ownership end: what they print of what was done, or would be, and their exit status.
+
+Owns the telling. Decides nothing, and reads no zone.
+
+How far long work has come: a bar on a terminal, a line now and then elsewhere; always on standard error.
+
+Owns the showing only.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
+from typing import Any, Final
 
-from cli.table import Layout
+import typer
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemainingColumn
+from rich.progress import Progress as Bar
+
+from cli.table import TableWriter
+from kube.text import pluralize
 from ownership.entry import Entry
-from ownership.legacy import LegacyMarker
-from ownership.member import Member
-from ownership.naming import OwnerID
-from ownership.state import Fault, OwnerState, ZoneState
+from ownership.legacy import LegacyMarker, MigrationPlan, MigrationResult, RestoreResult, fits_zone
+from ownership.member import Member, MemberType
+from ownership.naming import OwnerID, quote
+from ownership.release import ReleasePlan, ReleaseResult
+from ownership.state import Ambiguity, OwnerState, ZoneState
+from zonemodel.name import Fqdn
 
 
-class Output(StrEnum):
+class OwnershipFormat(StrEnum):
     """The forms of `-o`."""
 
     TABLE = "table"
@@ -27,7 +51,7 @@ class Output(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class OwnershipFinding:
     """Something about a zone that is not as it should be; `ambiguous` when it keeps ownership from being told."""
 
     ambiguous: bool
@@ -36,14 +60,14 @@ class Finding:
     detail: str
 
 
-def owner_text(owner: OwnerID | None) -> str:
+def format_owner(owner: OwnerID | None) -> str:
     """Return an owner ID as people see it: the empty one and the unknown one have words."""
     if owner is None:
         return "(unknown)"
     return owner or "(legacy)"
 
 
-def state_table(state: ZoneState) -> list[str]:
+def format_state(state: ZoneState) -> list[str]:
     """Return the owners of a zone as lines, then what is ambiguous."""
     rows: list[tuple[str, ...]] = [("OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST")]
     for owner, each in sorted(state.owners.items()):
@@ -52,84 +76,84 @@ def state_table(state: ZoneState) -> list[str]:
             str(number)
             for number in (manifest.revision, manifest.entries, len(manifest.pages), len(each.chain.predecessors))
         )
-        rows.append((owner_text(owner), *counts, each.chain.selected.digest[:12]))
-    lines = Layout().lines(rows) if len(rows) > 1 else [f"{state.zone}: no owner has published"]
-    return [*lines, *(fault_line(fault) for fault in state.faults)]
+        rows.append((format_owner(owner), *counts, each.chain.selected.digest[:12]))
+    lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: no owner has published"]
+    return [*lines, *(format_ambiguity(ambiguity) for ambiguity in state.ambiguities)]
 
 
-def claim_table(entries: Iterable[Entry]) -> list[str]:
+def format_entries(entries: Iterable[Entry]) -> list[str]:
     """Return claims as lines, none when there are none."""
     rows = [("NAME", "TYPE", "OWNER", "TARGET")]
-    rows += [(entry.fqdn, entry.type, owner_text(entry.owner), target_text(entry.marker.member)) for entry in entries]
-    return Layout().lines(rows) if len(rows) > 1 else []
+    rows += [
+        (entry.fqdn, entry.type, format_owner(entry.owner), format_target(entry.marker.member)) for entry in entries
+    ]
+    return TableWriter().format_rows(rows) if len(rows) > 1 else []
 
 
-def marker_lines(markers: Iterable[LegacyMarker]) -> list[str]:
+def format_markers(markers: Iterable[LegacyMarker]) -> list[str]:
     """Return markers as lines: what each claims, or why that cannot be told."""
     rows = []
     for marker in markers:
-        claim = marker.claim
+        claim = marker.entry
         if isinstance(claim, Entry):
             rows.append(
                 (
                     "marker",
-                    marker.text.name,
-                    owner_text(claim.owner),
-                    f"{claim.type} {target_text(claim.marker.member)}",
+                    marker.record.name,
+                    format_owner(claim.owner),
+                    f"{claim.type} {format_target(claim.marker.member)}",
                 )
             )
         else:
-            rows.append(("unclear", marker.text.name, owner_text(claim.owner), claim.reason))
-    return Layout().lines(rows)
+            rows.append(("unclear", marker.record.name, format_owner(claim.owner), claim.reason))
+    return TableWriter().format_rows(rows)
 
 
-def fault_line(fault: Fault) -> str:
+def format_ambiguity(ambiguity: Ambiguity) -> str:
     """Return an ambiguity as a line."""
-    return f"ambiguous: {fault}"
+    return f"ambiguous: {ambiguity}"
 
 
-def finding_line(finding: Finding) -> str:
+def format_finding(finding: OwnershipFinding) -> str:
     """Return a finding as a line."""
-    return f"{'ambiguous' if finding.ambiguous else 'note'}: {finding.reason}: owner {owner_text(finding.owner)}: {finding.detail}"
+    return f"{'ambiguous' if finding.ambiguous else 'note'}: {finding.reason}: owner {format_owner(finding.owner)}: {finding.detail}"
 
 
-def state_document(
-    state: ZoneState, entries: Sequence[Entry], markers: Sequence[LegacyMarker] | None
-) -> dict[str, Any]:
+def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[LegacyMarker] | None) -> dict[str, Any]:
     """Return a zone's state as JSON values; `markers` is absent where nobody looked for any."""
     document: dict[str, Any] = {
         "zone": state.zone,
         "mayDelete": state.may_delete,
-        "owners": [_owner(owner, each) for owner, each in sorted(state.owners.items())],
-        "claims": [entry_document(entry) for entry in entries],
-        "faults": [{"reason": each.reason, "owner": each.owner, "detail": each.detail} for each in state.faults],
+        "owners": [_owner_to_json(owner, each) for owner, each in sorted(state.owners.items())],
+        "claims": [entry_to_json(entry) for entry in entries],
+        "faults": [{"reason": each.reason, "owner": each.owner, "detail": each.detail} for each in state.ambiguities],
     }
     if markers is not None:
-        document["markers"] = [marker_document(marker) for marker in markers]
+        document["markers"] = [marker_to_json(marker) for marker in markers]
     return document
 
 
-def entry_document(entry: Entry) -> dict[str, Any]:
+def entry_to_json(entry: Entry) -> dict[str, Any]:
     """Return a claim as JSON values."""
     member = entry.marker.member
     return {
         "name": entry.fqdn,
         "type": member.type,
         "owner": entry.owner,
-        "target": target_text(member),
+        "target": format_target(member),
         "metadata": dict(entry.marker.metadata),
     }
 
 
-def marker_document(marker: LegacyMarker) -> dict[str, Any]:
+def marker_to_json(marker: LegacyMarker) -> dict[str, Any]:
     """Return a marker as JSON values."""
-    found: dict[str, Any] = {"at": marker.text.name, "owner": marker.owner}
-    if isinstance(marker.claim, Entry):
-        return found | {"claim": entry_document(marker.claim)}
-    return found | {"unclear": marker.claim.reason}
+    found: dict[str, Any] = {"at": marker.record.name, "owner": marker.owner}
+    if isinstance(marker.entry, Entry):
+        return found | {"claim": entry_to_json(marker.entry)}
+    return found | {"unclear": marker.entry.reason}
 
 
-def finding_document(finding: Finding) -> dict[str, Any]:
+def finding_to_json(finding: OwnershipFinding) -> dict[str, Any]:
     """Return a finding as JSON values."""
     return {
         "ambiguous": finding.ambiguous,
@@ -139,7 +163,7 @@ def finding_document(finding: Finding) -> dict[str, Any]:
     }
 
 
-def target_text(member: Member) -> str:
+def format_target(member: Member) -> str:
     """Return the data of a record as a master file has them, as far as the marker tells."""
     if member.srv is not None:
         return f"{member.srv.priority} {member.srv.weight} {member.srv.port} {member.target}"
@@ -149,12 +173,12 @@ def target_text(member: Member) -> str:
     return member.target
 
 
-def dump(document: dict[str, Any]) -> str:
+def dump_json(document: dict[str, Any]) -> str:
     """Return JSON values as text."""
     return json.dumps(document, indent=2, ensure_ascii=False)
 
 
-def _owner(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
+def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
     selected = state.chain.selected
     return {
         "owner": owner,
@@ -164,3 +188,187 @@ def _owner(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
         "pages": list(selected.manifest.pages),
         "superseded": [each.manifest.revision for each in state.chain.predecessors],
     }
+
+
+SUPERSEDED: Final = "Superseded"
+NOT_MIGRATED: Final = "NotMigrated"
+UNCLEAR_MARKER: Final = "UnclearMarker"
+UNCLEAR_CLAIM: Final = "UnclearClaim"
+OUTSIDE_ZONE: Final = "OutsideZone"
+SHARED: Final = "Shared"
+
+
+def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Iterator[OwnershipFinding]:
+    """Yield everything that is not as it should be, ambiguities first."""
+    for ambiguity in state.ambiguities:
+        yield OwnershipFinding(True, ambiguity.reason, ambiguity.owner, ambiguity.detail)
+    clear = []
+    for marker in markers:
+        if isinstance(marker.entry, Entry):
+            clear.append(marker.entry)
+        else:
+            yield OwnershipFinding(True, UNCLEAR_MARKER, marker.owner, f"{marker.record.name}: {marker.entry.reason}")
+    for claim in sorted((*clear, *(entry for each in state.owners.values() for entry in each.snapshot.entries))):
+        member = claim.marker.member
+        if not member.is_valid:
+            detail = f"{claim.fqdn} {claim.type} is claimed to be {quote(member.target)}, which no such record can be"
+            yield OwnershipFinding(True, UNCLEAR_CLAIM, claim.owner, detail)
+    for owner, each in sorted(state.owners.items()):
+        if each.chain.predecessors:
+            revisions = ", ".join(str(sealed.manifest.revision) for sealed in each.chain.predecessors)
+            yield OwnershipFinding(False, SUPERSEDED, owner, f"revisions still to be cleaned up: {revisions}")
+        for entry in each.snapshot.entries:
+            if not fits_zone(Fqdn(entry.name), state.zone):
+                yield OwnershipFinding(
+                    False, OUTSIDE_ZONE, owner, f"{entry.fqdn} has no room for a marker in {state.zone}"
+                )
+    for claim in sorted(clear):
+        yield OwnershipFinding(
+            False, NOT_MIGRATED, claim.owner, f"{claim.name} marks {claim.type} in a record of its own"
+        )
+    yield from _find_shared(state)
+
+
+def _find_shared(state: ZoneState) -> Iterator[OwnershipFinding]:
+    owners: dict[tuple[Fqdn, MemberType], set[OwnerID]] = defaultdict(set)
+    for owner, each in state.owners.items():
+        for entry in each.snapshot.entries:
+            owners[entry.fqdn, entry.type].add(owner)
+    for (fqdn, kind), found in sorted(owners.items()):
+        if len(found) > 1:
+            first, *others = sorted(found)
+            yield OwnershipFinding(
+                False, SHARED, first, f"{fqdn} {kind} is claimed by {', '.join(map(format_owner, others))} too"
+            )
+
+
+EXIT_AMBIGUOUS: Final = 1
+
+
+def print_migration(
+    migration: MigrationPlan, state: ZoneState | None, result: MigrationResult | None, output: OwnershipFormat
+) -> None:
+    """Print what was done or, without `done`, what would be; raises typer.Exit when something is ambiguous or left."""
+    errors = state.ambiguities if state is not None else ()
+    incomplete_reason = result.incomplete_reason if result is not None else ""
+    deleted = result.deleted if result is not None else 0
+    if output is OwnershipFormat.JSON:
+        document = {
+            "dryRun": result is None,
+            "moved": [marker_to_json(each) for each in migration.moved],
+            "unclear": [marker_to_json(each) for each in migration.ambiguous],
+            "deleted": deleted,
+            "left": incomplete_reason or None,
+        }
+        typer.echo(dump_json(document))
+    else:
+        print_lines(format_markers((*migration.moved, *migration.ambiguous)))
+        verb = "would move" if result is None else "moved"
+        print_lines(
+            [
+                f"{verb} {pluralize(len(migration.moved), 'marker')} into the snapshot, {len(migration.ambiguous)} unclear stay"
+            ]
+        )
+        print_lines([f"left: {incomplete_reason}"] if incomplete_reason else [])
+    print_lines(map(format_ambiguity, errors), err=True)
+    if incomplete_reason or errors or migration.ambiguous:
+        raise typer.Exit(EXIT_AMBIGUOUS)
+
+
+def print_restoration(result: RestoreResult, output: OwnershipFormat, *, dry_run: bool) -> None:
+    if output is OwnershipFormat.JSON:
+        entries = [entry_to_json(entry) for entry in result.entries]
+        typer.echo(dump_json({"dryRun": dry_run, "restored": entries, "left": result.incomplete_reason or None}))
+    else:
+        print_lines(format_entries(result.entries))
+        verb = "would restore" if dry_run else "restored"
+        print_lines([f"{verb} {pluralize(len(result.entries), 'marker')}"])
+        print_lines([f"left: {result.incomplete_reason}"] if result.incomplete_reason else [])
+    if result.incomplete_reason:
+        raise typer.Exit(EXIT_AMBIGUOUS)
+
+
+def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFormat, *, dry_run: bool) -> None:
+    plan = result.plan
+    if output is OwnershipFormat.JSON:
+        document = {
+            "dryRun": dry_run,
+            "claims": [entry_to_json(entry) for entry in plan.entries],
+            "markers": [marker_to_json(each) for each in plan.markers],
+            "unclear": [marker_to_json(each) for each in plan.ambiguous],
+            "to": to,
+            "deleted": result.deleted,
+            "left": result.incomplete_reason or None,
+        }
+        typer.echo(dump_json(document))
+    else:
+        print_lines([*format_entries(plan.entries), *format_markers((*plan.markers, *plan.ambiguous))])
+        print_lines(
+            [f"left: {result.incomplete_reason}"]
+            if result.incomplete_reason
+            else [_format_release(plan, to, dry_run=dry_run)]
+        )
+    if result.incomplete_reason or plan.ambiguous:
+        raise typer.Exit(EXIT_AMBIGUOUS)
+
+
+def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> str:
+    verb = ("end" if dry_run else "ended") if to is None else ("hand over" if dry_run else "handed over")
+    new_owner = f" to {format_owner(to)}" if to is not None else ""
+    claims, markers = pluralize(len(plan.entries), "claim"), pluralize(len(plan.markers), "marker")
+    return f"{'would ' * dry_run}{verb} {claims} and {markers}{new_owner}, {len(plan.ambiguous)} unclear stay; no record is deleted"
+
+
+def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:
+    owners = ", ".join(
+        f"{format_owner(owner)} {_format_entry_count(each.snapshot.entries)}"
+        for owner, each in sorted(state.owners.items())
+    )
+    ambiguous = sum(finding.ambiguous for finding in results)
+    return f"{state.zone}: {owners or 'no owner has published'}; {ambiguous} ambiguous, {pluralize(len(results) - ambiguous, 'note')}"
+
+
+def _format_entry_count(entries: Sequence[Entry]) -> str:
+    return f"with {pluralize(len(entries), 'claim')}"
+
+
+def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
+    """Write lines; what others have put into the zone neither ends a line nor moves the cursor."""
+    for line in lines:
+        typer.echo("".join(each if each.isprintable() else ascii(each)[1:-1] for each in line), err=err)
+
+
+_LINE_PERIOD_S: Final = 5.0
+
+ProgressCallback = Callable[[str, int, int], None]
+"""Takes what is done, how much of it, and how much there is."""
+
+
+@contextmanager
+def show_progress() -> Iterator[ProgressCallback]:
+    """Show progress while the block runs."""
+    if not sys.stderr.isatty():
+        yield _line_progress()
+        return
+    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    with Bar(*columns, console=Console(stderr=True), transient=True) as bar:
+        tasks = {}
+
+        def on_progress(description: str, done: int, total: int) -> None:
+            if description not in tasks:
+                tasks[description] = bar.add_task(description, total=total)
+            bar.update(tasks[description], completed=done, total=total)
+
+        yield on_progress
+
+
+def _line_progress() -> ProgressCallback:
+    last_s = time.monotonic()
+
+    def on_progress(description: str, done: int, total: int) -> None:
+        nonlocal last_s
+        if time.monotonic() - last_s >= _LINE_PERIOD_S:
+            last_s = time.monotonic()
+            typer.echo(f"{description}: {done:,} of {total:,}", err=True)
+
+    return on_progress

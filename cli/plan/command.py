@@ -10,23 +10,21 @@ from typing import Annotated, Any
 import orjson
 import typer
 
-from cli.api.connection import Context, Kubeconfig, Namespace, connect, run
-from cli.api.refusal import CommandError
-from cli.objects.document import Document, Fault, read_documents
-from cli.objects.submission import Settings
-from cli.plan.rehearsal import PARSERS, Left, Objects, Rehearsal, Taken
-from cli.plan.report import Refusal, Report
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.objects.apply import ApplyOptions
+from cli.objects.documents import Document, DocumentError, read_documents
+from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
+from cli.plan.report import PlanReport, Rejection
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.plan import make_plan
+from controllers.core.zoneunit.dry_run import make_plan
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.errors import ResourceNotServed
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
-from kube.timestamp import time_text, utc_now
+from kube.objects import ObjectKey, ResourceRef
+from kube.timestamp import format_time, utc_now
 
-Filenames = Annotated[
+FilenamesOption = Annotated[
     list[str],
     typer.Option(
         "--filename", "-f", metavar="FILE|DIR|-", help="Manifests: a file, a folder's files, or standard input."
@@ -34,7 +32,7 @@ Filenames = Annotated[
 ]
 
 
-class Output(StrEnum):
+class PlanFormat(StrEnum):
     """Lines for people, or one JSON document for programs."""
 
     TEXT = "text"
@@ -47,12 +45,12 @@ def register(app: typer.Typer) -> None:
 
 
 def plan_command(
-    filenames: Filenames,
-    output: Annotated[Output, typer.Option("--output", "-o", help="Form of the output.")] = Output.TEXT,
+    filenames: FilenamesOption,
+    output: Annotated[PlanFormat, typer.Option("--output", "-o", help="Form of the output.")] = PlanFormat.TEXT,
     force: Annotated[bool, typer.Option("--force", help="As for apply: take over fields of other managers.")] = False,
-    namespace: Namespace = None,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
 ) -> None:
     """Tell what `dns-api apply` with these manifests would create, change, delete and refuse in each zone.
 
@@ -61,31 +59,35 @@ def plan_command(
     RecordSets still give the address; whether servers do is for their provider to see.
     Exit code 0 when nothing would change, 2 when something would, 1 when anything would be refused.
     """
-    documents, broken = read_documents(filenames)
+    documents, load_errors = read_documents(filenames)
     connection = connect(kubeconfig, context)
-    settings = Settings(namespace or connection.namespace, namespace is not None, dry_run=True, force=force)
-    run(connection, lambda client: _plan(client, documents, broken, settings, output))
+    settings = ApplyOptions(namespace or connection.namespace, namespace is not None, dry_run=True, force=force)
+    run_with_client(connection, lambda client: _plan(client, documents, load_errors, settings, output))
 
 
 async def _plan(
-    client: Client, documents: list[Document], broken: list[Fault], settings: Settings, output: Output
+    client: Client,
+    documents: list[Document],
+    load_errors: list[DocumentError],
+    settings: ApplyOptions,
+    output: PlanFormat,
 ) -> int:
-    rehearsal = Rehearsal(await _read(client), settings, time_text(utc_now()))
-    for ref, complaint in rehearsal.unreadable:
+    dry_run = DryRun(await _list_objects(client), settings, format_time(utc_now()))
+    for ref, message in dry_run.unreadable:
         if ref is ZONE_UNITS:
-            raise CommandError(f"{complaint}; without a whole ledger nobody can tell what would change")
-        typer.echo(f"warning: {complaint}; controllers leave it out as well", err=True)
-    unserved = [each async for each in _unserved(client, documents)]
-    report = await _report(rehearsal, documents, broken, unserved, settings.namespace)
-    if output is Output.JSON:
-        typer.echo(orjson.dumps(report.document(), option=orjson.OPT_INDENT_2).decode())
+            raise CommandError(f"{message}; without a whole ledger nobody can tell what would change")
+        typer.echo(f"warning: {message}; controllers leave it out as well", err=True)
+    unserved = [each async for each in _find_unserved(client, documents)]
+    report = await _build_report(dry_run, documents, load_errors, unserved, settings.namespace)
+    if output is PlanFormat.JSON:
+        typer.echo(orjson.dumps(report.to_json(), option=orjson.OPT_INDENT_2).decode())
     else:
-        for line in report.lines():
+        for line in report.format_lines():
             typer.echo(line)
     return report.exit_code
 
 
-async def _read(client: Client) -> Objects:
+async def _list_objects(client: Client) -> Objects:
     """List everything that zones are composed of, in all namespaces."""
 
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
@@ -95,28 +97,28 @@ async def _read(client: Client) -> Objects:
     return dict(zip(PARSERS, found, strict=True))
 
 
-async def _unserved(client: Client, documents: list[Document]) -> AsyncIterator[Fault]:
+async def _find_unserved(client: Client, documents: list[Document]) -> AsyncIterator[DocumentError]:
     """Yield a refusal for each manifest of a kind that neither the API serves nor a definition among the manifests brings."""
     discovery = Discovery(client)
     known: dict[tuple[str, str], ResourceNotServed | None] = {(ref.api_version, ref.kind): None for ref in PARSERS}
-    known |= {kind: None for document in documents for kind in _defined(document)}
+    known |= {kind: None for document in documents for kind in _crd_kinds(document)}
     for document in documents:
         kind = document.api_version, document.kind
         if kind not in known:
-            known[kind] = await _refusal(discovery, *kind)
-        if (refusal := known[kind]) is not None:
-            yield Fault(document.place, (refusal.message,), document.subject)
+            known[kind] = await _check_served(discovery, *kind)
+        if (rejection := known[kind]) is not None:
+            yield DocumentError(document.location, (rejection.message,), document.display_name)
 
 
-async def _refusal(discovery: Discovery, api_version: str, kind: str) -> ResourceNotServed | None:
+async def _check_served(discovery: Discovery, api_version: str, kind: str) -> ResourceNotServed | None:
     try:
-        await discovery.resource_of(api_version, kind)
+        await discovery.resolve_kind(api_version, kind)
     except ResourceNotServed as error:
         return error
     return None
 
 
-def _defined(document: Document) -> list[tuple[str, str]]:
+def _crd_kinds(document: Document) -> list[tuple[str, str]]:
     """Return what a definition brings; one of another shape brings nothing."""
     spec = document.content.get("spec")
     if document.kind != "CustomResourceDefinition" or not isinstance(spec, Mapping):
@@ -127,31 +129,35 @@ def _defined(document: Document) -> list[tuple[str, str]]:
         return []
 
 
-async def _report(
-    rehearsal: Rehearsal, documents: list[Document], broken: list[Fault], unserved: list[Fault], namespace: str
-) -> Report:
-    before = rehearsal.before
-    refused = {each.place for each in unserved}
-    outcomes = await rehearsal.run([each for each in documents if each.place not in refused])
-    taken = [each for each in outcomes if isinstance(each, Taken)]
+async def _build_report(
+    dry_run: DryRun,
+    documents: list[Document],
+    load_errors: list[DocumentError],
+    unserved: list[DocumentError],
+    namespace: str,
+) -> PlanReport:
+    before = dry_run.before
+    rejected = {each.location for each in unserved}
+    outcomes = await dry_run.run([each for each in documents if each.location not in rejected])
+    admitted = [each for each in outcomes if isinstance(each, AdmittedManifest)]
     plan = make_plan(
         before,
-        rehearsal.after,
-        named=[each.key for each in taken if each.ref is RECORD_SETS],
-        named_zones=[each.key for each in taken if each.ref is ZONES],
-        named_withdrawals=[each.key for each in taken if each.ref is RECORD_WITHDRAWALS],
+        dry_run.after,
+        named=[each.key for each in admitted if each.ref is RECORD_SETS],
+        named_zones=[each.key for each in admitted if each.ref is ZONES],
+        named_withdrawals=[each.key for each in admitted if each.ref is RECORD_WITHDRAWALS],
     )
-    contents = {document.place: document for document in documents}
-    refusals = [Refusal(each) for each in broken]
-    refusals += [
-        Refusal(each, _zone_of(contents[each.place], namespace))
+    contents = {document.location: document for document in documents}
+    rejections = [Rejection(each) for each in load_errors]
+    rejections += [
+        Rejection(each, _zone_key(contents[each.location], namespace))
         for each in (*unserved, *outcomes)
-        if isinstance(each, Fault)
+        if isinstance(each, DocumentError)
     ]
-    return Report(plan, taken, [each for each in outcomes if isinstance(each, Left)], refusals)
+    return PlanReport(plan, admitted, [each for each in outcomes if isinstance(each, IgnoredManifest)], rejections)
 
 
-def _zone_of(document: Document, namespace: str) -> ObjectKey | None:
+def _zone_key(document: Document, namespace: str) -> ObjectKey | None:
     """Return the Zone that a refused manifest is about, as far as it says so."""
     metadata, spec = document.content["metadata"], document.content.get("spec")
     own = metadata.get("namespace") or namespace

@@ -1,4 +1,8 @@
-"""How a plan is told: as lines for people, as one JSON document for programs, and as an exit code.
+"""How a plan tells of withdrawals: what becomes of each claim, and what still stands between it and its proof.
+
+Owns words, and the marks that plans have for all claims. Decides nothing.
+
+How a plan is told: as lines for people, as one JSON document for programs, and as an exit code.
 
 Owns words, marks and counts. Decides nothing.
 """
@@ -12,40 +16,107 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from cli.objects.document import Fault
-from cli.plan.rehearsal import Left, Taken
-from cli.plan.withdrawal import MARKS, REFUSED_MARK, effect_of, key_document, withdrawal_document, withdrawal_lines
-from controllers.api.condition import ConditionStatus
+from cli.objects.documents import DocumentError
+from cli.plan.dry_run import AdmittedManifest, IgnoredManifest
+from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.api.verdict import Verdict
-from controllers.core.plan import Effect, FieldChange, Plan, RecordPlan, ZonePlan
-from kube.object import ObjectKey
+from controllers.core.zoneunit.dry_run import (
+    DryRunPlan,
+    FieldChange,
+    PlanAction,
+    RecordSetDiff,
+    ReleaseStatus,
+    WithdrawalPlan,
+    ZoneDiff,
+)
+from kube.objects import ObjectKey
 
-NO_CHANGE, REFUSED, CHANGED = 0, 1, 2
-WAITING_MARK: Final = "?"
-TOGETHER_FROM: Final = 4
+SYMBOLS: Final = {PlanAction.CREATE: "+", PlanAction.CHANGE: "~", PlanAction.DELETE: "-", PlanAction.NONE: "="}
+REJECTED_SYMBOL: Final = "!"
+MAX_LISTED_RECORD_SETS: Final = 5
+
+
+def withdrawal_lines(plan: WithdrawalPlan) -> Iterator[str]:
+    """Yield a withdrawal for people."""
+    symbol = SYMBOLS[withdrawal_effect(plan)] if plan.acceptance.accepted else REJECTED_SYMBOL
+    yield f"  {symbol} {plan.owner} withdrawn from {plan.address}, RecordWithdrawal {plan.key}"
+    if plan.release_status is None:
+        yield f"      refused: {plan.acceptance.reason}: {plan.acceptance.message}"
+    else:
+        yield f"      {plan.release_status}: {_describe_release_status(plan)}"
+
+
+def withdrawal_to_json(plan: WithdrawalPlan) -> dict[str, Any]:
+    """Return a withdrawal as JSON."""
+    acceptance = plan.acceptance
+    return {
+        **key_to_json(plan.key),
+        "recordName": plan.owner,
+        "address": plan.address,
+        "effect": withdrawal_effect(plan).value,
+        "accepted": {
+            "status": acceptance.status.value,
+            "reason": acceptance.reason.value,
+            "message": acceptance.message,
+        },
+        "outlook": plan.release_status.value if plan.release_status is not None else None,
+        "givenBy": [key_to_json(each) for each in plan.published_by],
+        "waiver": key_to_json(plan.waiver) if plan.waiver is not None else None,
+    }
+
+
+def withdrawal_effect(plan: WithdrawalPlan) -> PlanAction:
+    """Return what happens to the claim itself."""
+    return PlanAction.CREATE if plan.created else PlanAction.CHANGE if plan.changed else PlanAction.NONE
+
+
+def key_to_json(key: ObjectKey) -> dict[str, str]:
+    """Return the name of an object as JSON."""
+    return {"namespace": key.namespace, "name": key.name} if key.namespace else {"name": key.name}
+
+
+def _describe_release_status(plan: WithdrawalPlan) -> str:
+    more = len(plan.published_by) - MAX_LISTED_RECORD_SETS
+    names = ", ".join(map(str, plan.published_by[:MAX_LISTED_RECORD_SETS])) + (f" and {more} more" if more > 0 else "")
+    published_by = f"given by RecordSet {names}"
+    match plan.release_status:
+        case ReleaseStatus.IN_USE:
+            return published_by
+        case ReleaseStatus.RELEASED:
+            return f"by RecordWithdrawalWaiver {plan.waiver}" + (
+                f", though {published_by}" if plan.published_by else ""
+            )
+        case ReleaseStatus.VERIFIED:
+            return "its servers have been seen without the address"
+        case _:
+            return "no RecordSet gives the address; every server has to be seen without it twice, a TTL apart"
+
+
+EXIT_UNCHANGED, EXIT_REJECTED, EXIT_CHANGED = 0, 1, 2
+PENDING_SYMBOL: Final = "?"
+MIN_GROUP_SIZE: Final = 4
 """So many record sets that are refused or wait for the same reason are told in one line."""
 
-_PLAIN: Final = re.compile(r"[!-~]+")
+_UNQUOTED: Final = re.compile(r"[!-~]+")
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class Rejection:
     """A manifest that is refused before it is composed; `zone` is the Zone that it is about, where that can be told."""
 
-    fault: Fault
+    error: DocumentError
     zone: ObjectKey | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class PlanReport:
     """Everything that there is to tell."""
 
-    plan: Plan
-    taken: Sequence[Taken]
-    left: Sequence[Left]
-    refusals: Sequence[Refusal]
+    plan: DryRunPlan
+    admitted: Sequence[AdmittedManifest]
+    ignored: Sequence[IgnoredManifest]
+    rejections: Sequence[Rejection]
 
     @property
     def counts(self) -> Counter[str]:
@@ -53,16 +124,17 @@ class Report:
 
         Zones count when something happens to themselves.
         """
-        found = Counter({"refused": len(self.refusals)})
+        found = Counter({"refused": len(self.rejections)})
         for zone in self.plan.zones:
-            told: list[ZonePlan | RecordPlan] = [zone, *zone.record_sets]
-            found.update(_standing(each.verdict) or each.effect.value for each in told)
+            parts: list[ZoneDiff | RecordSetDiff] = [zone, *zone.record_sets]
+            found.update(_acceptance_label(each.result) or each.action.value for each in parts)
             found.update(
-                "refused" if not each.acceptance.accepted else effect_of(each).value for each in zone.withdrawals
+                "refused" if not each.acceptance.accepted else withdrawal_effect(each).value
+                for each in zone.withdrawals
             )
-        found.pop(Effect.NONE.value, None)
-        found.update(_effect(each).value for each in self._others())
-        found["untouched"] = found.pop(Effect.NONE.value, 0) + sum(zone.untouched for zone in self.plan.zones)
+        found.pop(PlanAction.NONE.value, None)
+        found.update(_effect(each).value for each in self._other_objects())
+        found["untouched"] = found.pop(PlanAction.NONE.value, 0) + sum(zone.unchanged for zone in self.plan.zones)
         return found
 
     @property
@@ -70,192 +142,200 @@ class Report:
         """0 when nothing changes, 2 when something does, 1 when anything is refused."""
         counts = self.counts
         if counts["refused"]:
-            return REFUSED
-        changing = any(each.created or each.changes for each in self.taken)
-        return CHANGED if changing or any(counts[each] for each in Effect if each is not Effect.NONE) else NO_CHANGE
+            return EXIT_REJECTED
+        changing = any(each.created or each.changes for each in self.admitted)
+        return (
+            EXIT_CHANGED
+            if changing or any(counts[each] for each in PlanAction if each is not PlanAction.NONE)
+            else EXIT_UNCHANGED
+        )
 
-    def lines(self) -> Iterator[str]:
+    def format_lines(self) -> Iterator[str]:
         """Yield the plan for people."""
-        for other in self._others():
-            yield f"{MARKS[_effect(other)]} {other.ref.kind} {other.key}"
+        for other in self._other_objects():
+            yield f"{SYMBOLS[_effect(other)]} {other.ref.kind} {other.key}"
             yield from _change_lines(other.changes, _effect(other), "    ")
         for zone in self.plan.zones:
-            yield from _zone_lines(zone, [each.fault for each in self.refusals if each.zone == zone.key])
+            yield from _zone_lines(zone, [each.error for each in self.rejections if each.zone == zone.key])
         known = {zone.key for zone in self.plan.zones}
-        for refusal in self.refusals:
-            if refusal.zone not in known:
-                yield from _fault_lines(refusal.fault, "")
+        for rejection in self.rejections:
+            if rejection.zone not in known:
+                yield from _error_lines(rejection.error, "")
         for each in self.plan.assumed:
-            first = f", which waits for {each.asked}" if each.asked else ""
+            first = f", which waits for {each.pending_conversion}" if each.pending_conversion else ""
             yield f"assumed: {ZONE_CLASSES.kind} {each.zone_class} is accepted by its controller{first}"
-        for left in self.left:
-            yield f"left out: {left.document.place}, {left.document.kind}: it has no part in zones"
-        yield _summary(self.counts)
+        for left in self.ignored:
+            yield f"left out: {left.document.location}, {left.document.kind}: it has no part in zones"
+        yield _format_summary(self.counts)
 
-    def document(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Any]:
         """Return the plan as JSON."""
-        zones = {zone.key: _zone_document(zone) for zone in self.plan.zones}
-        refused: list[dict[str, Any]] = []
-        for refusal in self.refusals:
-            fault = refusal.fault
-            told = {"place": fault.place, "object": fault.subject, "faults": list(fault.messages)}
-            owner = zones.get(refusal.zone) if refusal.zone is not None else None
-            (owner["refused"] if owner is not None else refused).append(told)
+        zones = {zone.key: _zone_to_json(zone) for zone in self.plan.zones}
+        rejected: list[dict[str, Any]] = []
+        for rejection in self.rejections:
+            error = rejection.error
+            entry = {"place": error.location, "object": error.display_name, "faults": list(error.messages)}
+            owner = zones.get(rejection.zone) if rejection.zone is not None else None
+            (owner["refused"] if owner is not None else rejected).append(entry)
         names = ("create", "change", "delete", "refused", "waiting", "untouched")
         return {
-            "objects": [_object_document(each) for each in self._others()],
+            "objects": [_object_to_json(each) for each in self._other_objects()],
             "zones": list(zones.values()),
-            "refused": refused,
-            "assumedAccepted": [key_document(each.zone_class) for each in self.plan.assumed],
-            "leftOut": [each.document.place for each in self.left],
+            "refused": rejected,
+            "assumedAccepted": [key_to_json(each.zone_class) for each in self.plan.assumed],
+            "leftOut": [each.document.location for each in self.ignored],
             "summary": {name: self.counts[name] for name in names},
         }
 
-    def _others(self) -> list[Taken]:
+    def _other_objects(self) -> list[AdmittedManifest]:
         """Objects beside Zones and their claims, which are told as what becomes of zones."""
-        return [each for each in self.taken if each.ref not in (ZONES, RECORD_SETS, RECORD_WITHDRAWALS)]
+        return [each for each in self.admitted if each.ref not in (ZONES, RECORD_SETS, RECORD_WITHDRAWALS)]
 
 
-def _effect(taken: Taken) -> Effect:
-    return Effect.CREATE if taken.created else Effect.CHANGE if taken.changes else Effect.NONE
+def _effect(admitted: AdmittedManifest) -> PlanAction:
+    return PlanAction.CREATE if admitted.created else PlanAction.CHANGE if admitted.changes else PlanAction.NONE
 
 
-def _standing(verdict: Verdict | None) -> str:
+def _acceptance_label(result: ConditionResult | None) -> str:
     """`refused` or `waiting`, nothing for a claim that is accepted."""
-    if verdict is None or verdict.accepted:
+    if result is None or result.accepted:
         return ""
-    return "refused" if verdict.status is ConditionStatus.FALSE else "waiting"
+    return "refused" if result.status is ConditionStatus.FALSE else "waiting"
 
 
-def _zone_lines(zone: ZonePlan, refused: Sequence[Fault]) -> Iterator[str]:
-    yield f"{_mark(zone)} Zone {zone.key} ({zone.domain_name or 'which does not exist'})"
-    yield from _verdict_lines(zone.verdict, "    ")
-    if zone.hold is not None:
-        yield f"    held: {zone.hold.message}"
-    yield from _change_lines(zone.changes, zone.effect, "    ")
-    alike: dict[Verdict, list[RecordPlan]] = defaultdict(list)
+def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError]) -> Iterator[str]:
+    yield f"{_symbol(zone)} Zone {zone.key} ({zone.domain_name or 'which does not exist'})"
+    yield from _condition_lines(zone.result, "    ")
+    if zone.guard_result is not None:
+        yield f"    held: {zone.guard_result.message}"
+    yield from _change_lines(zone.changes, zone.action, "    ")
+    by_result: dict[ConditionResult, list[RecordSetDiff]] = defaultdict(list)
     for each in sorted(zone.record_sets, key=lambda each: (each.owner, each.type, each.key)):
-        if each.effect is Effect.NONE and each.verdict is not None:
-            alike[each.verdict].append(each)
+        if each.action is PlanAction.NONE and each.result is not None:
+            by_result[each.result].append(each)
         else:
             yield from _record_lines(each)
-    for verdict, group in alike.items():
-        if len(group) < TOGETHER_FROM:
+    for result, group in by_result.items():
+        if len(group) < MIN_GROUP_SIZE:
             for each in group:
                 yield from _record_lines(each)
         else:
-            yield f"  {_mark(group[0])} {len(group):,} record sets, {group[0].key} and others"
-            yield from _verdict_lines(verdict, "      ")
+            yield f"  {_symbol(group[0])} {len(group):,} record sets, {group[0].key} and others"
+            yield from _condition_lines(result, "      ")
     for withdrawal in zone.withdrawals:
         yield from withdrawal_lines(withdrawal)
-    for fault in refused:
-        yield from _fault_lines(fault, "  ")
-    if zone.untouched:
-        yield f"  {zone.untouched:,} untouched"
+    for error in rejected:
+        yield from _error_lines(error, "  ")
+    if zone.unchanged:
+        yield f"  {zone.unchanged:,} untouched"
 
 
-def _record_lines(record_set: RecordPlan) -> Iterator[str]:
-    yield f"  {_mark(record_set)} {record_set.owner} {record_set.type}, RecordSet {record_set.key}"
-    yield from _verdict_lines(record_set.verdict, "      ")
-    yield from _change_lines(record_set.changes, record_set.effect, "      ")
+def _record_lines(record_set: RecordSetDiff) -> Iterator[str]:
+    yield f"  {_symbol(record_set)} {record_set.owner} {record_set.type}, RecordSet {record_set.key}"
+    yield from _condition_lines(record_set.result, "      ")
+    yield from _change_lines(record_set.changes, record_set.action, "      ")
 
 
-def _mark(plan: ZonePlan | RecordPlan) -> str:
-    standing = _standing(plan.verdict)
-    return {"": MARKS[plan.effect], "refused": REFUSED_MARK, "waiting": WAITING_MARK}[standing]
+def _symbol(plan: ZoneDiff | RecordSetDiff) -> str:
+    state = _acceptance_label(plan.result)
+    return {"": SYMBOLS[plan.action], "refused": REJECTED_SYMBOL, "waiting": PENDING_SYMBOL}[state]
 
 
-def _verdict_lines(verdict: Verdict | None, indent: str) -> Iterator[str]:
-    if verdict is not None and (standing := _standing(verdict)):
-        yield f"{indent}{standing}: {verdict.reason}: {verdict.message}"
+def _condition_lines(result: ConditionResult | None, indent: str) -> Iterator[str]:
+    if result is not None and (state := _acceptance_label(result)):
+        yield f"{indent}{state}: {result.reason}: {result.message}"
 
 
-def _fault_lines(fault: Fault, indent: str) -> Iterator[str]:
-    about = f", {fault.subject}" if fault.subject else ""
-    yield f"{indent}{REFUSED_MARK} {fault.place}{about}"
-    yield from (f"{indent}    refused: {message}" for message in fault.messages)
+def _error_lines(error: DocumentError, indent: str) -> Iterator[str]:
+    about = f", {error.display_name}" if error.display_name else ""
+    yield f"{indent}{REJECTED_SYMBOL} {error.location}{about}"
+    yield from (f"{indent}    refused: {message}" for message in error.messages)
 
 
-def _change_lines(changes: Sequence[FieldChange], effect: Effect, indent: str) -> Iterator[str]:
+def _change_lines(changes: Sequence[FieldChange], effect: PlanAction, indent: str) -> Iterator[str]:
     """Yield one line for each field; fields of what is deleted are no news."""
-    if effect is Effect.DELETE:
+    if effect is PlanAction.DELETE:
         return
     for change in changes:
-        if effect is Effect.CREATE:
-            yield f"{indent}{change.field}: {_text(change.after)}"
+        if effect is PlanAction.CREATE:
+            yield f"{indent}{change.field}: {_format_value(change.after)}"
         elif isinstance(change.before, list) and isinstance(change.after, list):
-            yield f"{indent}{change.field}: {_list_change(change.before, change.after)}"
+            yield f"{indent}{change.field}: {_format_list_change(change.before, change.after)}"
         else:
-            yield f"{indent}{change.field}: {_text(change.before)} -> {_text(change.after)}"
+            yield f"{indent}{change.field}: {_format_value(change.before)} -> {_format_value(change.after)}"
 
 
-def _list_change(before: list[Any], after: list[Any]) -> str:
-    gone = [f"-{_text(each)}" for each in before if each not in after]
-    come = [f"+{_text(each)}" for each in after if each not in before]
-    return " ".join(gone + come) or f"in another order: {_text(after)}"
+def _format_list_change(before: list[Any], after: list[Any]) -> str:
+    removed = [f"-{_format_value(each)}" for each in before if each not in after]
+    added = [f"+{_format_value(each)}" for each in after if each not in before]
+    return " ".join(removed + added) or f"in another order: {_format_value(after)}"
 
 
-def _text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     """Return a value on one line; whatever a terminal might take for something else is escaped."""
     if value is None:
         return "nothing"
-    if isinstance(value, str) and _PLAIN.fullmatch(value):
+    if isinstance(value, str) and _UNQUOTED.fullmatch(value):
         return value
     if isinstance(value, list) and value:
-        return ", ".join(_text(each) for each in value)
+        return ", ".join(_format_value(each) for each in value)
     return json.dumps(value)
 
 
-def _summary(counts: Counter[str]) -> str:
-    told = [f"{counts[name]:,} to {name}" for name in ("create", "change", "delete")]
-    told += [f"{counts[name]:,} {name}" for name in ("refused", "waiting", "untouched") if counts[name]]
-    return "Plan: " + ", ".join(told)
+def _format_summary(counts: Counter[str]) -> str:
+    parts = [f"{counts[name]:,} to {name}" for name in ("create", "change", "delete")]
+    parts += [f"{counts[name]:,} {name}" for name in ("refused", "waiting", "untouched") if counts[name]]
+    return "Plan: " + ", ".join(parts)
 
 
-def _object_document(taken: Taken) -> dict[str, Any]:
+def _object_to_json(admitted: AdmittedManifest) -> dict[str, Any]:
     return {
-        "kind": taken.ref.kind,
-        **key_document(taken.key),
-        "effect": _effect(taken).value,
-        "changes": _changes_document(taken.changes),
+        "kind": admitted.ref.kind,
+        **key_to_json(admitted.key),
+        "effect": _effect(admitted).value,
+        "changes": _changes_to_json(admitted.changes),
     }
 
 
-def _zone_document(zone: ZonePlan) -> dict[str, Any]:
+def _zone_to_json(zone: ZoneDiff) -> dict[str, Any]:
     return {
-        **key_document(zone.key),
+        **key_to_json(zone.key),
         "domainName": zone.domain_name,
-        "effect": zone.effect.value,
-        "accepted": _verdict_document(zone.verdict),
-        "held": _hold_document(zone),
-        "changes": _changes_document(zone.changes),
-        "recordSets": [_record_document(each) for each in zone.record_sets],
-        "withdrawals": [withdrawal_document(each) for each in zone.withdrawals],
+        "effect": zone.action.value,
+        "accepted": _condition_to_json(zone.result),
+        "held": _block_to_json(zone),
+        "changes": _changes_to_json(zone.changes),
+        "recordSets": [_record_to_json(each) for each in zone.record_sets],
+        "withdrawals": [withdrawal_to_json(each) for each in zone.withdrawals],
         "refused": [],
-        "untouched": zone.untouched,
+        "untouched": zone.unchanged,
     }
 
 
-def _hold_document(zone: ZonePlan) -> dict[str, str | None] | None:
-    return {"message": zone.hold.message, "confirmation": zone.confirmation} if zone.hold is not None else None
+def _block_to_json(zone: ZoneDiff) -> dict[str, str | None] | None:
+    return (
+        {"message": zone.guard_result.message, "confirmation": zone.confirmation}
+        if zone.guard_result is not None
+        else None
+    )
 
 
-def _record_document(record_set: RecordPlan) -> dict[str, Any]:
+def _record_to_json(record_set: RecordSetDiff) -> dict[str, Any]:
     return {
-        **key_document(record_set.key),
+        **key_to_json(record_set.key),
         "type": record_set.type,
         "recordName": record_set.owner,
-        "effect": record_set.effect.value,
-        "accepted": _verdict_document(record_set.verdict),
-        "changes": _changes_document(record_set.changes),
+        "effect": record_set.action.value,
+        "accepted": _condition_to_json(record_set.result),
+        "changes": _changes_to_json(record_set.changes),
     }
 
 
-def _verdict_document(verdict: Verdict | None) -> dict[str, str] | None:
-    if verdict is None:
+def _condition_to_json(result: ConditionResult | None) -> dict[str, str] | None:
+    if result is None:
         return None
-    return {"status": verdict.status.value, "reason": verdict.reason.value, "message": verdict.message}
+    return {"status": result.status.value, "reason": result.reason.value, "message": result.message}
 
 
-def _changes_document(changes: Sequence[FieldChange]) -> list[dict[str, Any]]:
-    return [{"field": each.field, "before": each.before, "after": each.after} for each in changes]
+def _changes_to_json(changes: Sequence[FieldChange]) -> list[dict[str, Any]]:
+    return [{"field": change.field, "before": change.before, "after": change.after} for change in changes]

@@ -10,7 +10,7 @@ from typing import Annotated
 import structlog
 import typer
 
-from kube.log_stream import standard_error
+from kube.log_stream import nonblocking_stderr
 
 
 class LogLevel(StrEnum):
@@ -33,11 +33,11 @@ LogLevelOption = Annotated[LogLevel, typer.Option("--log-level", help="From wher
 LogFormatOption = Annotated[LogFormat, typer.Option("--log-format", help="Text for people, JSON lines for machines.")]
 
 
-def configure_logs(*, form: LogFormat, level: LogLevel) -> None:
+def configure_logging(*, log_format: LogFormat, level: LogLevel) -> None:
     """Write logs in a form, from `level` on."""
     renderer: structlog.types.Processor = (
         structlog.processors.JSONRenderer()
-        if form is LogFormat.JSON
+        if log_format is LogFormat.JSON
         else structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty())
     )
     structlog.configure(
@@ -49,7 +49,7 @@ def configure_logs(*, form: LogFormat, level: LogLevel) -> None:
             renderer,
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.getLevelNamesMapping()[level.upper()]),
-        logger_factory=structlog.WriteLoggerFactory(file=standard_error()),
+        logger_factory=structlog.WriteLoggerFactory(file=nonblocking_stderr()),
         cache_logger_on_first_use=True,
     )
     logging.basicConfig(handlers=[_LibraryHandler()])

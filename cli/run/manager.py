@@ -14,18 +14,27 @@ from typing import Annotated, Final
 import typer
 import uvloop
 
-from cli.options.boolean_flag import BooleanFlagCommand
-from cli.options.listen import parse_listener
-from cli.run.app_options import GatewaySource, RecordSetNamespace, ServiceSource, apps_config
-from cli.run.failure import leaves
-from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logs
-from cli.run.process import relax_collector
-from cli.run.provider_options import Providers, with_manager_options
-from controllers.core.admission.certificate import CertificateError, ServingCertificate
-from controllers.core.admission.server import PORT, ListenError, WebhookConfig
+from cli.flags import BooleanFlagCommand, parse_listen_address
+from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
+from cli.run.manager_options import (
+    GatewaySourceOption,
+    ProviderFactory,
+    RecordSetNamespaceOption,
+    ServiceSourceOption,
+    build_apps_config,
+    with_manager_options,
+)
+from cli.run.process import flatten_exceptions, tune_gc
+from controllers.core.webhook.server import (
+    DEFAULT_PORT,
+    CertificateError,
+    ListenError,
+    ServingCertificate,
+    WebhookConfig,
+)
 from controllers.manager import Manager, ManagerConfig
-from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
-from controllers.runtime.tracing import MissingTracingError, send_spans
+from controllers.runtime.metrics import MetricsListenError, MetricsServer
+from controllers.runtime.tracing import MissingTracingError, start_otlp_export
 from kube.client import Client
 from kube.config import connect
 from kube.errors import KubeError
@@ -52,7 +61,7 @@ WebhookListen = Annotated[
     typer.Option(
         envvar="WEBHOOK_LISTEN",
         metavar="[HOST]:PORT",
-        help=f"Where admission, /healthz and /readyz are served over TLS, by default :{PORT}; with --webhook-cert-dir only.",
+        help=f"Where admission, /healthz and /readyz are served over TLS, by default :{DEFAULT_PORT}; with --webhook-cert-dir only.",
     ),
 ]
 WebhookCertDir = Annotated[
@@ -95,7 +104,7 @@ def register(app: typer.Typer) -> None:
 
 
 def manager_command(
-    providers: Providers,
+    providers: ProviderFactory,
     kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API.")] = None,
     namespace: Namespace = "dns-api-system",
     identity: Identity = None,
@@ -105,37 +114,37 @@ def manager_command(
     drain_delay: DrainDelay = 5.0,
     metrics_listen: MetricsListen = None,
     traces_endpoint: TracesEndpoint = None,
-    endpoint_recordset_namespace: RecordSetNamespace = None,
-    service_source_enabled: ServiceSource = True,
-    gateway_source_enabled: GatewaySource = False,
+    endpoint_recordset_namespace: RecordSetNamespaceOption = None,
+    service_source_enabled: ServiceSourceOption = True,
+    gateway_source_enabled: GatewaySourceOption = False,
     log_level: LogLevelOption = LogLevel.INFO,
     log_format: LogFormatOption = LogFormat.JSON,
 ) -> None:
     """Run the controllers until told to stop; several managers elect one that works, and all of them answer webhooks."""
-    configure_logs(form=log_format, level=log_level)
+    configure_logging(log_format=log_format, level=log_level)
     config = ManagerConfig(
         identity=identity or socket.gethostname(),
         namespace=namespace,
         providers=providers(namespace),
-        webhook=_webhook(webhook_listen, webhook_cert_dir, drain_delay),
-        apps=apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
+        webhook=_build_webhook_config(webhook_listen, webhook_cert_dir, drain_delay),
+        apps=build_apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
         lease_duration_s=lease_duration_seconds,
     )
-    metrics = None if metrics_listen is None else parse_listener(metrics_listen, "--metrics-listen")
+    metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")
     try:
         client = connect(kubeconfig, field_manager="dns-api")
-        relax_collector()
-        with _traced(traces_endpoint):
+        tune_gc()
+        with _tracing(traces_endpoint):
             uvloop.run(_run(client, config, metrics))
     except (KubeError, MetricsListenError, ExceptionGroup) as error:
-        _end(error)
+        _exit_on_known_error(error)
 
 
 @contextlib.contextmanager
-def _traced(endpoint: str | None) -> Iterator[None]:
+def _tracing(endpoint: str | None) -> Iterator[None]:
     """Send spans meanwhile, if anybody is to have them; the last ones at the end."""
     try:
-        stop = send_spans(endpoint) if endpoint else None
+        stop = start_otlp_export(endpoint) if endpoint else None
     except MissingTracingError as error:
         raise typer.BadParameter(str(error), param_hint="--traces-endpoint") from error
     try:
@@ -145,13 +154,13 @@ def _traced(endpoint: str | None) -> Iterator[None]:
             stop()
 
 
-def _webhook(listen: str | None, cert_dir: Path | None, drain_delay_s: float) -> WebhookConfig | None:
+def _build_webhook_config(listen: str | None, cert_dir: Path | None, drain_delay_s: float) -> WebhookConfig | None:
     if cert_dir is None:
         if listen is not None:
             needed = f"admission is served over TLS only: a folder with {CERTIFICATE_FILE} and {KEY_FILE} is needed"
             raise typer.BadParameter(needed, param_hint="--webhook-cert-dir")
         return None
-    host, port = parse_listener(listen or f":{PORT}", "--webhook-listen")
+    host, port = parse_listen_address(listen or f":{DEFAULT_PORT}", "--webhook-listen")
     try:
         certificate = ServingCertificate(cert_dir / CERTIFICATE_FILE, cert_dir / KEY_FILE)
     except CertificateError as error:
@@ -161,7 +170,7 @@ def _webhook(listen: str | None, cert_dir: Path | None, drain_delay_s: float) ->
 
 async def _run(client: Client, config: ManagerConfig, metrics: tuple[str | None, int] | None) -> None:
     manager = Manager(client, config)
-    async with client, _metrics(metrics, manager):
+    async with client, _metrics_server(metrics, manager):
         work = asyncio.create_task(manager.run())
         loop = asyncio.get_running_loop()
         for signum in (signal.SIGINT, signal.SIGTERM):
@@ -170,18 +179,18 @@ async def _run(client: Client, config: ManagerConfig, metrics: tuple[str | None,
             await work
 
 
-def _metrics(listen: tuple[str | None, int] | None, manager: Manager) -> AbstractAsyncContextManager[object]:
+def _metrics_server(listen: tuple[str | None, int] | None, manager: Manager) -> AbstractAsyncContextManager[object]:
     if listen is None:
         return contextlib.nullcontext()
     host, port = listen
     return MetricsServer(host, port, is_ready=manager.is_ready)
 
 
-def _end(error: KubeError | MetricsListenError | ExceptionGroup[Exception]) -> None:
+def _exit_on_known_error(error: KubeError | MetricsListenError | ExceptionGroup[Exception]) -> None:
     """Tell about failures that have an explanation; raises all others."""
-    causes = list(leaves(error))
-    if not all(isinstance(each, KubeError | ListenError | MetricsListenError) for each in causes):
+    causes = list(flatten_exceptions(error))
+    if not all(isinstance(cause, KubeError | ListenError | MetricsListenError) for cause in causes):
         raise error
-    for each in causes:
-        typer.echo(f"error: {each.message if isinstance(each, KubeError) else each}", err=True)
+    for cause in causes:
+        typer.echo(f"error: {cause.message if isinstance(cause, KubeError) else cause}", err=True)
     raise typer.Exit(1) from error

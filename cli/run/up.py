@@ -10,25 +10,30 @@ from typing import Annotated
 import typer
 import uvloop
 
-from cli.options.listen import parse_address
-from cli.run.app_options import GatewaySource, RecordSetNamespace, ServiceSource, apps_config
-from cli.run.failure import leaves
-from cli.run.logs import LogFormat, LogLevel, LogLevelOption, configure_logs
-from cli.run.process import relax_collector
-from cli.run.provider_options import Providers, with_up_options
-from cli.run.transfer_options import TsigKeys
+from cli.flags import parse_address
+from cli.run.logs import LogFormat, LogLevel, LogLevelOption, configure_logging
+from cli.run.manager_options import (
+    GatewaySourceOption,
+    ProviderFactory,
+    RecordSetNamespaceOption,
+    ServiceSourceOption,
+    build_apps_config,
+    with_up_options,
+)
+from cli.run.process import flatten_exceptions, tune_gc
+from cli.run.server import TsigKeysOption
 from kube.errors import KubeError
-from server.hosted.cache import CacheError
-from server.listening.listen import ListenError as DnsListenError
-from server.process import allow_many_connections
-from server.transfer.key import KeyFileError
+from server.listening.sockets import ListenError as DnsListenError
+from server.process import raise_open_file_limit
+from server.protocol.keyring import KeyFileError
+from server.sources.hosted.cache import CacheError
 from standalone.apiserver.server import ListenError as ApiListenError
-from standalone.store.failure import DataDirError
-from standalone.up.announcement import Announcement
+from standalone.store.errors import DataDirError
 from standalone.up.config import SYSTEM_NAMESPACE, UpConfig
+from standalone.up.console import UpConsole
 from standalone.up.run import up
 
-EXPECTED = (DataDirError, CacheError, KeyFileError, ApiListenError, DnsListenError, KubeError, TimeoutError)
+EXPECTED_ERRORS = (DataDirError, CacheError, KeyFileError, ApiListenError, DnsListenError, KubeError, TimeoutError)
 
 
 def register(app: typer.Typer) -> None:
@@ -37,7 +42,7 @@ def register(app: typer.Typer) -> None:
 
 
 def up_command(
-    providers: Providers,
+    providers: ProviderFactory,
     manifests: Annotated[
         list[Path] | None,
         typer.Option(
@@ -55,11 +60,11 @@ def up_command(
     http: Annotated[
         str | None, typer.Option(help="Where the name server's health and metrics listen.", metavar="HOST:PORT")
     ] = None,
-    tsig_keys: TsigKeys = None,
+    tsig_keys: TsigKeysOption = None,
     demo: Annotated[bool, typer.Option("--demo", help="Seed a small zone, demo.test.")] = False,
-    endpoint_recordset_namespace: RecordSetNamespace = None,
-    service_source_enabled: ServiceSource = True,
-    gateway_source_enabled: GatewaySource = False,
+    endpoint_recordset_namespace: RecordSetNamespaceOption = None,
+    service_source_enabled: ServiceSourceOption = True,
+    gateway_source_enabled: GatewaySourceOption = False,
     log_level: LogLevelOption = LogLevel.WARNING,
 ) -> None:
     """Run API server, manager and name server in one process until Ctrl-C.
@@ -81,15 +86,15 @@ def up_command(
         tsig_keys=tuple(tsig_keys or ()),
         demo=demo,
         providers=providers(SYSTEM_NAMESPACE),
-        apps=apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
+        apps=build_apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
     )
-    configure_logs(form=LogFormat.TEXT, level=log_level)
-    relax_collector()
-    allow_many_connections()
+    configure_logging(log_format=LogFormat.TEXT, level=log_level)
+    tune_gc()
+    raise_open_file_limit()
     try:
-        uvloop.run(up(config, Announcement(sys.stdout)))
-    except (*EXPECTED, ExceptionGroup) as error:
-        texts = [_advice(each) for each in leaves(error)]
+        uvloop.run(up(config, UpConsole(sys.stdout)))
+    except (*EXPECTED_ERRORS, ExceptionGroup) as error:
+        texts = [_format_error(each) for each in flatten_exceptions(error)]
         if not all(texts):
             raise
         for text in dict.fromkeys(texts):
@@ -97,7 +102,7 @@ def up_command(
         raise typer.Exit(1) from error
 
 
-def _advice(error: Exception) -> str:
+def _format_error(error: Exception) -> str:
     """Return what to tell about an expected failure, nothing for any other one."""
     match error:
         case DataDirError() | ApiListenError() | CacheError() | KeyFileError():

@@ -21,14 +21,14 @@ class NotTextError(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class Body:
+class DecodedBody:
     """The body's fields, and whether the name server would make other octets of them than the file has."""
 
     fields: Mapping[str, Any]
-    rejoined: bool = False
+    resplit: bool = False
 
 
-def decode_body(record_type: RecordType, rdatas: Sequence[bytes]) -> Body:
+def decode_body(record_type: RecordType, rdatas: Sequence[bytes]) -> DecodedBody:
     """Return the body for a set's record data, its values sorted; raises NotTextError."""
     return _DECODERS[record_type](rdatas)
 
@@ -41,41 +41,45 @@ def name_text(wire: bytes) -> str:
     return dns.name.from_wire(WireName(wire), 0)[0].canonicalize().to_text(omit_final_dot=True)
 
 
-def _addresses(rdatas: Sequence[bytes]) -> Body:
+def _decode_addresses(rdatas: Sequence[bytes]) -> DecodedBody:
     packed = sorted(rdatas)
-    return Body({"addresses": [str(IPv4Address(each) if len(each) == 4 else IPv6Address(each)) for each in packed]})
+    return DecodedBody(
+        {"addresses": [str(IPv4Address(each) if len(each) == 4 else IPv6Address(each)) for each in packed]}
+    )
 
 
-def _texts(rdatas: Sequence[bytes]) -> Body:
-    values = {each: _utf8(b"".join(_strings(each)), "text") for each in rdatas}
-    rejoined = any(encode_text(value) != rdata for rdata, value in values.items())
-    return Body({"values": sorted(set(values.values()))}, rejoined)
+def _decode_txt(rdatas: Sequence[bytes]) -> DecodedBody:
+    values = {each: _utf8(b"".join(_character_strings(each)), "text") for each in rdatas}
+    resplit = any(encode_text(value) != rdata for rdata, value in values.items())
+    return DecodedBody({"values": sorted(set(values.values()))}, resplit)
 
 
-def _target(rdatas: Sequence[bytes]) -> Body:
-    return Body({"target": name_text(rdatas[0])})
+def _decode_cname(rdatas: Sequence[bytes]) -> DecodedBody:
+    return DecodedBody({"target": name_text(rdatas[0])})
 
 
-def _exchanges(rdatas: Sequence[bytes]) -> Body:
-    pairs = sorted((int.from_bytes(each[:2], "big"), name_text(each[2:])) for each in rdatas)
-    return Body({"records": [{"preference": preference, "exchange": exchange} for preference, exchange in pairs]})
+def _decode_mx(rdatas: Sequence[bytes]) -> DecodedBody:
+    pairs = sorted((int.from_bytes(rdata[:2], "big"), name_text(rdata[2:])) for rdata in rdatas)
+    return DecodedBody(
+        {"records": [{"preference": preference, "exchange": exchange} for preference, exchange in pairs]}
+    )
 
 
-def _restrictions(rdatas: Sequence[bytes]) -> Body:
-    triples = sorted(_restriction(each) for each in rdatas)
-    return Body({"records": [{"flags": flags, "tag": tag, "value": value} for flags, tag, value in triples]})
+def _decode_caa(rdatas: Sequence[bytes]) -> DecodedBody:
+    triples = sorted(_decode_caa_record(rdata) for rdata in rdatas)
+    return DecodedBody({"records": [{"flags": flags, "tag": tag, "value": value} for flags, tag, value in triples]})
 
 
-def _restriction(rdata: bytes) -> tuple[int, str, str]:
+def _decode_caa_record(rdata: bytes) -> tuple[int, str, str]:
     end = 2 + rdata[1]
     return rdata[0], _utf8(rdata[2:end], "property tag"), _utf8(rdata[end:], "property value")
 
 
-def _servers(rdatas: Sequence[bytes]) -> Body:
-    return Body({"nameServers": sorted(name_text(each) for each in rdatas)})
+def _decode_ns(rdatas: Sequence[bytes]) -> DecodedBody:
+    return DecodedBody({"nameServers": sorted(name_text(rdata) for rdata in rdatas)})
 
 
-def _strings(rdata: bytes) -> list[bytes]:
+def _character_strings(rdata: bytes) -> list[bytes]:
     strings = []
     position = 0
     while position < len(rdata):
@@ -92,12 +96,12 @@ def _utf8(octets: bytes, what: str) -> str:
         raise NotTextError(f"a {what} holds the octet 0x{octets[error.start]:02x}, which is not UTF-8") from error
 
 
-_DECODERS: Final[Mapping[RecordType, Callable[[Sequence[bytes]], Body]]] = {
-    RecordType.A: _addresses,
-    RecordType.AAAA: _addresses,
-    RecordType.TXT: _texts,
-    RecordType.CNAME: _target,
-    RecordType.MX: _exchanges,
-    RecordType.CAA: _restrictions,
-    RecordType.NS: _servers,
+_DECODERS: Final[Mapping[RecordType, Callable[[Sequence[bytes]], DecodedBody]]] = {
+    RecordType.A: _decode_addresses,
+    RecordType.AAAA: _decode_addresses,
+    RecordType.TXT: _decode_txt,
+    RecordType.CNAME: _decode_cname,
+    RecordType.MX: _decode_mx,
+    RecordType.CAA: _decode_caa,
+    RecordType.NS: _decode_ns,
 }

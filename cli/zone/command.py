@@ -1,4 +1,8 @@
-"""`dns-api zone`: master files in, as manifests, and out again.
+"""What `zone export` needs to know of a Zone, read from an API server.
+
+Owns which objects belong together. Never writes, never interprets a spec beyond its references.
+
+`dns-api zone`: master files in, as manifests, and out again.
 
 Owns options, files and exit codes. What is imported and exported is decided elsewhere.
 """
@@ -8,27 +12,84 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import Context, Kubeconfig, Namespace
-from cli.options.reference import object_name, provider_ref
-from cli.zone.claim import ImportRefusedError, Target
-from cli.zone.exporting import Choice, ExportRefusedError, export_zone
-from cli.zone.importing import domain_of, import_zone
-from cli.zone.manifest import Format, Manifest, ManifestError, dump, load
-from cli.zone.name import zone_object_name
-from cli.zone.report import apex_lines, comment, report
-from cli.zone.source import ZoneQuery, read_zone_objects
-from controllers.api.reference import NamespacedRef
-from zonemodel.zonefile import ZoneFileError, read_zone_file, write_zone_file
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
+from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
+from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
+from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests, zone_ref_key
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.meta import NamespacedRef
+from kube.client import Client
+from kube.errors import NotFound, ResourceNotServed
+from kube.objects import ResourceRef
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_file
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneQuery:
+    """The Zone whose objects are wanted, and the API to ask, found as by every daily command when it is not named."""
+
+    name: str
+    namespace: str | None
+    kubeconfig: Path | None
+    context: str | None = None
+
+
+def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
+    """Return the Zone, its RecordSets of every namespace, its ZoneClass and its HostedZone, those that exist.
+
+    Ends the command with a message when the API cannot be asked or has no such Zone.
+    """
+    connection = connect(query.kubeconfig, query.context)
+    found: list[Manifest] = []
+
+    async def read(client: Client) -> int:
+        try:
+            found.extend(await gather(client, query.name, query.namespace or connection.namespace))
+        except NotFound as error:
+            raise CommandError(f"Zone {query.namespace or connection.namespace}/{query.name} does not exist") from error
+        return 0
+
+    run_with_client(connection, read)
+    return found
+
+
+async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
+    """Return the objects of a Zone; raises KubeError, NotFound when there is no such Zone."""
+    zone = await client.get(ZONES, name=name, namespace=namespace)
+    reference = zone["spec"]["zoneClassRef"]
+    zone_class = await _get_optional(client, ZONE_CLASSES, reference["name"], reference.get("namespace", namespace))
+    hosted = await _get_optional(client, HOSTED_ZONES, name, namespace)
+    listed = await client.list(RECORD_SETS)
+    members = [each for each in listed.items if zone_ref_key(each) == (namespace, name)]
+    found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
+        (RECORD_SETS, each) for each in members
+    ]
+    return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
+
+
+async def _get_optional(client: Client, ref: ResourceRef, name: str, namespace: str) -> dict[str, Any] | None:
+    try:
+        return await client.get(ref, name=name, namespace=namespace)
+    except (NotFound, ResourceNotServed):
+        return None
+
+
+def _type_meta(ref: ResourceRef) -> dict[str, str]:
+    """Objects of a list need not say what they are."""
+    return {"apiVersion": ref.api_version, "kind": ref.kind}
+
 
 HOSTED_PROVIDER: Final = "hosted.dns.appthrust.io/v1alpha1"
 
-EXIT_REFUSED: Final = 1
-EXIT_LEFT_OUT: Final = 3
+EXIT_ERROR: Final = 1
+EXIT_SKIPPED: Final = 3
 
 _IMPORT_HELP: Final = (
     "Turn a master file (RFC 1035) into a Zone and its RecordSets.\n\n"
@@ -50,10 +111,10 @@ ReadObjects = Callable[[ZoneQuery], Sequence[Manifest]]
 
 def register(app: typer.Typer) -> None:
     """Add the commands."""
-    app.add_typer(zone_app(read_zone_objects))
+    app.add_typer(build_zone_app(read_zone_objects))
 
 
-def zone_app(read_objects: ReadObjects) -> typer.Typer:
+def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Return the commands; `read_objects` is where export finds a Zone that it is given no manifests of."""
     commands = typer.Typer(name="zone", help="Turn master files into manifests, and back.", no_args_is_help=True)
     commands.command("import", help=_IMPORT_HELP)(import_command)
@@ -67,7 +128,7 @@ def zone_app(read_objects: ReadObjects) -> typer.Typer:
         zone: Annotated[
             str | None, typer.Option(help="Name of the Zone; needed for the API, and among several.")
         ] = None,
-        namespace: Namespace = None,
+        namespace: NamespaceOption = None,
         name_server: Annotated[
             list[str] | None, typer.Option(help="Name server of the zone instead of those that the objects tell.")
         ] = None,
@@ -75,17 +136,17 @@ def zone_app(read_objects: ReadObjects) -> typer.Typer:
             int | None, typer.Option(min=0, max=2**32 - 1, help="SOA serial, by default the served one or the time.")
         ] = None,
         output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
-        kubeconfig: Kubeconfig = None,
-        context: Context = None,
+        kubeconfig: KubeconfigOption = None,
+        context: ContextOption = None,
     ) -> None:
-        choice = Choice(zone, namespace, tuple(name_server or ()), serial)
-        with _refusals():
-            manifests = load(sources) if sources else _read_api(choice, kubeconfig, context, read_objects)
-            found = export_zone(manifests, choice, int(time.time()))
-            _write(write_zone_file(found.zone), output)
-        for line in found.left_out:
+        options = ExportOptions(zone, namespace, tuple(name_server or ()), serial)
+        with _exit_on_error():
+            manifests = load_manifests(sources) if sources else _read_api(options, kubeconfig, context, read_objects)
+            result = export_zone(manifests, options, int(time.time()))
+            _write(format_zone_file(result.zone), output)
+        for line in result.skipped:
             typer.echo(f"left out: {line}", err=True)
-        raise typer.Exit(EXIT_LEFT_OUT if found.left_out else 0)
+        raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
 
     return commands
 
@@ -101,38 +162,45 @@ def import_command(
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
     name: Annotated[str | None, typer.Option(help="Name of the Zone object, by default the domain name.")] = None,
     provider: Annotated[str, typer.Option(help="Provider and version.", metavar="NAME/VERSION")] = HOSTED_PROVIDER,
-    form: Annotated[Format, typer.Option("--format", "-o", help="Form of the manifests.")] = Format.YAML,
+    output_format: Annotated[
+        ManifestFormat, typer.Option("--format", "-o", help="Form of the manifests.")
+    ] = ManifestFormat.YAML,
     output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
     limit: Annotated[int | None, typer.Option(min=1, help="At most this many RecordSets, the first ones.")] = None,
     strict: Annotated[bool, typer.Option("--strict", help="Write nothing unless everything is held as it is.")] = False,
 ) -> None:
     """Import a master file; the help of the command says what comes out."""
-    with _refusals():
+    with _exit_on_error():
         zone = read_zone_file(file, origin)
-        zone_name = name or zone_object_name(domain_of(zone))
-        target = Target(
-            object_name(zone_name, "--name"),
+        zone_name = name or zone_object_name(zone_domain(zone))
+        target = ImportTarget(
+            parse_object_name(zone_name, "--name"),
             namespace,
-            NamespacedRef(namespace=zone_class_namespace, name=object_name(zone_class, "--zone-class")),
-            provider_ref(provider, HOSTED_PROVIDER),
+            NamespacedRef(namespace=zone_class_namespace, name=parse_object_name(zone_class, "--zone-class")),
+            parse_provider_ref(provider, HOSTED_PROVIDER),
             with_zone_class,
         )
-        found = import_zone(zone, target, limit)
-        for line in (*zone.warnings, *apex_lines(found, target.zone_class), *report(found)):
+        result = import_zone(zone, target, limit)
+        for line in (*zone.warnings, *format_apex(result, target.zone_class), *format_report(result)):
             typer.echo(line, err=True)
-        if strict and not found.is_exact:
+        if strict and not result.is_exact:
             typer.echo("nothing is written because of --strict", err=True)
-            raise typer.Exit(EXIT_LEFT_OUT)
-        _write(dump(found.manifests, form, comment(found, file.name, target.zone_class)), output)
-    raise typer.Exit(EXIT_LEFT_OUT if found.left_out else 0)
+            raise typer.Exit(EXIT_SKIPPED)
+        _write(
+            dump_manifests(
+                result.manifests, output_format, format_header_comment(result, file.name, target.zone_class)
+            ),
+            output,
+        )
+    raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
 
 
 def _read_api(
-    choice: Choice, kubeconfig: Path | None, context: str | None, read_objects: ReadObjects
+    options: ExportOptions, kubeconfig: Path | None, context: str | None, read_objects: ReadObjects
 ) -> Sequence[Manifest]:
-    if choice.zone_name is None:
+    if options.zone_name is None:
         raise typer.BadParameter("give the files of the manifests, or --zone to read from the API", param_hint="FILE")
-    return read_objects(ZoneQuery(choice.zone_name, choice.namespace, kubeconfig, context))
+    return read_objects(ZoneQuery(options.zone_name, options.namespace, kubeconfig, context))
 
 
 def _write(text: str, output: Path | None) -> None:
@@ -143,10 +211,10 @@ def _write(text: str, output: Path | None) -> None:
 
 
 @contextmanager
-def _refusals() -> Iterator[None]:
+def _exit_on_error() -> Iterator[None]:
     """Turn refusals into a line on standard error and their exit code."""
     try:
         yield
-    except (ZoneFileError, ImportRefusedError, ManifestError, ExportRefusedError) as error:
+    except (ZoneFileError, ZoneImportError, ManifestError, ZoneExportError) as error:
         typer.echo(f"error: {error}", err=True)
-        raise typer.Exit(EXIT_REFUSED) from error
+        raise typer.Exit(EXIT_ERROR) from error

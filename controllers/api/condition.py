@@ -1,20 +1,27 @@
 """Conditions as the Kubernetes API conventions define them, and how a list of them changes.
 
 Owns `lastTransitionTime`: it moves only when the status does.
+
+Every condition reason of the core kinds, and which status each may stand with.
+
+The tables are the contract that status admission and the documentation check against.
+
+What composition says of one claim.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import Annotated, Any, Final
 
 from pydantic import Field
 
-from kube.object import ObjectMeta
+from kube.objects import ObjectMeta
 from zonemodel.model import Model
 
-MESSAGE_LIMIT = 2048
+MAX_MESSAGE_CHARS = 2048
 
 
 class ConditionStatus(StrEnum):
@@ -46,7 +53,7 @@ class Condition(Model):
     reason: Annotated[str, Field(description="Why, as one CamelCase word for programs.")]
     message: Annotated[str, Field(max_length=32768, description="Why, as a sentence for people.")] = ""
 
-    def says_the_same_as(self, other: Condition) -> bool:
+    def equals_ignoring_time(self, other: Condition) -> bool:
         """True when both differ in nothing but the transition time."""
         return self.model_copy(update={"last_transition_time": other.last_transition_time}) == other
 
@@ -60,53 +67,229 @@ Conditions = Annotated[
 ]
 
 
-def find_condition(conditions: Iterable[Condition], kind: ConditionType | str) -> Condition | None:
+def find_condition(conditions: Iterable[Condition], condition_type: ConditionType | str) -> Condition | None:
     """Return the condition of a type, or None."""
-    return next((each for each in conditions if each.type == kind), None)
+    return next((condition for condition in conditions if condition.type == condition_type), None)
 
 
-def merge_conditions(current: Iterable[Condition], wanted: Iterable[Condition], now: str) -> tuple[Condition, ...]:
+def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition], now: str) -> tuple[Condition, ...]:
     """Return `current` with `wanted` in place of its types, sorted by type.
 
     `now` (RFC 3339) becomes the transition time of each condition whose status changed; one that says the same stays as it is.
     """
-    merged = {each.type: each for each in current}
-    for each in wanted:
-        old = merged.get(each.type)
-        changed = old is None or old.status != each.status
+    merged = {condition.type: condition for condition in current}
+    for condition in desired:
+        old = merged.get(condition.type)
+        changed = old is None or old.status != condition.status
         time = now if changed or old is None else old.last_transition_time
-        merged[each.type] = each.model_copy(update={"last_transition_time": time})
+        merged[condition.type] = condition.model_copy(update={"last_transition_time": time})
     return tuple(merged[name] for name in sorted(merged))
 
 
-def _without_times(document: Any) -> Any:
+def _strip_transition_times(document: Any) -> Any:
     """Return a status as JSON without the times of its conditions: what it says, whenever it was said."""
     if isinstance(document, Mapping):
-        return {name: _without_times(each) for name, each in document.items() if name != "lastTransitionTime"}
+        return {name: _strip_transition_times(item) for name, item in document.items() if name != "lastTransitionTime"}
     if isinstance(document, list | tuple):
-        return [_without_times(each) for each in document]
+        return [_strip_transition_times(item) for item in document]
     return document
 
 
-def status_ground(of: ObjectMeta, provider: ObjectMeta | None, *statuses: Model) -> object:
+def status_cache_key(meta: ObjectMeta, provider: ObjectMeta | None, *statuses: Model) -> object:
     """Return what a status write and its refusal depend on, as a value that can be compared.
 
     The object, the Provider that tells what may stand there, and what the statuses say, whenever it was said.
     """
-    judge = (provider.uid, provider.generation) if provider is not None else None
-    return of.uid, of.generation, judge, *(_without_times(each.dump()) for each in statuses)
+    provider_revision = (provider.uid, provider.generation) if provider is not None else None
+    return (
+        meta.uid,
+        meta.generation,
+        provider_revision,
+        *(_strip_transition_times(statuse.dump()) for statuse in statuses),
+    )
 
 
 def changed_conditions(old: Iterable[Condition], new: Iterable[Condition]) -> list[Condition]:
     """Return the conditions of `new` whose status or reason differs from the one in `old`."""
-    before = {each.type: each for each in old}
+    before = {condition.type: condition for condition in old}
     return [
-        each
-        for each in new
-        if each.type not in before or (before[each.type].status, before[each.type].reason) != (each.status, each.reason)
+        condition
+        for condition in new
+        if condition.type not in before
+        or (before[condition.type].status, before[condition.type].reason) != (condition.status, condition.reason)
     ]
 
 
-def headline(condition: Condition) -> str:
+def summarize_condition(condition: Condition) -> str:
     """Return the condition's message, or what it says in one short sentence when it has none."""
     return condition.message or f"{condition.type} is {condition.status}."
+
+
+class Reason(StrEnum):
+    """A condition reason; the name is the word that stands in the condition."""
+
+    ACCEPTED = "Accepted"
+    PROGRAMMED = "Programmed"
+    RECONCILING = "Reconciling"
+    RECONCILE_ERROR = "ReconcileError"
+    DENIED_BY_POLICY = "DeniedByPolicy"
+    INVALID_ADOPTION = "InvalidAdoption"
+    INVALID_IDENTITY_REF = "InvalidIdentityRef"
+    INVALID_PARAMETERS = "InvalidParameters"
+    INVALID_PROVIDER = "InvalidProvider"
+    INVALID_PROVIDER_PAYLOAD = "InvalidProviderPayload"
+    INVALID_ZONE_CLASS_REF = "InvalidZoneClassRef"
+    INVALID_ZONE_REF = "InvalidZoneRef"
+    MANAGED_RESOURCE_MISMATCH = "ManagedResourceMismatch"
+    NOT_ALLOWED_BY_ZONE = "NotAllowedByZone"
+    NOT_ALLOWED_BY_ZONE_CLASS = "NotAllowedByZoneClass"
+    PROVIDER_CONVERSION_FAILED = "ProviderConversionFailed"
+    PROVIDER_MISMATCH = "ProviderMismatch"
+    RECORD_SET_CONFLICT = "RecordSetConflict"
+    ZONE_CLASS_NOT_ACCEPTED = "ZoneClassNotAccepted"
+    ZONE_NOT_ACCEPTED = "ZoneNotAccepted"
+    IDENTITY_NOT_RESOLVED = "IdentityNotResolved"
+    OWNER_STATE_NOT_RESOLVED = "OwnerStateNotResolved"
+    PROVIDER_CONVERSION_UNAVAILABLE = "ProviderConversionUnavailable"
+    PROVIDER_STORAGE_VERSION_NOT_RESOLVED = "ProviderStorageVersionNotResolved"
+    ZONE_CLASS_NOT_RESOLVED = "ZoneClassNotResolved"
+    ZONE_NOT_RESOLVED = "ZoneNotResolved"
+    EXTERNAL_RESOURCE_MISMATCH = "ExternalResourceMismatch"
+    EXTERNAL_RESOURCE_NOT_FOUND = "ExternalResourceNotFound"
+    PROVIDER_ACCESS_DENIED = "ProviderAccessDenied"
+    PROVIDER_CHANGE_DEFERRED = "ProviderChangeDeferred"
+    PROVIDER_CHANGE_PENDING = "ProviderChangePending"
+    PROVIDER_CONFLICT = "ProviderConflict"
+    PROVIDER_IDENTITY_NOT_READY = "ProviderIdentityNotReady"
+    PROVIDER_INVALID_REQUEST = "ProviderInvalidRequest"
+    PROVIDER_UNAVAILABLE = "ProviderUnavailable"
+
+
+_A, _P = ConditionType.ACCEPTED, ConditionType.PROGRAMMED
+_T, _F, _U = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN
+R = Reason
+
+_PROGRAMMED_FALSE: Final = frozenset(
+    {
+        R.PROVIDER_CHANGE_PENDING,
+        R.PROVIDER_IDENTITY_NOT_READY,
+        R.EXTERNAL_RESOURCE_NOT_FOUND,
+        R.EXTERNAL_RESOURCE_MISMATCH,
+        R.PROVIDER_CONFLICT,
+        R.PROVIDER_ACCESS_DENIED,
+        R.PROVIDER_INVALID_REQUEST,
+        R.PROVIDER_UNAVAILABLE,
+        R.RECONCILE_ERROR,
+    }
+)
+_PROGRAMMED_UNKNOWN: Final = frozenset(
+    {R.RECONCILING, R.PROVIDER_CHANGE_PENDING, R.PROVIDER_UNAVAILABLE, R.RECONCILE_ERROR}
+)
+
+ZONE_CLASS_REASONS: Final = {
+    (_A, _T): frozenset({R.ACCEPTED}),
+    (_A, _F): frozenset({R.INVALID_PROVIDER, R.INVALID_IDENTITY_REF, R.INVALID_PARAMETERS, R.DENIED_BY_POLICY}),
+    (_A, _U): frozenset({R.IDENTITY_NOT_RESOLVED, R.PROVIDER_STORAGE_VERSION_NOT_RESOLVED, R.RECONCILE_ERROR}),
+}
+
+ZONE_REASONS: Final = {
+    (_A, _T): frozenset({R.ACCEPTED}),
+    (_A, _F): frozenset(
+        {
+            R.INVALID_ZONE_CLASS_REF,
+            R.NOT_ALLOWED_BY_ZONE_CLASS,
+            R.ZONE_CLASS_NOT_ACCEPTED,
+            R.INVALID_IDENTITY_REF,
+            R.INVALID_PROVIDER,
+            R.PROVIDER_MISMATCH,
+            R.INVALID_PROVIDER_PAYLOAD,
+            R.PROVIDER_CONVERSION_FAILED,
+            R.INVALID_ADOPTION,
+            R.MANAGED_RESOURCE_MISMATCH,
+            R.DENIED_BY_POLICY,
+        }
+    ),
+    (_A, _U): frozenset(
+        {
+            R.RECONCILING,
+            R.ZONE_CLASS_NOT_RESOLVED,
+            R.IDENTITY_NOT_RESOLVED,
+            R.PROVIDER_STORAGE_VERSION_NOT_RESOLVED,
+            R.PROVIDER_CONVERSION_UNAVAILABLE,
+            R.OWNER_STATE_NOT_RESOLVED,
+            R.RECONCILE_ERROR,
+        }
+    ),
+    (_P, _T): frozenset({R.PROGRAMMED}),
+    (_P, _F): _PROGRAMMED_FALSE,
+    (_P, _U): _PROGRAMMED_UNKNOWN,
+}
+
+RECORD_SET_REASONS: Final = {
+    (_A, _T): frozenset({R.ACCEPTED}),
+    (_A, _F): frozenset(
+        {
+            R.INVALID_ZONE_REF,
+            R.INVALID_PROVIDER,
+            R.PROVIDER_MISMATCH,
+            R.INVALID_IDENTITY_REF,
+            R.INVALID_PROVIDER_PAYLOAD,
+            R.PROVIDER_CONVERSION_FAILED,
+            R.NOT_ALLOWED_BY_ZONE,
+            R.ZONE_NOT_ACCEPTED,
+            R.RECORD_SET_CONFLICT,
+            R.INVALID_ADOPTION,
+            R.MANAGED_RESOURCE_MISMATCH,
+            R.DENIED_BY_POLICY,
+        }
+    ),
+    (_A, _U): frozenset(
+        {
+            R.RECONCILING,
+            R.ZONE_NOT_RESOLVED,
+            R.ZONE_CLASS_NOT_RESOLVED,
+            R.IDENTITY_NOT_RESOLVED,
+            R.PROVIDER_STORAGE_VERSION_NOT_RESOLVED,
+            R.PROVIDER_CONVERSION_UNAVAILABLE,
+            R.OWNER_STATE_NOT_RESOLVED,
+            R.RECONCILE_ERROR,
+        }
+    ),
+    (_P, _T): frozenset({R.PROGRAMMED}),
+    (_P, _F): _PROGRAMMED_FALSE | {R.PROVIDER_CHANGE_DEFERRED},
+    (_P, _U): _PROGRAMMED_UNKNOWN | {R.PROVIDER_CHANGE_DEFERRED},
+}
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionResult:
+    """Status, reason and message of a claim's Accepted condition as far as core alone can tell.
+
+    True hands the question on to the provider's own judgement.
+    """
+
+    status: ConditionStatus
+    reason: Reason
+    message: str = ""
+
+    @property
+    def accepted(self) -> bool:
+        return self.status is ConditionStatus.TRUE
+
+
+ACCEPTED: Final = ConditionResult(ConditionStatus.TRUE, Reason.ACCEPTED)
+
+
+def condition_false(reason: Reason, message: str) -> ConditionResult:
+    """Enough is known to say no."""
+    return ConditionResult(ConditionStatus.FALSE, reason, _truncate_message(message))
+
+
+def condition_unknown(reason: Reason, message: str) -> ConditionResult:
+    """Something has to be there before anything can be said."""
+    return ConditionResult(ConditionStatus.UNKNOWN, reason, _truncate_message(message))
+
+
+def _truncate_message(message: str) -> str:
+    """Cut a message to what a condition takes: one that is refused would take the whole status with it."""
+    return message if len(message) <= MAX_MESSAGE_CHARS else f"{message[: MAX_MESSAGE_CHARS - 1]}…"

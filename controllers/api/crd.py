@@ -13,9 +13,11 @@ from typing import Any
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import ProviderSpec
 from controllers.api.record_set import RecordSetSpec, RecordSetStatus
-from controllers.api.record_withdrawal import RECORD_WITHDRAWALS, RecordWithdrawalSpec, RecordWithdrawalStatus
-from controllers.api.record_withdrawal_waiver import (
+from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
+    RECORD_WITHDRAWALS,
+    RecordWithdrawalSpec,
+    RecordWithdrawalStatus,
     RecordWithdrawalWaiverSpec,
     RecordWithdrawalWaiverStatus,
 )
@@ -23,12 +25,12 @@ from controllers.api.schema import structural_schema
 from controllers.api.zone import ZoneSpec, ZoneStatus
 from controllers.api.zone_class import ZoneClassSpec, ZoneClassStatus
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 from zonemodel.model import Model
 
 
 @dataclass(frozen=True, slots=True)
-class Column:
+class PrinterColumn:
     """One printer column; `wide` columns show with -o wide only."""
 
     name: str
@@ -38,7 +40,7 @@ class Column:
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class KindDefinition:
     """One kind: what its definition says beyond its types.
 
     `strict` kinds carry every constraint in their schema; claims do not, so that admission can name all faults at once.
@@ -49,111 +51,115 @@ class Kind:
     description: str
     spec: type[Model]
     status: type[Model] | None
-    columns: tuple[Column, ...]
+    columns: tuple[PrinterColumn, ...]
     short_names: tuple[str, ...] = ()
     categories: tuple[str, ...] = ("dns",)
     strict: bool = True
     immutable: tuple[str, ...] = ()
 
 
-def condition_column(kind: str) -> Column:
+def condition_column(kind: str) -> PrinterColumn:
     """Return the column with the status of a condition."""
-    return Column(kind, f'.status.conditions[?(@.type=="{kind}")].status')
+    return PrinterColumn(kind, f'.status.conditions[?(@.type=="{kind}")].status')
 
 
 ACCEPTED, PROGRAMMED = condition_column("Accepted"), condition_column("Programmed")
 # Of several the API prints the first: why a claim that is not even accepted is not, else why it is not programmed. Empty when all is well.
 NOT_TRUE = '.status.conditions[?(@.status!="True")]'
-AGE = Column("Age", ".metadata.creationTimestamp", "date")
-STANDING = (Column("Reason", f"{NOT_TRUE}.reason"), AGE, Column("Message", f"{NOT_TRUE}.message", wide=True))
-PROVIDER = Column("Provider", ".spec.provider.name")
+AGE = PrinterColumn("Age", ".metadata.creationTimestamp", "date")
+STATUS_COLUMNS = (
+    PrinterColumn("Reason", f"{NOT_TRUE}.reason"),
+    AGE,
+    PrinterColumn("Message", f"{NOT_TRUE}.message", wide=True),
+)
+PROVIDER = PrinterColumn("Provider", ".spec.provider.name")
 
 KINDS = (
-    Kind(
+    KindDefinition(
         PROVIDERS,
         "Contract of a DNS provider: its versions, payload schemas and rules.",
         ProviderSpec,
         None,
-        (Column("Display", ".spec.display.name"), Column("Versions", ".spec.versions[*].name"), AGE),
+        (PrinterColumn("Display", ".spec.display.name"), PrinterColumn("Versions", ".spec.versions[*].name"), AGE),
     ),
-    Kind(
+    KindDefinition(
         ZONE_CLASSES,
         "How the zones of a kind are provided, and from which namespaces they may be claimed.",
         ZoneClassSpec,
         ZoneClassStatus,
-        (PROVIDER, Column("Controller", ".spec.controllerName", wide=True), ACCEPTED, *STANDING),
+        (PROVIDER, PrinterColumn("Controller", ".spec.controllerName", wide=True), ACCEPTED, *STATUS_COLUMNS),
         strict=False,
         immutable=("provider", "controllerName"),
     ),
-    Kind(
+    KindDefinition(
         ZONES,
         "Claim to a DNS zone.",
         ZoneSpec,
         ZoneStatus,
-        (Column("Domain", ".spec.domainName"), PROVIDER, ACCEPTED, PROGRAMMED, *STANDING),
+        (PrinterColumn("Domain", ".spec.domainName"), PROVIDER, ACCEPTED, PROGRAMMED, *STATUS_COLUMNS),
         strict=False,
         immutable=("domainName", "zoneClassRef", "provider"),
     ),
-    Kind(
+    KindDefinition(
         RECORD_SETS,
         "Claim to the records of one name and type in a zone.",
         RecordSetSpec,
         RecordSetStatus,
         (
-            Column("Zone", ".spec.zoneRef.name"),
-            Column("Type", ".spec.type"),
-            Column("Name", ".spec.name"),
+            PrinterColumn("Zone", ".spec.zoneRef.name"),
+            PrinterColumn("Type", ".spec.type"),
+            PrinterColumn("Name", ".spec.name"),
             ACCEPTED,
             PROGRAMMED,
-            *STANDING,
+            *STATUS_COLUMNS,
         ),
         short_names=("rrset",),
         strict=False,
         immutable=("zoneRef", "provider", "type", "name"),
     ),
-    Kind(
+    KindDefinition(
         ZONE_UNITS,
         "Ledger of one zone: what the provider has to make true and what it made of it. Written by controllers only.",
         ZoneUnitSpec,
         ZoneUnitStatus,
         (
-            Column("Domain", ".spec.zone.domainName"),
-            Column("Provider", ".spec.provider.name"),
-            Column("Part", ".spec.part", "integer"),
+            PrinterColumn("Domain", ".spec.zone.domainName"),
+            PrinterColumn("Provider", ".spec.provider.name"),
+            PrinterColumn("Part", ".spec.part", "integer"),
             PROGRAMMED,
-            *STANDING,
+            *STATUS_COLUMNS,
         ),
         immutable=("zone.ref", "zone.domainName", "zone.zoneClassRef", "provider.name", "part"),
     ),
-    Kind(
+    KindDefinition(
         RECORD_WITHDRAWALS,
         "Claim that a name must no longer point at an address; ready once that has been observed.",
         RecordWithdrawalSpec,
         RecordWithdrawalStatus,
         (
-            Column("Zone", ".spec.zoneRef.name"),
-            Column("Name", ".spec.name"),
-            Column("Address", ".spec.address"),
+            PrinterColumn("Zone", ".spec.zoneRef.name"),
+            PrinterColumn("Name", ".spec.name"),
+            PrinterColumn("Address", ".spec.address"),
             ACCEPTED,
             condition_column("Withdrawn"),
             condition_column("Ready"),
-            *STANDING,
+            *STATUS_COLUMNS,
         ),
         short_names=("rwd",),
         strict=False,
         immutable=("zoneRef", "provider", "name", "address"),
     ),
-    Kind(
+    KindDefinition(
         RECORD_WITHDRAWAL_WAIVERS,
         "Operator's written word that an address may be released before its withdrawal is proven.",
         RecordWithdrawalWaiverSpec,
         RecordWithdrawalWaiverStatus,
         (
-            Column("Claim", ".spec.claimRef.name"),
-            Column("Address", ".spec.address"),
-            Column("Why", ".spec.reason", wide=True),
+            PrinterColumn("Claim", ".spec.claimRef.name"),
+            PrinterColumn("Address", ".spec.address"),
+            PrinterColumn("Why", ".spec.reason", wide=True),
             ACCEPTED,
-            *STANDING,
+            *STATUS_COLUMNS,
         ),
         short_names=("rww",),
         strict=False,
@@ -164,10 +170,10 @@ KINDS = (
 
 def custom_resource_definitions() -> Iterator[dict[str, Any]]:
     """Yield the CustomResourceDefinition of every core kind, as apiextensions.k8s.io/v1 objects."""
-    return (definition_of(kind) for kind in KINDS)
+    return (build_crd(kind) for kind in KINDS)
 
 
-def definition_of(kind: Kind) -> dict[str, Any]:
+def build_crd(kind: KindDefinition) -> dict[str, Any]:
     """Return the CustomResourceDefinition of a kind."""
     ref = kind.ref
     names: dict[str, Any] = {
@@ -202,7 +208,7 @@ def definition_of(kind: Kind) -> dict[str, Any]:
     }
 
 
-def _root_schema(kind: Kind) -> dict[str, Any]:
+def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     spec = structural_schema(kind.spec, strict=kind.strict)
     spec["description"] = f"What the {kind.ref.kind} says."
     for path in kind.immutable:
@@ -231,7 +237,7 @@ def _make_immutable(schema: dict[str, Any], path: list[str]) -> None:
         )
 
 
-def _printer_column(column: Column) -> dict[str, Any]:
+def _printer_column(column: PrinterColumn) -> dict[str, Any]:
     out: dict[str, Any] = {"name": column.name, "type": column.type, "jsonPath": column.path}
     if column.wide:
         out["priority"] = 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 from zonemodel.hosted_zone import GROUP as HOSTED_GROUP
 from zonemodel.hosted_zone import KIND as HOSTED_KIND
 from zonemodel.hosted_zone import PLURAL as HOSTED_PLURAL

@@ -10,76 +10,76 @@ from typing import Any
 
 from zonemodel.model import Model
 
-Operation = dict[str, Any]
+PatchOperation = dict[str, Any]
 
 
-def guard(resource_version: str) -> Operation:
+def resource_version_precondition(resource_version: str) -> PatchOperation:
     """Return the operation that makes the API server answer Conflict when the object has moved on."""
     return {"op": "replace", "path": "/metadata/resourceVersion", "value": resource_version}
 
 
-def replacement(value: Model) -> dict[str, Any]:
+def replacing_merge_patch(value: Model) -> dict[str, Any]:
     """Return a merge patch (RFC 7386) that leaves nothing of what stood there in the fields of this type.
 
     A merge keeps what a patch leaves out: a field that is not there any more has to be named.
     """
-    gone = dict.fromkeys(info.alias or name for name, info in type(value).model_fields.items())
-    return {**gone, **value.dump()}
+    nulls = dict.fromkeys(info.alias or name for name, info in type(value).model_fields.items())
+    return {**nulls, **value.dump()}
 
 
-def diff(old: Model, new: Model, path: str) -> list[Operation]:
+def diff(old: Model, new: Model, path: str) -> list[PatchOperation]:
     """Return the operations that turn `old` at the JSON pointer `path` into `new`; both are of one type."""
-    return list(_fields(old, new, path))
+    return list(_diff_fields(old, new, path))
 
 
-def _fields(old: Model, new: Model, path: str) -> Iterator[Operation]:
+def _diff_fields(old: Model, new: Model, path: str) -> Iterator[PatchOperation]:
     for name, info in type(new).model_fields.items():
         before, after = getattr(old, name), getattr(new, name)
         if before == after:
             continue
-        at = f"{path}/{_escaped(info.alias or name)}"
+        pointer = f"{path}/{_escape_pointer(info.alias or name)}"
         if after is None:
-            yield {"op": "remove", "path": at}
+            yield {"op": "remove", "path": pointer}
         elif isinstance(before, Model) and isinstance(after, Model):
-            yield from _fields(before, after, at)
+            yield from _diff_fields(before, after, pointer)
         elif before and isinstance(after, tuple) and isinstance(before, tuple):
-            yield from _items(before, after, at)
+            yield from _diff_items(before, after, pointer)
         else:
             # `add` also replaces a member (RFC 6902 section 4.1) and does not mind when it was left out.
-            yield {"op": "add", "path": at, "value": _dumped(after)}
+            yield {"op": "add", "path": pointer, "value": _to_json(after)}
 
 
-def _items(old: Sequence[Any], new: Sequence[Any], path: str) -> Iterator[Operation]:
+def _diff_items(old: Sequence[Any], new: Sequence[Any], path: str) -> Iterator[PatchOperation]:
     """Lists are edited between their common beginning and end; from the back, so that positions stay what they are."""
-    start = _common(old, new)
-    end = _common(old[start:][::-1], new[start:][::-1])
+    start = _common_prefix_length(old, new)
+    end = _common_prefix_length(old[start:][::-1], new[start:][::-1])
     before, after = old[start : len(old) - end], new[start : len(new) - end]
-    both = min(len(before), len(after))
-    for offset in range(len(before) - 1, both - 1, -1):
+    overlap = min(len(before), len(after))
+    for offset in range(len(before) - 1, overlap - 1, -1):
         yield {"op": "remove", "path": f"{path}/{start + offset}"}
-    for offset in range(both):
+    for offset in range(overlap):
         if before[offset] != after[offset]:
-            yield {"op": "replace", "path": f"{path}/{start + offset}", "value": _dumped(after[offset])}
-    for offset in range(both, len(after)):
-        yield {"op": "add", "path": f"{path}/{start + offset}", "value": _dumped(after[offset])}
+            yield {"op": "replace", "path": f"{path}/{start + offset}", "value": _to_json(after[offset])}
+    for offset in range(overlap, len(after)):
+        yield {"op": "add", "path": f"{path}/{start + offset}", "value": _to_json(after[offset])}
 
 
-def _common(one: Sequence[Any], other: Sequence[Any]) -> int:
+def _common_prefix_length(first: Sequence[Any], other: Sequence[Any]) -> int:
     count = 0
-    for left, right in zip(one, other, strict=False):
-        if left is not right and left != right:
+    for remaining, right in zip(first, other, strict=False):
+        if remaining is not right and remaining != right:
             break
         count += 1
     return count
 
 
-def _dumped(value: Any) -> Any:
+def _to_json(value: Any) -> Any:
     if isinstance(value, Model):
         return value.dump()
     if isinstance(value, tuple):
-        return [_dumped(each) for each in value]
+        return [_to_json(item) for item in value]
     return value
 
 
-def _escaped(member: str) -> str:
+def _escape_pointer(member: str) -> str:
     return member.replace("~", "~0").replace("/", "~1")

@@ -1,4 +1,7 @@
-"""`Provider`: the contract of a DNS provider, installed with the product and reconciled by nobody."""
+"""`Provider`: the contract of a DNS provider, installed with the product and reconciled by nobody.
+
+Provider objects as a provider of this repository declares them, made from the types that its controllers parse with.
+"""
 
 from __future__ import annotations
 
@@ -7,14 +10,16 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
-from controllers.api.object import ApiObject, parser
+from controllers.api.group import PROVIDERS
+from controllers.api.meta import ApiObject, make_parser
+from controllers.api.schema import structural_schema
 from zonemodel.model import Model
 from zonemodel.record import RecordType
 
 ATOMIC = {"x-kubernetes-list-type": "atomic"}
 
 
-def _by_name() -> dict[str, Any]:
+def _list_map_by_name() -> dict[str, Any]:
     return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
 
 
@@ -40,7 +45,7 @@ class IdentityResource(Model):
     scope: Annotated[str, Field(description="Namespaced: identities live beside their ZoneClasses.")] = "Namespaced"
 
 
-class Identity(Model):
+class ProviderIdentity(Model):
     """That the provider needs an identity."""
 
     resource: Annotated[IdentityResource, Field(description="The kind that holds the identity.")]
@@ -55,14 +60,14 @@ class PayloadSchema(Model):
     ]
 
 
-class Rule(Model):
+class ValidationRule(Model):
     """One CEL rule over `self`."""
 
     rule: Annotated[str, Field(description="CEL expression of type bool that must be true.")]
     message: Annotated[str | None, Field(description="What to tell the user when it is false.")] = None
 
 
-class Toggle(Model):
+class ValidationToggle(Model):
     """A core validation that the provider switches off."""
 
     name: Annotated[str, Field(description="Name of the validation.")]
@@ -120,7 +125,7 @@ class KindContract(Model):
     """What a version may say of any kind."""
 
     validation_rules: Annotated[
-        tuple[Rule, ...], Field(description="CEL rules over the object.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...], Field(description="CEL rules over the object.", json_schema_extra=ATOMIC)
     ] = ()
     conversion: Annotated[Conversion | None, Field(description="Conversion of the payload to the storage version.")] = (
         None
@@ -177,7 +182,7 @@ class RecordSetContract(ClaimContract):
     ]
     schemas: Annotated[RecordSetSchemas, Field(description="Payload schemas.")] = RecordSetSchemas()
     disable_validations: Annotated[
-        tuple[Toggle, ...],
+        tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider switches off.", json_schema_extra=ATOMIC),
     ] = ()
 
@@ -186,11 +191,11 @@ class ZoneUnitContract(Model):
     """What the version says of record sets that share an owner name."""
 
     disable_validations: Annotated[
-        tuple[Toggle, ...],
+        tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider switches off.", json_schema_extra=ATOMIC),
     ] = ()
     validation_rules: Annotated[
-        tuple[Rule, ...], Field(description="CEL rules over pairs of record sets.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...], Field(description="CEL rules over pairs of record sets.", json_schema_extra=ATOMIC)
     ] = ()
 
 
@@ -213,9 +218,9 @@ class ProviderVersion(Model):
     served: Annotated[bool, Field(description="Whether claims may name the version.")]
     storage: Annotated[bool, Field(description="Whether ledgers are written in the version; exactly one version is.")]
     deprecated: Annotated[bool, Field(description="Whether new claims should name another version.")] = False
-    identity: Annotated[Identity | None, Field(description="Identity kind; absent when the provider needs none.")] = (
-        None
-    )
+    identity: Annotated[
+        ProviderIdentity | None, Field(description="Identity kind; absent when the provider needs none.")
+    ] = None
     zone_class: Annotated[ZoneClassContract, Field(description="Contract for ZoneClasses.")] = ZoneClassContract()
     zone: Annotated[ZoneContract, Field(description="Contract for Zones.")] = ZoneContract()
     record_set: Annotated[RecordSetContract, Field(description="Contract for RecordSets.")]
@@ -232,13 +237,34 @@ class ProviderSpec(Model):
 
     display: Annotated[Display, Field(description="How tools show the provider.")]
     versions: Annotated[
-        tuple[ProviderVersion, ...], Field(description="Versions of the contract.", json_schema_extra=_by_name())
+        tuple[ProviderVersion, ...],
+        Field(description="Versions of the contract.", json_schema_extra=_list_map_by_name()),
     ]
 
 
-class NoStatus(Model):
+class EmptyProviderStatus(Model):
     """Providers have no status."""
 
 
-Provider = ApiObject[ProviderSpec, NoStatus]
-parse_provider = parser(ProviderSpec, NoStatus)
+Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
+parse_provider = make_parser(ProviderSpec, EmptyProviderStatus)
+
+
+def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
+    """Return the API JSON of a Provider."""
+    return {
+        "apiVersion": PROVIDERS.api_version,
+        "kind": PROVIDERS.kind,
+        "metadata": {"name": name},
+        "spec": spec.model_dump(mode="json", by_alias=True, exclude_none=True, exclude_defaults=True),
+    }
+
+
+def payload_schema(model: type[Model], description: str) -> PayloadSchema:
+    """Return the schema of a payload, with every bound that the type has."""
+    return PayloadSchema(open_apiv3_schema={**structural_schema(model, strict=True), "description": description})
+
+
+def empty_payload_schema(description: str) -> PayloadSchema:
+    """Return the schema of a payload that has no field."""
+    return PayloadSchema(open_apiv3_schema={"type": "object", "description": description, "properties": {}})

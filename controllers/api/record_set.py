@@ -10,20 +10,19 @@ from typing import Annotated, Any, Final
 from pydantic import Field, PrivateAttr, ValidationError
 
 from controllers.api.condition import Conditions
-from controllers.api.object import ApiObject, parser
-from controllers.api.reference import FullRef, NamespacedRef, ProviderRef
+from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import Model
-from zonemodel.record import TTL_MAX_S, RecordBodies, RecordType
+from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
 
 
 @dataclass(frozen=True, slots=True)
-class Unreadable:
+class InvalidField:
     """A field of a spec that was left out since it holds what its type cannot; `path` is below the spec, `found` the JSON value."""
 
     path: str
-    found: Any
-    why: str
+    value: Any
+    message: str
 
     @property
     def field(self) -> str:
@@ -43,7 +42,7 @@ class RecordSetSpec(RecordBodies):
     name: Annotated[
         str, Field(description="Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.")
     ]
-    ttl: Annotated[int | None, Field(ge=1, le=TTL_MAX_S, description="Time to live in seconds.")] = None
+    ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None
     options: Annotated[
         dict[str, Any] | None, Field(description="Settings of the provider; their schema stands in the Provider.")
     ] = None
@@ -51,12 +50,12 @@ class RecordSetSpec(RecordBodies):
         dict[str, Any] | None,
         Field(description="Existing records of the provider to take over; its schema stands in the Provider."),
     ] = None
-    _unreadable: tuple[Unreadable, ...] = PrivateAttr(default=())
+    _invalid_fields: tuple[InvalidField, ...] = PrivateAttr(default=())
 
     @property
-    def unreadable(self) -> tuple[Unreadable, ...]:
+    def invalid_fields(self) -> tuple[InvalidField, ...]:
         """What was left out when the claim was parsed."""
-        return self._unreadable
+        return self._invalid_fields
 
 
 class RecordSetZoneStatus(Model):
@@ -77,10 +76,10 @@ class RecordSetStatus(Model):
 
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
-_parse_strictly = parser(RecordSetSpec, RecordSetStatus)
-NAMED_LIMIT: Final = 50
+_parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
+MAX_ERRORS_PER_FIELD: Final = 50
 """So many faults of a field are kept: somebody may have made thousands, and a condition has no room for them."""
-_LEFT_OUT: Final = frozenset({"ttl", *(each.field for each in RecordType)})
+_LENIENT_FIELDS: Final = frozenset({"ttl", *(item.field for item in RecordType)})
 
 
 def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
@@ -90,31 +89,33 @@ def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
     refused, and to be deleted: a Provider may take such a body at admission, and claims come around admission.
     """
     try:
-        return _parse_strictly(obj)
+        return _parse_strict(obj)
     except ValidationError as error:
-        faults = [_unreadable(each["loc"], each["input"], each["msg"]) for each in error.errors(include_url=False)]
+        errors = [
+            _to_invalid_field(item["loc"], item["input"], item["msg"]) for item in error.errors(include_url=False)
+        ]
         spec = obj.get("spec") or {}
-        if not all(fault.field in _LEFT_OUT and fault.field in spec for fault in faults):
+        if not all(field_error.field in _LENIENT_FIELDS and field_error.field in spec for field_error in errors):
             raise
-        left = {fault.field for fault in faults}
-        found = _parse_strictly({**obj, "spec": {name: each for name, each in spec.items() if name not in left}})
-        found.spec._unreadable = tuple(_named(faults))
-        return found
+        dropped = {field_error.field for field_error in errors}
+        record_set = _parse_strict({**obj, "spec": {name: item for name, item in spec.items() if name not in dropped}})
+        record_set.spec._invalid_fields = tuple(_select_reported(errors))
+        return record_set
 
 
-def _named(faults: Sequence[Unreadable]) -> Iterator[Unreadable]:
+def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:
     """Yield what is to be told: the first faults of each field, without lists of which items are at fault, which are told to be short
     of them, too.
     """
-    lists = {fault.path[:at] for fault in faults for at, character in enumerate(fault.path) if character == "["}
-    told: Counter[str] = Counter()
-    for fault in faults:
-        if fault.path not in lists and told[fault.field] < NAMED_LIMIT:
-            told[fault.field] += 1
-            yield fault
+    lists = {error.path[:at] for error in errors for at, character in enumerate(error.path) if character == "["}
+    reported: Counter[str] = Counter()
+    for error in errors:
+        if error.path not in lists and reported[error.field] < MAX_ERRORS_PER_FIELD:
+            reported[error.field] += 1
+            yield error
 
 
-def _unreadable(place: tuple[int | str, ...], found: Any, why: str) -> Unreadable:
-    path = "".join(f"[{each}]" if isinstance(each, int) else f".{each}" for each in place)
-    words = why.replace("Tuple", "List")
-    return Unreadable(path.lstrip("."), found, f"{words[:1].lower()}{words[1:]}")
+def _to_invalid_field(location: tuple[int | str, ...], value: Any, message: str) -> InvalidField:
+    path = "".join(f"[{item}]" if isinstance(item, int) else f".{item}" for item in location)
+    text = message.replace("Tuple", "List")
+    return InvalidField(path.lstrip("."), value, f"{text[:1].lower()}{text[1:]}")

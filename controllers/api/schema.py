@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from zonemodel.model import Model
 
-_KEPT: Final = (
+_COPIED_KEYWORDS: Final = (
     "type",
     "format",
     "description",
@@ -27,7 +27,7 @@ _KEPT: Final = (
     "maxItems",
     "required",
 )
-_JUDGED_AT_ADMISSION: Final = (
+_WEBHOOK_ENFORCED_KEYWORDS: Final = (
     "enum",
     "minimum",
     "maximum",
@@ -57,9 +57,9 @@ def _json_schema(model: type[Model]) -> str:
 
 def _translate(node: Mapping[str, Any], defs: Mapping[str, Any], strict: bool) -> dict[str, Any]:
     merged = _resolve(node, defs)
-    out: dict[str, Any] = {key: merged[key] for key in _KEPT if key in merged}
+    out: dict[str, Any] = {key: merged[key] for key in _COPIED_KEYWORDS if key in merged}
     out.update({key: value for key, value in merged.items() if key.startswith("x-kubernetes-")})
-    if _defaulted_by_code(merged):
+    if _has_empty_default(merged):
         out.pop("default", None)
     if properties := merged.get("properties"):
         out["properties"] = {name: _translate(child, defs, strict) for name, child in properties.items()}
@@ -68,7 +68,7 @@ def _translate(node: Mapping[str, Any], defs: Mapping[str, Any], strict: bool) -
     if out.get("type") == "object" and "properties" not in out:
         _translate_map(merged, out, defs, strict)
     if not strict:
-        for key in _JUDGED_AT_ADMISSION:
+        for key in _WEBHOOK_ENFORCED_KEYWORDS:
             out.pop(key, None)
     _require_map_keys(out)
     return out
@@ -76,18 +76,18 @@ def _translate(node: Mapping[str, Any], defs: Mapping[str, Any], strict: bool) -
 
 def _resolve(node: Mapping[str, Any], defs: Mapping[str, Any]) -> dict[str, Any]:
     """Inline `$ref` and fold `anyOf: [X, null]`; what stands beside them (the field's own words) wins."""
-    own = {key: value for key, value in node.items() if key not in {"$ref", "anyOf", "allOf"}}
+    overrides = {key: value for key, value in node.items() if key not in {"$ref", "anyOf", "allOf"}}
     targets = [node] if "$ref" in node else [option for option in node.get("anyOf", ()) if option.get("type") != "null"]
     if not targets:
-        return own
+        return overrides
     if len(targets) != 1:
         raise TypeError(f"a union of several types has no structural schema: {node}")
     target = targets[0]
     resolved = _resolve(defs[target["$ref"].rsplit("/", 1)[1]], defs) if "$ref" in target else _resolve(target, defs)
-    return {**resolved, **own}
+    return {**resolved, **overrides}
 
 
-def _defaulted_by_code(node: Mapping[str, Any]) -> bool:
+def _has_empty_default(node: Mapping[str, Any]) -> bool:
     """True for defaults that mean "left out": pydantic states them, the API must not store them."""
     return "default" in node and (isinstance(node["default"], dict) or node["default"] in (None, [], ""))
 

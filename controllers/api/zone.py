@@ -7,8 +7,7 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from controllers.api.condition import Conditions
-from controllers.api.object import ApiObject, parser
-from controllers.api.reference import LabelSelector, NamespacedRef, ProviderRef
+from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser
 from zonemodel.model import Model
 
 ATOMIC = {"x-kubernetes-list-type": "atomic"}
@@ -97,4 +96,4 @@ class ZoneStatus(Model):
 
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]
-parse_zone = parser(ZoneSpec, ZoneStatus)
+parse_zone = make_parser(ZoneSpec, ZoneStatus)

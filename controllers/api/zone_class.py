@@ -8,8 +8,7 @@ from typing import Annotated, Any
 from pydantic import Field
 
 from controllers.api.condition import Conditions
-from controllers.api.object import ApiObject, parser
-from controllers.api.reference import LabelSelector, ProviderRef
+from controllers.api.meta import ApiObject, LabelSelector, ProviderRef, make_parser
 from controllers.api.zone import ATOMIC
 from zonemodel.model import Model
 
@@ -136,4 +135,4 @@ class ZoneClassStatus(Model):
 
 
 ZoneClass = ApiObject[ZoneClassSpec, ZoneClassStatus]
-parse_zone_class = parser(ZoneClassSpec, ZoneClassStatus)
+parse_zone_class = make_parser(ZoneClassSpec, ZoneClassStatus)

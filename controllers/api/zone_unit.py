@@ -14,12 +14,11 @@ from typing import Annotated, Any, Final, Protocol, TypeVar
 from pydantic import Field
 
 from controllers.api.condition import Conditions
-from controllers.api.object import ApiObject, parser
-from controllers.api.record_withdrawal_item import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
-from controllers.api.reference import FullRef, ProviderRef
-from kube.object import ObjectKey
+from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
+from kube.objects import ObjectKey
 from zonemodel.model import Model
-from zonemodel.record import TTL_MAX_S, RecordBodies, RecordType
+from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r"(?P<zone>.+)\.part-(?P<part>[0-9]+)\Z")
 ITEM_KEYS: Final = ["recordSetNamespace", "recordSetName"]
@@ -57,7 +56,7 @@ class UnitRecordSet(RecordBodies):
     observed_generation: Annotated[int, Field(ge=0, description="Generation of the RecordSet that was composed.")]
     name: Annotated[str, Field(description="Name relative to the zone.")]
     type: Annotated[RecordType, Field(description="Record type.")]
-    ttl: Annotated[int | None, Field(ge=1, le=TTL_MAX_S, description="Time to live in seconds.")] = None
+    ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None
     options: Annotated[
         dict[str, Any] | None, Field(description="Settings of the provider, in the storage version of the Provider.")
     ] = None
@@ -142,7 +141,7 @@ class UnitRecordSetStatus(Model):
         return ObjectKey(self.record_set_namespace, self.record_set_name)
 
 
-class StateOnly(Model):
+class UnitProviderStatus(Model):
     """Private notes of the provider's controller."""
 
     state: Annotated[dict[str, Any] | None, Field(description="Private notes of the provider's controller.")] = None
@@ -155,7 +154,7 @@ class ZoneUnitStatus(Model):
         None
     )
     conditions: Conditions = ()
-    provider: Annotated[StateOnly | None, Field(description="Provider's notes about the whole zone.")] = None
+    provider: Annotated[UnitProviderStatus | None, Field(description="Provider's notes about the whole zone.")] = None
     zone: Annotated[UnitZoneStatus | None, Field(description="Result for the zone, on part 0 only.")] = None
     record_sets: Annotated[
         tuple[UnitRecordSetStatus, ...],
@@ -174,7 +173,7 @@ class ZoneUnitStatus(Model):
 
 
 ZoneUnit = ApiObject[ZoneUnitSpec, ZoneUnitStatus]
-parse_zone_unit = parser(ZoneUnitSpec, ZoneUnitStatus)
+parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus)
 
 
 class ZoneUnitParser:
@@ -190,9 +189,11 @@ class ZoneUnitParser:
         """Parse like `parse_zone_unit`."""
         unit = parse_zone_unit(obj)
         if (last := self._last.get(unit.key)) is not None:
-            spec = unit.spec.model_copy(update={"record_sets": _kept(last.spec.record_sets, unit.spec.record_sets)})
+            spec = unit.spec.model_copy(
+                update={"record_sets": _reuse_unchanged(last.spec.record_sets, unit.spec.record_sets)}
+            )
             status = unit.status.model_copy(
-                update={"record_sets": _kept(last.status.record_sets, unit.status.record_sets)}
+                update={"record_sets": _reuse_unchanged(last.status.record_sets, unit.status.record_sets)}
             )
             unit = replace(unit, spec=spec, status=status)
         self._last[unit.key] = unit
@@ -211,7 +212,7 @@ class _Keyed(Protocol):
 ItemT = TypeVar("ItemT", bound=_Keyed)
 
 
-def _kept(old: Sequence[ItemT], new: Sequence[ItemT]) -> tuple[ItemT, ...]:
+def _reuse_unchanged(old: Sequence[ItemT], new: Sequence[ItemT]) -> tuple[ItemT, ...]:
     """Return `new` with its items replaced by equal ones of `old`."""
     before = {item.key: item for item in old}
-    return tuple(known if (known := before.get(item.key)) is not None and known == item else item for item in new)
+    return tuple(cached if (cached := before.get(item.key)) is not None and cached == item else item for item in new)

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from controllers.apps.endpoint import controller as endpoint
-from controllers.apps.endpoint.ask import TIMEOUT_S
+from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
 from controllers.apps.gateway import controller as gateway
-from controllers.apps.gateway.standing import GRACE_S
+from controllers.apps.gateway.plan import ACCEPTANCE_GRACE_S
 from controllers.apps.service import controller as service
-from controllers.apps.source import NO_TARGETS_GRACE_S
-from controllers.apps.surroundings import AppSurroundings, AttachedApp
+from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.endpoint import NO_TARGETS_GRACE_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,18 +25,18 @@ class AppsConfig:
     record_set_namespace: str | None = None
     service: bool = True
     gateway: bool = False
-    conversion_timeout_s: float = TIMEOUT_S
-    acceptance_grace_s: float = GRACE_S
+    conversion_timeout_s: float = CONVERSION_TIMEOUT_S
+    acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
 
 
-def attach_apps(config: AppsConfig, surroundings: AppSurroundings) -> Iterator[AttachedApp]:
+def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp]:
     """Attach every app that is switched on; before any cache runs."""
     app, informers = endpoint.attach(
-        surroundings, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
+        context, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
     )
     yield app
     if config.gateway:
-        yield gateway.attach(surroundings, informers.endpoints, config.acceptance_grace_s, config.no_targets_grace_s)
+        yield gateway.attach(context, informers.endpoints, config.acceptance_grace_s, config.no_targets_grace_s)
     if config.service:
-        yield service.attach(surroundings, informers.endpoints, config.no_targets_grace_s)
+        yield service.attach(context, informers.endpoints, config.no_targets_grace_s)

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import re2
 
-PATTERN_LIMIT_CHARS: Final = 512
+MAX_PATTERN_CHARS: Final = 512
 PATTERN_MEMORY_BYTES: Final = 64 * 1024
 
 
@@ -24,8 +24,8 @@ class Pattern:
 
     def __init__(self, text: str) -> None:
         """Compile an expression. Raises PatternError."""
-        if len(text) > PATTERN_LIMIT_CHARS:
-            raise PatternError(f"it has {len(text)} characters, allowed are {PATTERN_LIMIT_CHARS}")
+        if len(text) > MAX_PATTERN_CHARS:
+            raise PatternError(f"it has {len(text)} characters, allowed are {MAX_PATTERN_CHARS}")
         self.text = text
         self._compiled: Any = _compile(text)
 
@@ -34,13 +34,13 @@ class Pattern:
         """Instructions of the compiled program: at worst all of them run for each octet of a text."""
         return int(self._compiled.programsize)
 
-    def matches(self, text: str) -> bool:
+    def fullmatch(self, text: str) -> bool:
         """Say whether the expression matches the whole text."""
-        return _holds(self._compiled.fullmatch, text)
+        return _try_match(self._compiled.fullmatch, text)
 
-    def occurs_in(self, text: str) -> bool:
+    def search(self, text: str) -> bool:
         """Say whether the expression matches somewhere in the text."""
-        return _holds(self._compiled.search, text)
+        return _try_match(self._compiled.search, text)
 
 
 def _compile(text: str) -> Any:
@@ -54,7 +54,7 @@ def _compile(text: str) -> Any:
         raise PatternError(reason.decode() if isinstance(reason, bytes) else str(error)) from error
 
 
-def _holds(match: Any, text: str) -> bool:
+def _try_match(match: Any, text: str) -> bool:
     try:
         return match(text) is not None
     except UnicodeEncodeError:  # a lone surrogate is no text, and matches nothing

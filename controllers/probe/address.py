@@ -6,10 +6,12 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from zonemodel.name import Fqdn, object_to_domain
+from zonemodel.name import Fqdn, validate_domain_name
 
 DNS_PORT: Final = 53
-ALLOWED: Final = "an address or a name, with :port if it is not 53; an IPv6 address with a port stands in brackets"
+ADDRESS_SYNTAX: Final = (
+    "an address or a name, with :port if it is not 53; an IPv6 address with a port stands in brackets"
+)
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -38,32 +40,32 @@ class ServerName:
 
 def parse_server(text: str, default_port: int | None = None) -> Address | ServerName:
     """Read `host[:port]`, an address or a name. Raises ValueError, whose text says what is allowed."""
-    host, port = _split(text)
+    host, port = _split_host_port(text)
     if "%" in host:
-        raise ValueError(f"found {text!r}, allowed: {ALLOWED}; a scope means something on one host only")
+        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}; a scope means something on one host only")
     try:
         return Address(str(ip_address(host)), port if port is not None else default_port or DNS_PORT)
     except ValueError:
         pass
     name = host.removesuffix(".")
-    if text.startswith("[") or object_to_domain(name) is not None or name.rpartition(".")[2].isdecimal():
-        raise ValueError(f"found {text!r}, allowed: {ALLOWED}")
+    if text.startswith("[") or validate_domain_name(name) is not None or name.rpartition(".")[2].isdecimal():
+        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}")
     return ServerName(Fqdn(name), port if port is not None else default_port)
 
 
-def _split(text: str) -> tuple[str, int | None]:
+def _split_host_port(text: str) -> tuple[str, int | None]:
     if text.startswith("["):
         host, bracket, rest = text[1:].partition("]")
         if not bracket or (rest and not rest.startswith(":")):
-            raise ValueError(f"found {text!r}, allowed: {ALLOWED}")
-        return host, _port(rest[1:], text) if rest else None
+            raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}")
+        return host, _parse_port(rest[1:], text) if rest else None
     if text.count(":") == 1:
         host, _, port = text.partition(":")
-        return host, _port(port, text)
+        return host, _parse_port(port, text)
     return text, None
 
 
-def _port(digits: str, text: str) -> int:
+def _parse_port(digits: str, text: str) -> int:
     if not (digits.isascii() and digits.isdecimal() and len(digits) <= 5 and 1 <= int(digits) <= 65535):
-        raise ValueError(f"found {text!r}, allowed: {ALLOWED}, where a port is 1 to 65535")
+        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}, where a port is 1 to 65535")
     return int(digits)

@@ -2,6 +2,11 @@
 
 Pure. Owns the difference between "no", "something else", "not mine to say" and "no answer". Values are canonical texts, so that two
 of them are equal exactly when the records are: addresses parsed, names in lowercase, strings of TXT joined.
+
+What is to be found out about a name of a zone, and the questions that this takes.
+
+Pure. A wildcard is asked for under a label that nobody has used before: what counts is what it makes of names, and no name of its own
+may stand in the way (RFC 4592 section 3.3.1).
 """
 
 from __future__ import annotations
@@ -20,17 +25,19 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
-CHAIN_LIMIT: Final = 16
-RECORD_LIMIT: Final = 512
+from zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
+
+MAX_CNAME_CHAIN: Final = 16
+MAX_RECORDS: Final = 512
 """So many records of one type at one name are read; whoever has more is not judged by a part of them."""
-NAME_SERVER_LIMIT: Final = 64
+MAX_NAME_SERVERS: Final = 64
 """So many name servers of the zone itself: what each of many servers says of them is kept, and compared."""
-_PLAIN: Final = {code: chr(code) for code in range(0x20, 0x7F)} | {0x5C: "\\\\"}
-_ADDRESSES: Final = frozenset({dns.rdatatype.A, dns.rdatatype.AAAA})
-_LAME: Final = frozenset({dns.rcode.REFUSED, dns.rcode.NOTAUTH})
+_PRINTABLE: Final = {code: chr(code) for code in range(0x20, 0x7F)} | {0x5C: "\\\\"}
+_ADDRESS_TYPES: Final = frozenset({dns.rdatatype.A, dns.rdatatype.AAAA})
+_LAME_RCODES: Final = frozenset({dns.rcode.REFUSED, dns.rcode.NOTAUTH})
 
 
-class Outcome(Enum):
+class AnswerKind(Enum):
     """The kinds of answers."""
 
     DATA = "data"  # records of the asked type at the asked name
@@ -47,10 +54,12 @@ class Outcome(Enum):
     @property
     def is_answer(self) -> bool:
         """True when the server has spoken for the zone."""
-        return self in _ANSWERS
+        return self in _AUTHORITATIVE_OUTCOMES
 
 
-_ANSWERS: Final = frozenset({Outcome.DATA, Outcome.NO_DATA, Outcome.NO_NAME, Outcome.ALIAS, Outcome.REFERRAL})
+_AUTHORITATIVE_OUTCOMES: Final = frozenset(
+    {AnswerKind.DATA, AnswerKind.NO_DATA, AnswerKind.NO_NAME, AnswerKind.ALIAS, AnswerKind.REFERRAL}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +82,7 @@ class Answer:
     with them for the asked name (RFC 9471). `ttl_s` is the largest TTL among them.
     """
 
-    outcome: Outcome
+    outcome: AnswerKind
     rcode: str
     values: frozenset[str] = frozenset()
     ttl_s: int | None = None
@@ -82,78 +91,78 @@ class Answer:
     glue: frozenset[str] = frozenset()
 
     @property
-    def word(self) -> str:
+    def code(self) -> str:
         """The RCODE, unless it stands for an answer that was none."""
         return self.outcome.name if self.rcode == "NOERROR" and not self.outcome.is_answer else self.rcode
 
 
-SILENCE: Final = Answer(Outcome.SILENT, "TIMEOUT")
-OVERDUE: Final = Answer(Outcome.SILENT, "OVERDUE")
+TIMED_OUT: Final = Answer(AnswerKind.SILENT, "TIMEOUT")
+DEADLINE_EXCEEDED: Final = Answer(AnswerKind.SILENT, "OVERDUE")
 """The round took too long: whether the server would have answered is not known."""
-NO_ROUTE: Final = Answer(Outcome.UNROUTABLE, "UNREACHABLE")
-GARBAGE: Final = Answer(Outcome.FAILED, "MALFORMED")
-NOT_AUTHORITATIVE: Final = Answer(Outcome.LAME, "NOERROR")
-TOO_MANY: Final = Answer(Outcome.FAILED, "TOOMANY")
-NO_ADDRESS: Final = Answer(Outcome.UNASKED, "NOADDRESS")
-NOT_ASKED: Final = Answer(Outcome.UNASKED, "NOTASKED")
+NO_ROUTE: Final = Answer(AnswerKind.UNROUTABLE, "UNREACHABLE")
+MALFORMED: Final = Answer(AnswerKind.FAILED, "MALFORMED")
+NOT_AUTHORITATIVE: Final = Answer(AnswerKind.LAME, "NOERROR")
+TOO_MANY: Final = Answer(AnswerKind.FAILED, "TOOMANY")
+NO_ADDRESS: Final = Answer(AnswerKind.UNASKED, "NOADDRESS")
+NOT_QUERIED: Final = Answer(AnswerKind.UNASKED, "NOTASKED")
 
 
-def read_answer(message: dns.message.Message, question: Question, zone: str) -> Answer:
+def parse_answer(message: dns.message.Message, question: Question, zone: str) -> Answer:
     """Read the message of a server that ought to be authoritative for `zone`."""
     code = message.rcode()
     rcode = dns.rcode.to_text(code)
-    if code in _LAME:
-        return Answer(Outcome.LAME, rcode)
+    if code in _LAME_RCODES:
+        return Answer(AnswerKind.LAME, rcode)
     if code not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
-        return Answer(Outcome.FAILED, rcode)
+        return Answer(AnswerKind.FAILED, rcode)
     if not message.flags & dns.flags.AA:
-        return _read_referral(message, question, zone, rcode)
-    chain, ttl_s = _follow(message, question)
+        return _parse_referral(message, question, zone, rcode)
+    chain, ttl_s = _follow_cnames(message, question)
     end = chain[-1] if chain else question.name
-    found = _find(message.answer, end, question.type)
+    found = _find_rrset(message.answer, end, question.type)
     if found is not None:
         apex = question.type == dns.rdatatype.NS and question.name == zone
-        if len(found) > (NAME_SERVER_LIMIT if apex else RECORD_LIMIT):
+        if len(found) > (MAX_NAME_SERVERS if apex else MAX_RECORDS):
             return TOO_MANY
         ttl_s = max(ttl_s or 0, found.ttl)
-    values = frozenset(text_of(each) for each in found or ())
+    values = frozenset(format_rdata(each) for each in found or ())
     if chain:
-        return Answer(Outcome.ALIAS, rcode, values, ttl_s, chain)
+        return Answer(AnswerKind.ALIAS, rcode, values, ttl_s, chain)
     if values:
-        return Answer(Outcome.DATA, rcode, values, ttl_s)
-    return Answer(Outcome.NO_NAME if code == dns.rcode.NXDOMAIN else Outcome.NO_DATA, rcode)
+        return Answer(AnswerKind.DATA, rcode, values, ttl_s)
+    return Answer(AnswerKind.NO_NAME if code == dns.rcode.NXDOMAIN else AnswerKind.NO_DATA, rcode)
 
 
-def text_of(rdata: dns.rdata.Rdata) -> str:
+def format_rdata(rdata: dns.rdata.Rdata) -> str:
     """Return the canonical text of a record's data."""
     match rdata.rdtype:
         case dns.rdatatype.A | dns.rdatatype.AAAA:
             # As claims are written: a resolver library may have mapped and compatible IPv6 addresses end in dotted form.
             return str(ip_address(getattr(rdata, "address", "")))
         case dns.rdatatype.TXT:
-            return text_of_octets(b"".join(getattr(rdata, "strings", ())))
+            return escape_octets(b"".join(getattr(rdata, "strings", ())))
         case dns.rdatatype.CAA:
-            value = text_of_octets(getattr(rdata, "value", b""))
-            tag = text_of_octets(getattr(rdata, "tag", b"")).lower()
+            value = escape_octets(getattr(rdata, "value", b""))
+            tag = escape_octets(getattr(rdata, "tag", b"")).lower()
             return f'{getattr(rdata, "flags", 0)} {tag} "{value}"'
         case dns.rdatatype.CNAME | dns.rdatatype.NS | dns.rdatatype.PTR:
-            return _name(rdata.to_text())
+            return _normalize_name(rdata.to_text())
         case dns.rdatatype.MX:
             preference, _, exchange = rdata.to_text().partition(" ")
-            return f"{preference} {_name(exchange)}"
+            return f"{preference} {_normalize_name(exchange)}"
         case _:
             return rdata.to_text()
 
 
-def text_of_octets(octets: bytes) -> str:
+def escape_octets(octets: bytes) -> str:
     """Return octets as one printable line, each text for one value only: what is not printable ASCII, and the backslash, is escaped.
 
     Answers are somebody else's, and their text goes to terminals and into zone files (escapes as in RFC 1035 section 5.1).
     """
-    return "".join(_PLAIN.get(each) or f"\\{each:03}" for each in octets)
+    return "".join(_PRINTABLE.get(each) or f"\\{each:03}" for each in octets)
 
 
-def name_of(name: dns.name.Name) -> str:
+def format_name(name: dns.name.Name) -> str:
     """Return a name as questions spell it; the root is the empty text."""
     return name.to_text(omit_final_dot=True).lower().removesuffix(".")
 
@@ -166,49 +175,94 @@ def is_within(name: str, zone: str) -> bool:
     return below != name and (len(below) - len(below.rstrip("\\"))) % 2 == 0
 
 
-def _name(text: str) -> str:
+def _normalize_name(text: str) -> str:
     lowered = text.lower()
     return lowered if lowered == "." else lowered.removesuffix(".")
 
 
-def _follow(message: dns.message.Message, question: Question) -> tuple[tuple[str, ...], int | None]:
+def _follow_cnames(message: dns.message.Message, question: Question) -> tuple[tuple[str, ...], int | None]:
     """Return the names that CNAMEs lead over, and the largest TTL of those; none when CNAME is what was asked for."""
     chain: list[str] = []
     ttl_s: int | None = None
     name = question.name
-    aliases = {name_of(each.name): each for each in reversed(message.answer) if _is_alias(each)}
-    while question.type != dns.rdatatype.CNAME and len(chain) < CHAIN_LIMIT:
+    aliases = {format_name(each.name): each for each in reversed(message.answer) if _is_cname(each)}
+    while question.type != dns.rdatatype.CNAME and len(chain) < MAX_CNAME_CHAIN:
         alias = aliases.get(name)
         if alias is None:
             break
-        name = _name(alias[0].to_text())
+        name = _normalize_name(alias[0].to_text())
         ttl_s = max(ttl_s or 0, alias.ttl)
         chain.append(name)
     return tuple(chain), ttl_s
 
 
-def _is_alias(rrset: dns.rrset.RRset) -> bool:
+def _is_cname(rrset: dns.rrset.RRset) -> bool:
     return rrset.rdtype == dns.rdatatype.CNAME and rrset.rdclass == dns.rdataclass.IN
 
 
-def _read_referral(message: dns.message.Message, question: Question, zone: str, rcode: str) -> Answer:
+def _parse_referral(message: dns.message.Message, question: Question, zone: str, rcode: str) -> Answer:
     """A server of the zone refers to name servers of names below the apex only; any other referral means that it is not one."""
     for rrset in message.authority:
-        owner = name_of(rrset.name)
+        owner = format_name(rrset.name)
         below = rrset.rdtype == dns.rdatatype.NS and owner != zone and is_within(owner, zone)
         if below and is_within(question.name, owner):
-            if len(rrset) > RECORD_LIMIT:
+            if len(rrset) > MAX_RECORDS:
                 return TOO_MANY
-            values = frozenset(text_of(each) for each in rrset)
+            values = frozenset(format_rdata(each) for each in rrset)
             at_the_cut = owner == question.name and question.type == dns.rdatatype.NS
-            outcome = Outcome.DATA if at_the_cut else Outcome.REFERRAL
-            glue = _find(message.additional, question.name, question.type) if question.type in _ADDRESSES else None
-            return Answer(outcome, rcode, values, rrset.ttl, cut=owner, glue=frozenset(map(text_of, glue or ())))
-    return Answer(Outcome.LAME, rcode)
+            outcome = AnswerKind.DATA if at_the_cut else AnswerKind.REFERRAL
+            glue = (
+                _find_rrset(message.additional, question.name, question.type)
+                if question.type in _ADDRESS_TYPES
+                else None
+            )
+            return Answer(outcome, rcode, values, rrset.ttl, cut=owner, glue=frozenset(map(format_rdata, glue or ())))
+    return Answer(AnswerKind.LAME, rcode)
 
 
-def _find(section: list[dns.rrset.RRset], name: str, rdtype: int) -> dns.rrset.RRset | None:
+def _find_rrset(section: list[dns.rrset.RRset], name: str, rdtype: int) -> dns.rrset.RRset | None:
     for rrset in section:
-        if rrset.rdtype == rdtype and rrset.rdclass == dns.rdataclass.IN and name_of(rrset.name) == name:
+        if rrset.rdtype == rdtype and rrset.rdclass == dns.rdataclass.IN and format_name(rrset.name) == name:
             return rrset
     return None
+
+
+MAX_NAME_CHARS: Final = MAX_NAME_OCTETS - 2
+"""Of a name in text, without its last dot: on the wire it has the first label's length and the root more."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProbeRecord:
+    """A relative name and the number of a type.
+
+    With `proof`, every way counts that leads from the name to data: the star of a wildcard is asked for as it is written too, and aliases
+    are followed inside the zone.
+    """
+
+    name: str
+    type: int
+    proof: bool = False
+
+
+def build_question(name: str, type_code: int, domain: Fqdn, label: str) -> Question:
+    """Return the question about a relative name; `label`, or as much of it as fits into a name, stands for the star of a wildcard."""
+    queried = name
+    if name == "*" or name.startswith("*."):
+        remaining = MAX_NAME_CHARS - len(owner_fqdn(OwnerName(name), domain)) + 1
+        queried = f"{label[: max(remaining, 1)]}{name[1:]}"
+    return Question(owner_fqdn(OwnerName(queried), domain), type_code)
+
+
+def build_questions(record: ProbeRecord, domain: Fqdn, label: str) -> list[Question]:
+    """Return the questions about a subject, in a round with that label."""
+    queried = [build_question(record.name, record.type, domain, label)]
+    if record.proof and record.name.startswith("*"):
+        queried.append(Question(owner_fqdn(OwnerName(record.name), domain), record.type))
+    return queried
+
+
+def cname_question(answer: Answer, question: Question, zone: str) -> Question | None:
+    """Return the question that an alias leads to and that its server has not answered along with it, None when there is none."""
+    if answer.outcome is not AnswerKind.ALIAS or answer.values or not is_within(answer.chain[-1], zone):
+        return None
+    return Question(answer.chain[-1], question.type)

@@ -1,4 +1,14 @@
-"""Who answers for a zone: the servers that are named, or those that the delegation leads to.
+"""The addresses of name servers that are known by name: from resolvers, from the zone's own servers, and as they came along.
+
+Owns when an address counts as known. A resolver that fails or refuses has said nothing about a name, so that a server without a known
+address is never taken for one that has none. Nothing is kept from one look-up to the next.
+
+All name servers of a zone, from those that the zone above delegates to: what each of them names at the apex, and what these name.
+
+Owns that set. Every server is asked and every name counts, since resolvers ask any of them; whoever cannot be asked stands in the set all
+the same, as a server that nothing is known of. Bounded, since other people's zones say how many there are.
+
+Who answers for a zone: the servers that are named, or those that the delegation leads to.
 
 Owns the walk down to the zone; from there on it is the zone's own word that counts. It begins at the closest zone above that a resolver
 knows and asks that zone's own servers, so that what a resolver remembers of the zone itself is not believed. Names of servers are looked
@@ -9,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 import dns.exception
@@ -19,15 +30,277 @@ import dns.rdatatype
 import dns.resolver
 
 from controllers.probe.address import DNS_PORT, Address, ServerName
-from controllers.probe.answer import Outcome, Question, is_within, name_of, read_answer, text_of
-from controllers.probe.apex import Apex, Delegation, Named, read_glue
-from controllers.probe.exchange import TIMEOUT_S, Exchange
-from controllers.probe.host import AddressBook, server_of
-from controllers.probe.round import Server
+from controllers.probe.answer import (
+    NOT_QUERIED,
+    Answer,
+    AnswerKind,
+    Question,
+    format_name,
+    format_rdata,
+    is_within,
+    parse_answer,
+)
+from controllers.probe.client import TIMEOUT_S, DnsClient
+from controllers.probe.round import UNRESOLVED, Server
 
-STEP_LIMIT: Final = 16
-PARENTS_ASKED: Final = 3
-ADDRESSES_ASKED: Final = 2
+MAX_ADDRESSES: Final = 16
+"""So many addresses of one name server are asked."""
+MAX_LOOKUP_SERVERS: Final = 8
+"""So many servers of a zone are asked for an address in it; one that is behind with the zone does not know them all."""
+ADDRESS_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA)
+TOO_MANY: Final = "TOOMANY"
+
+_CONCLUSIVE_RCODES: Final = frozenset({dns.rcode.NOERROR, dns.rcode.NXDOMAIN})
+
+
+@dataclass(frozen=True, slots=True)
+class HostAddresses:
+    """Addresses of a name; without `all_known` there may be others."""
+
+    addresses: frozenset[str] = frozenset()
+    complete: bool = True
+
+    def with_glue(self, glue: Iterable[str]) -> HostAddresses:
+        """Return these and those that came along. With glue a name can be reached, whoever else does not know it."""
+        more = frozenset(glue)
+        return HostAddresses(self.addresses | more, self.complete or bool(more))
+
+
+UNKNOWN: Final = HostAddresses(complete=False)
+
+
+class AddressResolver:
+    """Looks names up through resolvers, and names of a zone at its own servers."""
+
+    def __init__(self, exchange: DnsClient, resolvers: Sequence[Address], timeout_s: float) -> None:
+        self._exchange = exchange
+        self._resolvers = resolvers
+        self._timeout_s = timeout_s
+
+    async def resolve(self, name: str) -> HostAddresses:
+        """Return what resolvers say."""
+        families = await asyncio.gather(*(self._query_resolvers(name, family) for family in ADDRESS_TYPES))
+        return _merge_families(families)
+
+    async def resolve_authoritative(self, servers: Sequence[Address], name: str, zone: str) -> HostAddresses:
+        """Return what any of the zone's own servers say of a name in it."""
+        queried = [(server, family) for server in servers[:MAX_LOOKUP_SERVERS] for family in ADDRESS_TYPES]
+        results = await asyncio.gather(*(self._query_server(server, name, family, zone) for server, family in queried))
+        found = [
+            [each for each, (_, kind) in zip(results, queried, strict=True) if kind == family]
+            for family in ADDRESS_TYPES
+        ]
+        return _merge_families(_union(each) for each in found)
+
+    async def _query_resolvers(self, name: str, family: dns.rdatatype.RdataType) -> frozenset[str] | None:
+        for resolver in self._resolvers:
+            reply = await self._exchange.query(resolver, Question(name, family), self._timeout_s, recursion=True)
+            if isinstance(reply, dns.message.Message) and _is_conclusive(reply):
+                return frozenset(
+                    format_rdata(each) for rrset in reply.answer if rrset.rdtype == family for each in rrset
+                )
+        return None
+
+    async def _query_server(
+        self, server: Address, name: str, family: dns.rdatatype.RdataType, zone: str
+    ) -> frozenset[str] | None:
+        question = Question(name, family)
+        reply = await self._exchange.query(server, question, self._timeout_s)
+        if not isinstance(reply, dns.message.Message):
+            return None
+        answer = parse_answer(reply, question, zone)
+        return answer.values if answer.outcome.is_answer and answer.outcome is not AnswerKind.REFERRAL else None
+
+
+def build_server(name: str, hosts: HostAddresses, port: int) -> tuple[Server, str | None]:
+    """Return the name server with the addresses that it is asked at, and what is wrong with them."""
+    ordered = sorted(hosts.addresses)
+    addresses = tuple(Address(host, port) for host in ordered[:MAX_ADDRESSES])
+    if len(ordered) > MAX_ADDRESSES:
+        error = f"name server {name} has {len(ordered)} addresses, of which {MAX_ADDRESSES} are asked"
+        return Server(name, addresses, TOO_MANY), error
+    if not hosts.complete:
+        return Server(name, addresses, UNRESOLVED), f"no resolver tells all addresses of name server {name}"
+    return Server(name, addresses), None if addresses else f"name server {name} has no address"
+
+
+def _is_conclusive(reply: dns.message.Message) -> bool:
+    """A failure tells nothing about a name, and neither does a referral to others who may know it."""
+    if reply.rcode() not in _CONCLUSIVE_RCODES:
+        return False
+    kinds = {rrset.rdtype for rrset in reply.authority}
+    return bool(reply.answer) or dns.rdatatype.NS not in kinds or dns.rdatatype.SOA in kinds
+
+
+def _union(results: Iterable[frozenset[str] | None]) -> frozenset[str] | None:
+    """Return what any of them tells, None when none does."""
+    sets = [each for each in results if each is not None]
+    return frozenset[str]().union(*sets) if sets else None
+
+
+def _merge_families(families: Iterable[frozenset[str] | None]) -> HostAddresses:
+    results = list(families)
+    found = frozenset(host for each in results if each is not None for host in each)
+    return HostAddresses(found, None not in results)
+
+
+MAX_SERVERS: Final = 32
+MAX_APEX_STEPS: Final = 4
+MAX_LISTED: Final = 3
+MAX_NS_NAMES: Final = 512
+MAX_GLUE_ADDRESSES: Final = 256
+"""So many names, and so many addresses of each that is asked, are kept; each of many servers may tell ever more of them."""
+
+Glue = dict[str, list[str]]
+
+
+@dataclass(frozen=True, slots=True)
+class Delegation:
+    """The servers of a zone; `faults` say what is wrong with the way to them.
+
+    `names` are those of the servers, None when they are known by address, so that nobody can tell which name at the apex is whose.
+    `denied` when there are none since the zone above says so, and not since it could not be asked.
+    """
+
+    servers: tuple[Server, ...]
+    errors: tuple[str, ...] = field(default=())
+    names: frozenset[str] | None = None
+    denied: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class NameServerSet:
+    """Name servers as one zone names them, with the addresses that came along."""
+
+    owner: str
+    names: frozenset[str]
+    glue: Glue
+
+
+class ApexResolver:
+    """The name servers of one zone in one walk; servers listen on `port`."""
+
+    def __init__(
+        self, zone: str, exchange: DnsClient, address_resolver: AddressResolver, timeout_s: float, port: int
+    ) -> None:
+        self._zone = zone
+        self._exchange = exchange
+        self._address_resolver = address_resolver
+        self._timeout_s = timeout_s
+        self._port = port
+        self._names: dict[str, None] = {}  # in the order in which they were told
+        self._hosts: dict[str, HostAddresses] = {}
+        self._glue: dict[str, set[str]] = {}
+        self._resolved: set[str] = set()
+        self._answers: dict[Address, Answer] = {}
+
+    async def discover(self, delegated: NameServerSet) -> Delegation:
+        """Return every server, with those that could not be asked as servers without an address."""
+        self._add(delegated.names, delegated.glue)
+        for _ in range(MAX_APEX_STEPS):
+            await self._find_addresses()
+            fresh = [each for each in self._addresses() if each not in self._answers]
+            if not fresh:
+                break
+            await asyncio.gather(*(self._query_ns(each) for each in fresh))
+        servers, errors = self._servers()
+        return Delegation(
+            tuple(sorted(servers)), (*self._apex_errors(delegated.names), *errors), frozenset(self._names)
+        )
+
+    def _add(self, names: Iterable[str], glue: Glue) -> None:
+        fresh = sorted(each for each in names if each not in self._names)
+        self._names.update(dict.fromkeys(fresh[: MAX_NS_NAMES - len(self._names)]))
+        for name in self._selected_names:
+            hosts = self._glue.setdefault(name, set()) if name in glue else set()
+            hosts.update(glue.get(name, ())[: MAX_GLUE_ADDRESSES - len(hosts)])
+
+    async def _find_addresses(self) -> None:
+        """Look names up, and those in the zone again as soon as one of its own servers speaks for it."""
+        authoritative = [each for each, answer in self._answers.items() if answer.outcome is AnswerKind.DATA]
+        names = [each for each in self._selected_names if each not in self._resolved]
+        found = await asyncio.gather(*(self._resolve(each, authoritative) for each in names))
+        for name, hosts in zip(names, found, strict=True):
+            self._hosts[name] = hosts
+            if authoritative or not is_within(name, self._zone):
+                self._resolved.add(name)
+
+    async def _resolve(self, name: str, authoritative: Sequence[Address]) -> HostAddresses:
+        if is_within(name, self._zone):
+            if (
+                authoritative
+                and (
+                    hosts := await self._address_resolver.resolve_authoritative(authoritative, name, self._zone)
+                ).complete
+            ):
+                return hosts
+            if name in self._glue:
+                return UNKNOWN
+        return await self._address_resolver.resolve(name)
+
+    async def _query_ns(self, server: Address) -> None:
+        question = Question(self._zone, dns.rdatatype.NS)
+        reply = await self._exchange.query(server, question, self._timeout_s)
+        if not isinstance(reply, dns.message.Message):
+            self._answers[server] = reply
+            return
+        answer = self._answers[server] = parse_answer(reply, question, self._zone)
+        if answer.outcome is AnswerKind.DATA:
+            self._add(answer.values, parse_glue(reply, self._zone))
+
+    @property
+    def _selected_names(self) -> Sequence[str]:
+        return list(self._names)[:MAX_SERVERS]
+
+    def _addresses_for(self, name: str) -> HostAddresses:
+        return self._hosts.get(name, UNKNOWN).with_glue(self._glue.get(name, ()))
+
+    def _addresses(self) -> list[Address]:
+        servers = (build_server(name, self._addresses_for(name), self._port)[0] for name in self._selected_names)
+        return sorted({address for server in servers for address in server.addresses})
+
+    def _servers(self) -> tuple[list[Server], list[str]]:
+        servers, errors = [], []
+        for name in self._selected_names:
+            server, error = build_server(name, self._addresses_for(name), self._port)
+            servers.append(server)
+            errors += [error] if error is not None else []
+        if (surplus := len(self._names) - MAX_SERVERS) > 0:
+            servers.append(Server(f"{surplus} more name servers", (), NOT_QUERIED.rcode))
+            errors.append(f"the zone has {len(self._names)} name servers, of which {MAX_SERVERS} are asked")
+        return servers, errors
+
+    def _apex_errors(self, delegated: frozenset[str]) -> list[str]:
+        errors = []
+        if more := [each for each in self._names if each not in delegated]:
+            errors.append(f"the apex names {_format_list(sorted(more))}, which the zone above does not delegate to")
+        unresponsive = [
+            f"{address} {answer.code}"
+            for address, answer in sorted(self._answers.items())
+            if answer.outcome not in (AnswerKind.DATA, AnswerKind.UNROUTABLE)
+        ]
+        if unresponsive:
+            errors.append(f"the name servers at the apex are not told by {_format_list(unresponsive)}")
+        return errors
+
+
+def parse_glue(message: dns.message.Message, zone: str) -> Glue:
+    """Return the addresses that came along; those outside the zone of the server are none of its business."""
+    glue: Glue = {}
+    for rrset in (*message.answer, *message.additional):
+        if rrset.rdtype in ADDRESS_TYPES and is_within(format_name(rrset.name), zone):
+            glue.setdefault(format_name(rrset.name), []).extend(format_rdata(each) for each in rrset)
+    return glue
+
+
+def _format_list(items: Sequence[str]) -> str:
+    more = f" and {len(items) - MAX_LISTED} more" if len(items) > MAX_LISTED else ""
+    return ", ".join(items[:MAX_LISTED]) + more
+
+
+MAX_REFERRALS: Final = 16
+MAX_PARENT_SERVERS: Final = 3
+MAX_PARENT_ADDRESSES: Final = 2
 """So many name servers of the zone above, and of the addresses of each, are asked until one tells."""
 
 
@@ -40,33 +313,37 @@ def system_resolvers() -> tuple[Address, ...]:
     return tuple(Address(str(each), found.port) for each in found.nameservers if isinstance(each, str))
 
 
-class Walk:
+class DelegationResolver:
     """Finds the servers of zones; `port` is where servers listen that are known by name only."""
 
     def __init__(
-        self, exchange: Exchange, resolvers: Sequence[Address], timeout_s: float = TIMEOUT_S, port: int = DNS_PORT
+        self, exchange: DnsClient, resolvers: Sequence[Address], timeout_s: float = TIMEOUT_S, port: int = DNS_PORT
     ) -> None:
         self._exchange = exchange
         self._resolvers = resolvers
         self._timeout_s = timeout_s
         self._port = port
-        self._book = AddressBook(exchange, resolvers, timeout_s)
+        self._address_resolver = AddressResolver(exchange, resolvers, timeout_s)
 
-    async def named(self, servers: Iterable[Address | ServerName]) -> Delegation:
+    async def resolve_configured(self, servers: Iterable[Address | ServerName]) -> Delegation:
         """Return the servers that are named, with the addresses of those known by a name."""
         fixed = list(dict.fromkeys(servers))
         names = [each for each in fixed if isinstance(each, ServerName)]
-        found = dict(zip(names, await asyncio.gather(*(self._book.look_up(each.name) for each in names)), strict=True))
-        result, faults = [], []
+        found = dict(
+            zip(
+                names, await asyncio.gather(*(self._address_resolver.resolve(each.name) for each in names)), strict=True
+            )
+        )
+        result, errors = [], []
         for each in fixed:
             if isinstance(each, Address):
                 result.append(Server(str(each), (each,)))
                 continue
-            server, fault = server_of(str(each), found[each], each.port or self._port)
+            server, error = build_server(str(each), found[each], each.port or self._port)
             result.append(server)
-            faults += [fault] if fault is not None else []
+            errors += [error] if error is not None else []
         all_by_name = len(names) == len(fixed)
-        return Delegation(tuple(result), tuple(faults), frozenset(each.name for each in names) if all_by_name else None)
+        return Delegation(tuple(result), tuple(errors), frozenset(each.name for each in names) if all_by_name else None)
 
     async def discover(self, zone: str) -> Delegation:
         """Return the servers that the zone above delegates to, and all that they name at the apex beside themselves."""
@@ -75,53 +352,56 @@ class Walk:
         parent = await self._closest_parent(zone)
         if parent is None:
             return Delegation((), (f"no resolver tells the name servers above {zone}",))
-        delegated = await self._descend(zone, parent)
+        delegated = await self._follow_referrals(zone, parent)
         if isinstance(delegated, Delegation):
             return delegated
-        apex = Apex(zone, self._exchange, self._book, self._timeout_s, self._port)
-        return await apex.grow(delegated)
+        apex = ApexResolver(zone, self._exchange, self._address_resolver, self._timeout_s, self._port)
+        return await apex.discover(delegated)
 
-    async def _closest_parent(self, zone: str) -> Named | None:
+    async def _closest_parent(self, zone: str) -> NameServerSet | None:
         """Return the name servers of the closest zone above that resolvers know."""
         for ancestor in _ancestors(zone):
-            named = await self._recursively(ancestor)
+            named = await self._query_resolvers(ancestor)
             if named is not None:
                 return named
         return None
 
-    async def _descend(self, zone: str, start: Named) -> Named | Delegation:
+    async def _follow_referrals(self, zone: str, start: NameServerSet) -> NameServerSet | Delegation:
         """Follow referrals down to the zone; returns a delegation to nobody, which says why, when it cannot be reached."""
-        at = start
-        for _ in range(STEP_LIMIT):
-            found = await self._delegated_by(at, zone)
+        current = start
+        for _ in range(MAX_REFERRALS):
+            found = await self._query_parent(current, zone)
             if isinstance(found, Delegation) or found.owner == zone:
                 return found
-            at = found
-        return Delegation((), (f"the delegation of {zone} leads over more than {STEP_LIMIT} zones",))
+            current = found
+        return Delegation((), (f"the delegation of {zone} leads over more than {MAX_REFERRALS} zones",))
 
-    async def _delegated_by(self, above: Named, zone: str) -> Named | Delegation:
+    async def _query_parent(self, parent: NameServerSet, zone: str) -> NameServerSet | Delegation:
         """Return the name servers that one of the servers above names for the zone, or for a zone on the way to it."""
         denied = False
-        for name in sorted(above.names)[:PARENTS_ASKED]:
-            hosts = above.glue.get(name) or (await self._book.look_up(name)).found
-            for host in sorted(hosts, key=lambda each: (":" in each, each))[:ADDRESSES_ASKED]:
+        for name in sorted(parent.names)[:MAX_PARENT_SERVERS]:
+            hosts = parent.glue.get(name) or (await self._address_resolver.resolve(name)).addresses
+            for host in sorted(hosts, key=lambda each: (":" in each, each))[:MAX_PARENT_ADDRESSES]:
                 question = Question(zone, dns.rdatatype.NS)
-                reply = await self._exchange.ask(Address(host, self._port), question, self._timeout_s)
+                reply = await self._exchange.query(Address(host, self._port), question, self._timeout_s)
                 if not isinstance(reply, dns.message.Message):
                     continue
-                found = _read_named(reply, zone, above.owner) if reply.rcode() == dns.rcode.NOERROR else None
+                found = _parse_ns_set(reply, zone, parent.owner) if reply.rcode() == dns.rcode.NOERROR else None
                 if found is not None:
                     return found
-                denied |= read_answer(reply, question, above.owner).outcome in (Outcome.NO_NAME, Outcome.NO_DATA)
-        fault = f"no name server of {above.owner or 'the root'} delegates {zone}"
-        return Delegation((), (fault,), denied=denied)
+                denied |= parse_answer(reply, question, parent.owner).outcome in (
+                    AnswerKind.NO_NAME,
+                    AnswerKind.NO_DATA,
+                )
+        error = f"no name server of {parent.owner or 'the root'} delegates {zone}"
+        return Delegation((), (error,), denied=denied)
 
-    async def _recursively(self, name: str) -> Named | None:
+    async def _query_resolvers(self, name: str) -> NameServerSet | None:
         for resolver in self._resolvers:
             question = Question(name, dns.rdatatype.NS)
-            reply = await self._exchange.ask(resolver, question, self._timeout_s, recursion=True)
+            reply = await self._exchange.query(resolver, question, self._timeout_s, recursion=True)
             if isinstance(reply, dns.message.Message) and reply.rcode() in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
-                return _read_named(reply, name, None) if reply.rcode() == dns.rcode.NOERROR else None
+                return _parse_ns_set(reply, name, None) if reply.rcode() == dns.rcode.NOERROR else None
         return None
 
 
@@ -132,15 +412,17 @@ def _ancestors(zone: str) -> Iterator[str]:
         yield zone
 
 
-def _read_named(message: dns.message.Message, zone: str, below: str | None) -> Named | None:
+def _parse_ns_set(message: dns.message.Message, zone: str, below: str | None) -> NameServerSet | None:
     """Return the name servers of the zone, or of a zone on the way to it that lies properly below `below`."""
     for rrset in (*message.answer, *message.authority):
-        owner = name_of(rrset.name)
+        owner = format_name(rrset.name)
         if rrset.rdtype != dns.rdatatype.NS or not is_within(zone, owner):
             continue
         deeper = below is not None and owner != below and is_within(owner, below)
         if owner == zone or deeper:
-            return Named(
-                owner, frozenset(text_of(each) for each in rrset), read_glue(message, zone if below is None else below)
+            return NameServerSet(
+                owner,
+                frozenset(format_rdata(each) for each in rrset),
+                parse_glue(message, zone if below is None else below),
             )
     return None

@@ -1,17 +1,82 @@
-"""Prometheus series of the manager: names, labels and how they are counted. Serves nothing; `metrics_server` does.
+"""`/metrics` over plain HTTP, on a listener of its own, and beside it whether the process is well: `/healthz` and `/readyz`.
+
+Owns these paths. Never answers anything else, so that whoever may read numbers reaches nothing more.
+
+Prometheus series of the manager: names, labels and how they are counted. Serves nothing; `metrics_server` does.
 
 The names are those that controller-runtime has for the same thing, with `dns_api_` in front.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
+from types import TracebackType
 from typing import Final
 
-from prometheus_client import Counter, Gauge, Histogram
+import structlog
+from aiohttp import web
+from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, generate_latest
 
 from controllers.runtime.tracing import span
+from kube.http_server import MonitoringServer
+
+_log = structlog.get_logger(__name__)
+
+
+class MetricsListenError(OSError):
+    """The address cannot be taken; the text names it and says why."""
+
+
+class MetricsServer:
+    """An async context manager that listens while it is entered; a `host` of None means all addresses, port 0 any free one.
+
+    `/healthz` is answered as long as anything is, `/readyz` with 503 until `is_ready` says yes.
+    """
+
+    def __init__(self, host: str | None, port: int, is_ready: Callable[[], bool]) -> None:
+        self._address = (host, port)
+        self._is_ready = is_ready
+        self._http = MonitoringServer(
+            {"/healthz": _handle_healthz, "/readyz": self._handle_readyz, "/metrics": _handle_metrics}
+        )
+
+    @property
+    def port(self) -> int:
+        """The port that is listened on."""
+        return self._http.port
+
+    async def __aenter__(self) -> MetricsServer:
+        """Listen. Raises MetricsListenError."""
+        host, port = self._address
+        try:
+            await self._http.listen(host, port)
+        except OSError as error:
+            await self._http.stop()
+            message = f"metrics: cannot listen on {host or 'all addresses'}, port {port}: {error.strerror}"
+            raise MetricsListenError(message) from error
+        _log.info("metrics are served", port=self.port)
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        """Stop listening."""
+        await self._http.stop()
+
+    async def _handle_readyz(self, request: web.Request) -> web.Response:
+        if self._is_ready():
+            return web.Response(text="ok\n")
+        return web.Response(text="caches are not complete yet\n", status=503)
+
+
+async def _handle_healthz(request: web.Request) -> web.Response:
+    return web.Response(text="ok\n")
+
+
+async def _handle_metrics(request: web.Request) -> web.Response:
+    return web.Response(body=generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+
 
 WORKQUEUE_DEPTH: Final = Gauge("dns_api_workqueue_depth", "Keys that wait for a worker.", ("controller",))
 ACTIVE_WORKERS: Final = Gauge("dns_api_active_workers", "Keys that are being reconciled.", ("controller",))
@@ -38,13 +103,13 @@ UNPROGRAMMED_SECONDS: Final = Gauge(
     "dns_api_unprogrammed_seconds", "For how long the one of them is not that waits longest.", ("kind", "reason")
 )
 
-DONE: Final = "ok"
+SUCCESS_CODE: Final = "ok"
 
 
 @contextmanager
 def provider_call(provider: str, operation: str = "") -> Iterator[None]:
     """Count one request by its code: `ok`, or the name of the error class that it ends with; it is a span, too."""
-    code = DONE
+    code = SUCCESS_CODE
     try:
         with span("provider call", provider=provider, operation=operation):
             yield
@@ -55,25 +120,25 @@ def provider_call(provider: str, operation: str = "") -> Iterator[None]:
         PROVIDER_CALLS.labels(provider, code).inc()
 
 
-class Tally:
+class StateGauge:
     """The keys that are in some state now: `entered` counts those that come into it, `present` shows how many are in it."""
 
-    def __init__(self, entered: Counter, present: Gauge) -> None:
-        self._entered = entered
-        self._present = present
+    def __init__(self, counter: Counter, gauge: Gauge) -> None:
+        self._counter = counter
+        self._gauge = gauge
         self._keys: set[Hashable] = set()
-        present.set(0)
+        gauge.set(0)
 
-    def note(self, key: Hashable, holds: bool) -> None:
+    def update(self, key: Hashable, active: bool) -> None:
         """Say whether a key is in the state."""
-        if holds and key not in self._keys:
+        if active and key not in self._keys:
             self._keys.add(key)
-            self._entered.inc()
-        elif not holds:
+            self._counter.inc()
+        elif not active:
             self._keys.discard(key)
-        self._present.set(len(self._keys))
+        self._gauge.set(len(self._keys))
 
     def close(self) -> None:
         """Show nothing any more: somebody else watches the state now."""
         self._keys.clear()
-        self._present.set(0)
+        self._gauge.set(0)

@@ -12,11 +12,11 @@ from collections.abc import Hashable
 from itertools import count
 from typing import Final, Generic, TypeVar
 
-from kube.backoff import Backoff
+from kube.ratelimit import Backoff
 
 K = TypeVar("K", bound=Hashable)
 
-RETRY: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
+DEFAULT_BACKOFF: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
 
 
 class DelayQueue(Generic[K]):
@@ -26,12 +26,12 @@ class DelayQueue(Generic[K]):
     work is done, so that work never overlaps for one key and no addition is lost.
     """
 
-    def __init__(self, retry: Backoff = RETRY) -> None:
+    def __init__(self, retry: Backoff = DEFAULT_BACKOFF) -> None:
         self._retry = retry
         self._ready: asyncio.Queue[K] = asyncio.Queue()
         self._queued: set[K] = set()
-        self._working: set[K] = set()
-        self._again: set[K] = set()
+        self._processing: set[K] = set()
+        self._dirty: set[K] = set()
         self._due: dict[K, float] = {}
         self._heap: list[tuple[float, int, K]] = []
         self._sequence = count()
@@ -41,7 +41,7 @@ class DelayQueue(Generic[K]):
 
     def __len__(self) -> int:
         """Keys that want work now; those in work, and delays, do not count."""
-        return len(self._queued) + len(self._again)
+        return len(self._queued) + len(self._dirty)
 
     @property
     def delayed(self) -> int:
@@ -51,12 +51,12 @@ class DelayQueue(Generic[K]):
     @property
     def idle(self) -> bool:
         """Whether no key is ready or in work."""
-        return not self._queued and not self._working
+        return not self._queued and not self._processing
 
     def add(self, key: K) -> None:
         """Make the key ready now, or again when its present work is done."""
-        if key in self._working:
-            self._again.add(key)
+        if key in self._processing:
+            self._dirty.add(key)
         elif key not in self._queued:
             self._queued.add(key)
             self._ready.put_nowait(key)
@@ -70,13 +70,13 @@ class DelayQueue(Generic[K]):
         if due < self._due.get(key, math.inf):
             self._due[key] = due
             heapq.heappush(self._heap, (due, next(self._sequence), key))
-            self._arm()
+            self._schedule_timer()
 
-    def retry(self, key: K, *, at_least_s: float = 0.0, at_most_s: float = math.inf) -> float:
+    def retry(self, key: K, *, min_delay_s: float = 0.0, max_delay_s: float = math.inf) -> float:
         """Count a failure and make the key ready after its back-off, kept within the bounds; returns the delay."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
-        delay_s = max(min(self._retry.delay_s(failures), at_most_s), at_least_s)
+        delay_s = max(min(self._retry.delay_s(failures), max_delay_s), min_delay_s)
         self.add_after(key, delay_s)
         return delay_s
 
@@ -92,29 +92,29 @@ class DelayQueue(Generic[K]):
         """The next ready key, first come first served; it is in work until `done`."""
         key = await self._ready.get()
         self._queued.discard(key)
-        self._working.add(key)
+        self._processing.add(key)
         return key
 
-    def done(self, key: K, *, rest_s: float = 0.0) -> None:
+    def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
         """End the key's work; it is not given again before it has rested for `rest_s` seconds."""
-        if rest_s > 0:
-            asyncio.get_running_loop().call_later(rest_s, self.done, key)
+        if cooldown_s > 0:
+            asyncio.get_running_loop().call_later(cooldown_s, self.done, key)
             return
-        self._working.discard(key)
-        if key in self._again:
-            self._again.discard(key)
+        self._processing.discard(key)
+        if key in self._dirty:
+            self._dirty.discard(key)
             self.add(key)
 
-    def _arm(self) -> None:
+    def _schedule_timer(self) -> None:
         """Keep one timer for the earliest delay."""
         due = self._heap[0][0]
         # The time is kept here: for a time that has come already uvloop returns a handle that cannot tell it.
         if due < self._timer_due:
             if self._timer is not None:
                 self._timer.cancel()
-            self._timer, self._timer_due = asyncio.get_running_loop().call_at(due, self._fire), due
+            self._timer, self._timer_due = asyncio.get_running_loop().call_at(due, self._on_timer), due
 
-    def _fire(self) -> None:
+    def _on_timer(self) -> None:
         self._timer, self._timer_due = None, math.inf
         now = asyncio.get_running_loop().time()
         while self._heap and self._heap[0][0] <= now:
@@ -123,4 +123,4 @@ class DelayQueue(Generic[K]):
                 del self._due[key]
                 self.add(key)
         if self._heap:
-            self._arm()
+            self._schedule_timer()

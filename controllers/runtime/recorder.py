@@ -20,22 +20,21 @@ import structlog
 
 from controllers.runtime import metrics
 from controllers.runtime.bucket import TokenBucket
-from kube.backoff import Backoff
 from kube.client import Client
 from kube.errors import KubeError, NotFound, RetryableError
-from kube.object import ObjectKey, ObjectReference
-from kube.resource import ResourceRef
-from kube.timestamp import time_text, utc_now
+from kube.objects import ObjectKey, ObjectReference, ResourceRef
+from kube.ratelimit import Backoff
+from kube.timestamp import format_time, utc_now
 
 _log = structlog.get_logger(__name__)
 
 EVENTS: Final = ResourceRef("", "v1", "events", "Event")
 
 _CLUSTER_SCOPE_NAMESPACE: Final = "default"
-_MESSAGE_LIMIT_CHARACTERS: Final = 1024
-_NAME_LIMIT_CHARACTERS: Final = 253
-_REMEMBERED: Final = 4096
-_ATTEMPTS: Final = 5
+_MAX_MESSAGE_CHARS: Final = 1024
+_MAX_NAME_CHARS: Final = 253
+_CACHE_SIZE: Final = 4096
+_MAX_ATTEMPTS: Final = 5
 _RETRY: Final = Backoff(first_s=0.5, base_s=1.0, cap_s=10.0)
 
 
@@ -50,7 +49,7 @@ class EventType(StrEnum):
 class EventPolicy:
     """Bounds: waiting events, writes per second to the API, and events about one object."""
 
-    waiting: int = 2000
+    max_pending: int = 2000
     rate_per_s: float = 50.0
     burst: int = 200
     object_rate_per_s: float = 1 / 60
@@ -59,7 +58,7 @@ class EventPolicy:
 
 
 @dataclass(frozen=True, slots=True)
-class _Identity:
+class _EventKey:
     """Two events with the same identity are one repeated event."""
 
     regarding: ObjectReference
@@ -70,7 +69,7 @@ class _Identity:
 
 
 @dataclass(slots=True)
-class _Waiting:
+class _PendingEvent:
     """How often an event happened since it was last written."""
 
     first: datetime
@@ -79,12 +78,12 @@ class _Waiting:
 
 
 @dataclass(slots=True)
-class _Recorded:
+class _RecordedEvent:
     """The Event object that stands for an identity, and its count there."""
 
     key: ObjectKey
     count: int
-    at: float
+    recorded_at: float
 
 
 class EventRecorder:
@@ -104,15 +103,15 @@ class EventRecorder:
         self._instance = instance or socket.gethostname()
         self._policy = policy or EventPolicy()
         self._clock = clock
-        self._waiting: OrderedDict[_Identity, _Waiting] = OrderedDict()
-        self._recorded: OrderedDict[_Identity, _Recorded] = OrderedDict()
-        self._objects: OrderedDict[ObjectReference, TokenBucket] = OrderedDict()
+        self._pending: OrderedDict[_EventKey, _PendingEvent] = OrderedDict()
+        self._recorded: OrderedDict[_EventKey, _RecordedEvent] = OrderedDict()
+        self._object_buckets: OrderedDict[ObjectReference, TokenBucket] = OrderedDict()
         self._wake = asyncio.Event()
 
     @property
-    def waiting(self) -> int:
+    def pending(self) -> int:
         """Events that are not written yet."""
-        return len(self._waiting)
+        return len(self._pending)
 
     def event(
         self,
@@ -123,17 +122,17 @@ class EventRecorder:
         related: ObjectReference | None = None,
     ) -> None:
         """Report that something happened to `regarding`; `related` is the object to look at next."""
-        identity = _Identity(regarding, EventType(type), reason, message[:_MESSAGE_LIMIT_CHARACTERS], related)
+        event_key = _EventKey(regarding, EventType(type), reason, message[:_MAX_MESSAGE_CHARS], related)
         now = self._clock()
-        if (waiting := self._waiting.get(identity)) is not None:
-            waiting.count += 1
-            waiting.last = now
-        elif len(self._waiting) >= self._policy.waiting:
+        if (pending := self._pending.get(event_key)) is not None:
+            pending.count += 1
+            pending.last = now
+        elif len(self._pending) >= self._policy.max_pending:
             metrics.EVENTS_DROPPED.labels("queue full").inc()
-        elif not self._object_may_speak(regarding):
+        elif not self._acquire_object_token(regarding):
             metrics.EVENTS_DROPPED.labels("too many about one object").inc()
         else:
-            self._waiting[identity] = _Waiting(now, now)
+            self._pending[event_key] = _PendingEvent(now, now)
             self._wake.set()
 
     async def run(self) -> None:
@@ -142,79 +141,79 @@ class EventRecorder:
         bucket = TokenBucket(self._policy.rate_per_s, self._policy.burst, loop.time())
         while True:
             await self._wake.wait()
-            while self._waiting:
+            while self._pending:
                 await asyncio.sleep(bucket.reserve(loop.time()))
-                identity, waiting = self._waiting.popitem(last=False)
-                await self._write_patiently(identity, waiting)
+                event_key, pending = self._pending.popitem(last=False)
+                await self._write_with_retry(event_key, pending)
             self._wake.clear()
 
-    def _object_may_speak(self, regarding: ObjectReference) -> bool:
+    def _acquire_object_token(self, regarding: ObjectReference) -> bool:
         now = asyncio.get_running_loop().time()
-        bucket = self._objects.get(regarding)
+        bucket = self._object_buckets.get(regarding)
         if bucket is None:
             bucket = TokenBucket(self._policy.object_rate_per_s, self._policy.object_burst, now)
-            self._objects[regarding] = bucket
-        self._objects.move_to_end(regarding)
-        if len(self._objects) > _REMEMBERED:
-            self._objects.popitem(last=False)
-        return bucket.try_take(now)
+            self._object_buckets[regarding] = bucket
+        self._object_buckets.move_to_end(regarding)
+        if len(self._object_buckets) > _CACHE_SIZE:
+            self._object_buckets.popitem(last=False)
+        return bucket.try_acquire(now)
 
-    async def _write_patiently(self, identity: _Identity, waiting: _Waiting) -> None:
-        for attempt in range(_ATTEMPTS):
+    async def _write_with_retry(self, event_key: _EventKey, pending: _PendingEvent) -> None:
+        for attempt in range(_MAX_ATTEMPTS):
             try:
-                await self._write(identity, waiting)
+                await self._write(event_key, pending)
                 return
             except RetryableError as error:
                 await asyncio.sleep(max(_RETRY.delay_s(attempt), error.retry_after_s or 0.0))
             except KubeError as error:
                 # the namespace is going away, or we may not write events there
                 metrics.EVENTS_DROPPED.labels("refused").inc()
-                _log.debug("event refused", reason=identity.reason, error=type(error).__name__, message=error.message)
+                _log.debug("event refused", reason=event_key.reason, error=type(error).__name__, message=error.message)
                 return
         metrics.EVENTS_DROPPED.labels("api unavailable").inc()
 
-    async def _write(self, identity: _Identity, waiting: _Waiting) -> None:
+    async def _write(self, event_key: _EventKey, pending: _PendingEvent) -> None:
         now = asyncio.get_running_loop().time()
-        known = self._recorded.get(identity)
-        if known is not None and now - known.at <= self._policy.repeat_window_s:
-            count = known.count + waiting.count
-            patch = {"count": count, "lastTimestamp": time_text(waiting.last)}
+        cached = self._recorded.get(event_key)
+        if cached is not None and now - cached.recorded_at <= self._policy.repeat_window_s:
+            count = cached.count + pending.count
+            patch = {"count": count, "lastTimestamp": format_time(pending.last)}
             try:
-                await self._client.patch_merge(EVENTS, patch, namespace=known.key.namespace, name=known.key.name)
+                await self._client.patch_merge(EVENTS, patch, namespace=cached.key.namespace, name=cached.key.name)
             except NotFound:
                 pass  # expired on the server: write a new one
             else:
-                self._remember(identity, _Recorded(known.key, count, now))
+                self._cache_event(event_key, _RecordedEvent(cached.key, count, now))
                 return
-        manifest = self._manifest(identity, waiting)
+        manifest = self._build_event(event_key, pending)
         await self._client.create(EVENTS, manifest)
-        self._remember(identity, _Recorded(ObjectKey.parse(manifest), waiting.count, now))
+        self._cache_event(event_key, _RecordedEvent(ObjectKey.parse(manifest), pending.count, now))
 
-    def _remember(self, identity: _Identity, recorded: _Recorded) -> None:
-        self._recorded[identity] = recorded
-        self._recorded.move_to_end(identity)
-        if len(self._recorded) > _REMEMBERED:
+    def _cache_event(self, event_key: _EventKey, recorded: _RecordedEvent) -> None:
+        self._recorded[event_key] = recorded
+        self._recorded.move_to_end(event_key)
+        if len(self._recorded) > _CACHE_SIZE:
             self._recorded.popitem(last=False)
 
-    def _manifest(self, identity: _Identity, waiting: _Waiting) -> dict[str, Any]:
-        regarding = identity.regarding
+    def _build_event(self, event_key: _EventKey, pending: _PendingEvent) -> dict[str, Any]:
+        regarding = event_key.regarding
         suffix = f".{secrets.token_hex(8)}"
-        name = regarding.name[: _NAME_LIMIT_CHARACTERS - len(suffix)].rstrip(".-") + suffix
+        name = regarding.name[: _MAX_NAME_CHARS - len(suffix)].rstrip(".-") + suffix
         manifest: dict[str, Any] = {
             "apiVersion": EVENTS.api_version,
             "kind": EVENTS.kind,
             "metadata": {"namespace": regarding.namespace or _CLUSTER_SCOPE_NAMESPACE, "name": name},
             "involvedObject": regarding.dump(),
-            "type": identity.type.value,
-            "reason": identity.reason,
-            "message": identity.message,
-            "count": waiting.count,
-            "firstTimestamp": time_text(waiting.first),
-            "lastTimestamp": time_text(waiting.last),
+            "type": event_key.type.value,
+            "reason": event_key.reason,
+            "message": event_key.message,
+            "count": pending.count,
+            "firstTimestamp": format_time(pending.first),
+            "lastTimestamp": format_time(pending.last),
             "source": {"component": self._component},
             "reportingComponent": self._component,
             "reportingInstance": self._instance,
         }
-        if identity.related is not None:
-            manifest["related"] = identity.related.dump()
+        if event_key.related is not None:
+            manifest["related"] = event_key.related.dump()
         return manifest

@@ -27,11 +27,11 @@ _log = structlog.get_logger(__name__)
 
 SERVICE: Final = "dns-api-manager"
 SCOPE: Final = "dns-api"
-SEND_S: Final = 3.0
+EXPORT_TIMEOUT_S: Final = 3.0
 """So long one batch of spans may take, and the last one when the process ends."""
 
-Stop = Callable[[], None]
-_NOTHING: Final = nullcontext()
+ShutdownFunc = Callable[[], None]
+_NOOP_SPAN: Final = nullcontext()
 
 
 class MissingTracingError(Exception):
@@ -46,10 +46,10 @@ class _State:
 
 def span(name: str, **attributes: str) -> AbstractContextManager[object]:
     """Return a context that is one span, below the one around it; the class of an exception that leaves it is its status."""
-    return _NOTHING if _State.tracer is None else _span(_State.tracer, name, attributes)
+    return _NOOP_SPAN if _State.tracer is None else _span(_State.tracer, name, attributes)
 
 
-def send_spans(endpoint: str) -> Stop:
+def start_otlp_export(endpoint: str) -> ShutdownFunc:
     """Send spans to a collector, by OTLP over HTTP to its URL; call the result when the process ends.
 
     Raises MissingTracingError. A collector that cannot be reached is told in the log and loses spans, nothing else.
@@ -58,10 +58,10 @@ def send_spans(endpoint: str) -> Stop:
         from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
     except ModuleNotFoundError as error:
         raise MissingTracingError(missing_extra_message("Tracing", "tracing")) from error
-    return export_spans(OTLPSpanExporter(endpoint, timeout=SEND_S, session=_session()))
+    return export_spans(OTLPSpanExporter(endpoint, timeout=EXPORT_TIMEOUT_S, session=_build_session()))
 
 
-def _session() -> Session:
+def _build_session() -> Session:
     """Return an HTTP session that verifies a collector's certificate by the same rules as an API server's."""
     from requests import Session
     from requests.adapters import HTTPAdapter
@@ -74,7 +74,7 @@ def _session() -> Session:
     return session
 
 
-def export_spans(exporter: SpanExporter) -> Stop:
+def export_spans(exporter: SpanExporter) -> ShutdownFunc:
     """Give spans to an exporter, from a thread of their own; call the result when the process ends."""
     from opentelemetry.sdk.resources import SERVICE_NAME, Resource
     from opentelemetry.sdk.trace import TracerProvider
@@ -83,20 +83,20 @@ def export_spans(exporter: SpanExporter) -> Stop:
     resource = Resource.create({SERVICE_NAME: os.environ.get("OTEL_SERVICE_NAME") or SERVICE})
     provider = TracerProvider(resource=resource, shutdown_on_exit=False)
     provider.add_span_processor(BatchSpanProcessor(exporter))
-    handler = _Complaints()
+    handler = _LogForwarder()
     logging.getLogger("opentelemetry").addHandler(handler)
     _State.tracer = provider.get_tracer(SCOPE)
 
     def stop() -> None:
         _State.tracer = None
-        provider.force_flush(int(SEND_S * 1000))
+        provider.force_flush(int(EXPORT_TIMEOUT_S * 1000))
         provider.shutdown()
         logging.getLogger("opentelemetry").removeHandler(handler)
 
     return stop
 
 
-class _Complaints(logging.Handler):
+class _LogForwarder(logging.Handler):
     """Puts what the library logs into our log."""
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -110,9 +110,9 @@ def _span(tracer: Tracer, name: str, attributes: dict[str, str]) -> Iterator[Non
     # Texts of exceptions stay out of spans, as bodies of providers do out of the log.
     with tracer.start_as_current_span(
         name, attributes=attributes, record_exception=False, set_status_on_exception=False
-    ) as opened:
+    ) as current:
         try:
             yield
         except BaseException as error:
-            opened.set_status(StatusCode.ERROR, type(error).__name__)
+            current.set_status(StatusCode.ERROR, type(error).__name__)
             raise

@@ -8,12 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-STRING_OCTETS: Final = 255
+MAX_STRING_OCTETS: Final = 255
 
 
 def split(value: bytes) -> tuple[bytes, ...]:
     """Return the character-strings of a value, as few as possible and at least one."""
-    return tuple(value[at : at + STRING_OCTETS] for at in range(0, len(value), STRING_OCTETS)) or (b"",)
+    return tuple(value[index : index + MAX_STRING_OCTETS] for index in range(0, len(value), MAX_STRING_OCTETS)) or (
+        b"",
+    )
 
 
 def encode(value: bytes) -> bytes:
@@ -27,8 +29,8 @@ def join(rdata: bytes) -> bytes:
 
 
 def _strings(rdata: bytes) -> Iterator[bytes]:
-    at = 0
-    while at < len(rdata):
-        end = at + 1 + rdata[at]
-        yield rdata[at + 1 : end]
-        at = end
+    index = 0
+    while index < len(rdata):
+        end = index + 1 + rdata[index]
+        yield rdata[index + 1 : end]
+        index = end

@@ -21,13 +21,13 @@ from typing import Final
 import dns.name
 
 from ownership.backends import text
-from ownership.backends.protocol import StoredText
-from ownership.codec.envelope import VALUE_MAX_BYTES
-from ownership.error import ConflictError, RefusedError, UnavailableError
+from ownership.backends.protocol import TxtRecord
+from ownership.codec.encoding import MAX_VALUE_BYTES
+from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import ZoneFileError, read_zone_file, write_zone_file
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_file
 
 _SOA: Final = 6
 _TXT: Final = 16
@@ -44,18 +44,18 @@ class ZoneFileBackend:
     path: Path
     zone: Fqdn
     ttl_s: int = 300
-    txt_value_bytes: int = VALUE_MAX_BYTES
+    txt_value_bytes: int = MAX_VALUE_BYTES
 
     @property
     def enumerates(self) -> bool:
         return True
 
-    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[StoredText]:
+    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """The file tells all owners, whichever are asked for."""
-        return await self._texts(lambda name: state_hash(name, self.zone) is not None)
+        return await self._list_txt(lambda name: state_hash(name, self.zone) is not None)
 
-    async def list_markers(self) -> Sequence[StoredText]:
-        return await self._texts(lambda name: is_marker_name(name, self.zone))
+    async def list_markers(self) -> Sequence[TxtRecord]:
+        return await self._list_txt(lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         owner = to_wire(name)
@@ -77,39 +77,39 @@ class ZoneFileBackend:
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         await asyncio.to_thread(self._edit, name, lambda rdatas: [each for each in rdatas if text.join(each) != value])
 
-    async def _texts(self, wanted: Callable[[Fqdn], bool]) -> list[StoredText]:
+    async def _list_txt(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
         zone = await asyncio.to_thread(_load, self.path, self.zone)
-        named = [(_plain(rrset.owner), rrset) for rrset in zone.rrsets if rrset.rdtype == _TXT]
-        return [StoredText(name, text.join(rdata)) for name, rrset in named if wanted(name) for rdata in rrset.rdatas]
+        named = [(_to_fqdn(rrset.owner), rrset) for rrset in zone.rrsets if rrset.rdtype == _TXT]
+        return [TxtRecord(name, text.join(rdata)) for name, rrset in named if predicate(name) for rdata in rrset.rdatas]
 
     def _edit(self, name: Fqdn, edit: _Edit) -> None:
         owner = to_wire(name)
         with _locked(self.path):
             zone = _load(self.path, self.zone)
-            there = _txt_set(zone, owner) or RRset(owner, _TXT, self.ttl_s, ())
-            after = tuple(edit(list(there.rdatas)))
-            if after == there.rdatas:
+            existing = _txt_set(zone, owner) or RRset(owner, _TXT, self.ttl_s, ())
+            after = tuple(edit(list(existing.rdatas)))
+            if after == existing.rdatas:
                 return
             if any(rrset.rdtype == _RRSIG for rrset in zone.rrsets):
-                raise RefusedError(
+                raise RejectedError(
                     f"{self.path}: the zone is signed, and a change here would leave it with wrong signatures"
                 )
-            rrsets = [_advanced(each) for each in zone.rrsets if (each.owner, each.rdtype) != (owner, _TXT)]
+            rrsets = [_increment_serial(each) for each in zone.rrsets if (each.owner, each.rdtype) != (owner, _TXT)]
             if after:
-                rrsets.append(replace(there, rdatas=after))
-            _store(self.path, write_zone_file(replace(zone, rrsets=tuple(rrsets))))
+                rrsets.append(replace(existing, rdatas=after))
+            _write_atomic(self.path, format_zone_file(replace(zone, rrsets=tuple(rrsets))))
 
 
 def open_zone_file(path: Path, origin: str | None = None) -> ZoneFileBackend:
     """Return the backend of a master file; raises UnavailableError when it cannot be read."""
-    return ZoneFileBackend(path, _plain(_load(path, origin).origin))
+    return ZoneFileBackend(path, _to_fqdn(_load(path, origin).origin))
 
 
 def _load(path: Path, origin: str | None) -> ZoneData:
     """Return the zone of the file as it is now; one that has not changed is not parsed again."""
     try:
         now = path.stat()
-        return _parsed(path, origin, (now.st_ino, now.st_mtime_ns, now.st_size))
+        return _parse_cached(path, origin, (now.st_ino, now.st_mtime_ns, now.st_size))
     except ZoneFileError as error:
         raise UnavailableError(str(error)) from error
     except OSError as error:
@@ -117,11 +117,11 @@ def _load(path: Path, origin: str | None) -> ZoneData:
 
 
 @lru_cache(maxsize=1)
-def _parsed(path: Path, origin: str | None, _version: tuple[int, int, int]) -> ZoneData:
+def _parse_cached(path: Path, origin: str | None, _version: tuple[int, int, int]) -> ZoneData:
     return read_zone_file(path, origin)
 
 
-def _store(path: Path, content: str) -> None:
+def _write_atomic(path: Path, content: str) -> None:
     """Put a new file in the place of the old one, so that readers see one or the other."""
     try:
         with tempfile.NamedTemporaryFile(
@@ -140,21 +140,21 @@ def _store(path: Path, content: str) -> None:
 def _locked(path: Path) -> Iterator[None]:
     """Keep other processes that take the same lock, on the folder, from writing at once."""
     try:
-        folder = os.open(path.parent, os.O_RDONLY)
+        directory = os.open(path.parent, os.O_RDONLY)
     except OSError as error:
         raise UnavailableError(f"cannot open {path.parent}: {error.strerror or error}") from error
     try:
-        fcntl.flock(folder, fcntl.LOCK_EX)
+        fcntl.flock(directory, fcntl.LOCK_EX)
         yield
     finally:
-        os.close(folder)
+        os.close(directory)
 
 
 def _txt_set(zone: ZoneData, owner: WireName) -> RRset | None:
-    return next((each for each in zone.rrsets if (each.owner, each.rdtype) == (owner, _TXT)), None)
+    return next((rrset for rrset in zone.rrsets if (rrset.owner, rrset.rdtype) == (owner, _TXT)), None)
 
 
-def _advanced(rrset: RRset) -> RRset:
+def _increment_serial(rrset: RRset) -> RRset:
     """Return the SOA with the next serial (RFC 1982), other sets as they are."""
     if rrset.rdtype != _SOA:
         return rrset
@@ -163,5 +163,5 @@ def _advanced(rrset: RRset) -> RRset:
     return replace(rrset, rdatas=(rdata[:-20] + serial.to_bytes(4, "big") + rdata[-16:],))
 
 
-def _plain(owner: WireName) -> Fqdn:
+def _to_fqdn(owner: WireName) -> Fqdn:
     return Fqdn(dns.name.from_wire(owner, 0)[0].to_text(omit_final_dot=True))

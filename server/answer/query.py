@@ -8,12 +8,22 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from server import rdtype
-from server.edns.reply import OptionReplies
-from server.transport import Transport
-from server.wire import HEADER_BYTES, NOTIFY, Edns, MalformedError, Question, count, opcode, read_question, read_records
+from server.protocol.edns import OptionHandler
+from server.protocol.wire import (
+    HEADER_BYTES,
+    NOTIFY,
+    Edns,
+    MalformedQueryError,
+    Question,
+    Transport,
+    opcode,
+    read_meta_records,
+    read_question,
+    section_count,
+)
+from zonemodel import rdtype
 
-_TRANSFERS: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
+_TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,37 +39,37 @@ class Query:
     transport: Transport
     question: Question | None = None
     edns: Edns | None = None
-    options: bytes = b""
+    response_options: bytes = b""
     padded: bool = False
-    tsig_at: int | None = None
+    tsig_offset: int | None = None
     malformed: bool = False
 
     @property
-    def known_options(self) -> bytes:
+    def request_options(self) -> bytes:
         """The options of the query, which are whole unless it is malformed; those of another version of EDNS are not read."""
         return b"" if self.edns is None or self.edns.version else self.edns.options
 
     @property
-    def is_more_than_a_question(self) -> bool:
+    def needs_delegate(self) -> bool:
         """Say whether it asks for a transfer, tells about one, or is signed."""
         if self.malformed or self.question is None:
             return False
-        asks = opcode(self.packet) == NOTIFY or self.question.qtype in _TRANSFERS
-        return asks or self.tsig_at is not None
+        is_transfer_or_notify = opcode(self.packet) == NOTIFY or self.question.qtype in _TRANSFER_TYPES
+        return is_transfer_or_notify or self.tsig_offset is not None
 
 
-def read_query(packet: bytes, client: str, transport: Transport, replies: OptionReplies) -> Query:
+def parse_query(packet: bytes, client: str, transport: Transport, option_handler: OptionHandler) -> Query:
     """Read a packet of at least a header; what is wrong with it is told by the value."""
-    question, edns, options, padded, tsig_at = None, None, b"", False, None
-    questions = count(packet, 0)
+    question, edns, options, padded, tsig_offset = None, None, b"", False, None
+    questions = section_count(packet, 0)
     try:
         if questions == 1:
             question = read_question(packet)
         if questions <= 1:
-            records = read_records(packet, HEADER_BYTES if question is None else question.end)
-            edns, tsig_at = records.edns, records.tsig_at
+            records = read_meta_records(packet, HEADER_BYTES if question is None else question.end)
+            edns, tsig_offset = records.edns, records.tsig_offset
         if edns is not None and edns.version == 0:
-            options, padded = replies.reply(edns.options, client, transport)
-    except (MalformedError, ValueError):
+            options, padded = option_handler.process(edns.options, client, transport)
+    except (MalformedQueryError, ValueError):
         return Query(packet, client, transport, question, edns, malformed=True)
-    return Query(packet, client, transport, question, edns, options, padded, tsig_at)
+    return Query(packet, client, transport, question, edns, options, padded, tsig_offset)

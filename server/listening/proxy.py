@@ -11,11 +11,11 @@ from typing import Final
 
 SIGNATURE: Final = b"\r\n\r\n\x00\r\nQUIT\n"
 _FIXED_BYTES: Final = 16
-_LONGEST_BYTES: Final = 4096
+_MAX_HEADER_BYTES: Final = 4096
 """More than proxies send with all their extensions; a header that claims more is none."""
 
 _LOCAL, _PROXY = 0, 1
-_MAPPED: Final = bytes(10) + b"\xff\xff"
+_IPV4_MAPPED_PREFIX: Final = bytes(10) + b"\xff\xff"
 """What IPv4 addresses begin with where a proxy listens on one socket for both (RFC 4291 section 2.5.5.2)."""
 
 _FAMILIES: Final = {1: (socket.AF_INET, 4), 2: (socket.AF_INET6, 16)}
@@ -43,7 +43,7 @@ def decode_proxy_header(octets: bytes) -> ProxyHeader | None:
     if version != 2 or command not in {_LOCAL, _PROXY}:
         raise ProxyError("the version or command is unknown")
     size = _FIXED_BYTES + int.from_bytes(octets[14:16], "big")
-    if size > _LONGEST_BYTES:
+    if size > _MAX_HEADER_BYTES:
         raise ProxyError("the header is too long")
     if len(octets) < size:
         return None
@@ -51,10 +51,12 @@ def decode_proxy_header(octets: bytes) -> ProxyHeader | None:
     if command == _LOCAL or family is None:
         return ProxyHeader(size, None)
     kind, address_bytes = family
-    ports_at = _FIXED_BYTES + 2 * address_bytes
-    if size < ports_at + 4:
+    ports_offset = _FIXED_BYTES + 2 * address_bytes
+    if size < ports_offset + 4:
         raise ProxyError("the addresses are cut short")
     address = octets[_FIXED_BYTES : _FIXED_BYTES + address_bytes]
-    if kind == socket.AF_INET6 and address.startswith(_MAPPED):
-        kind, address = socket.AF_INET, address.removeprefix(_MAPPED)
-    return ProxyHeader(size, (socket.inet_ntop(kind, address), int.from_bytes(octets[ports_at : ports_at + 2], "big")))
+    if kind == socket.AF_INET6 and address.startswith(_IPV4_MAPPED_PREFIX):
+        kind, address = socket.AF_INET, address.removeprefix(_IPV4_MAPPED_PREFIX)
+    return ProxyHeader(
+        size, (socket.inet_ntop(kind, address), int.from_bytes(octets[ports_offset : ports_offset + 2], "big"))
+    )

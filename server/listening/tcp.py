@@ -1,4 +1,8 @@
-"""DNS over TCP (RFC 7766) and over TLS (RFC 7858): sockets that connections are accepted on.
+"""One client's stream of DNS messages (RFC 7766), in the clear or in TLS, behind a proxy or not.
+
+Owns framing, fairness towards other connections, and when the connection ends. Never composes a reply.
+
+DNS over TCP (RFC 7766) and over TLS (RFC 7858): sockets that connections are accepted on.
 
 Owns accepting and the end of all connections of a socket. Never looks into a message.
 """
@@ -7,16 +11,349 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from typing import Final
+import ssl
+from collections.abc import Callable, Coroutine
+from contextlib import aclosing
+from time import perf_counter
+from typing import Final, TypeVar, cast
+
+import structlog
 
 from server.config import Address
-from server.listening.connection import Connection
-from server.listening.listen import BACKLOG
-from server.listening.service import Service
-from server.listening.tls import Certificate, TlsChannel
+from server.listening.connection_limit import BUFFER_THRESHOLD_BYTES
+from server.listening.context import ListenerContext
+from server.listening.proxy import ProxyError, decode_proxy_header
+from server.listening.sockets import BACKLOG
+from server.listening.tls import CertificateStore, TlsChannel
+from server.observe.query_log import Endpoint, Exchange
+from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport, read_rcode
 
-_ACCEPT_TURNS: Final = 3
-_CLOSING_S: Final = 0.2
+_MIN_MESSAGE_BYTES: Final = 12
+_WRITE_HIGH_WATER_BYTES: Final = 128 * 1024
+"""What may wait for a slow reader before its queries are left unread."""
+
+_MAX_BATCH_QUERIES: Final = 32
+"""Queries of one connection that are answered before others get their turn."""
+
+_TIME_SLICE_S: Final = 0.002
+"""How long such a turn may last, where answers take longer than a look-up."""
+
+_MAX_STREAMS: Final = 8
+"""Long replies that one connection may have under way."""
+
+_DRAIN_IDLE_TIMEOUT_S: Final = 0.1
+"""How long a connection of a stopping server must be silent before it is closed."""
+
+log = structlog.get_logger(__name__)
+
+Made = TypeVar("Made")
+
+
+class Connection(asyncio.Protocol):
+    """It is closed when it stays silent, or does not take its replies, for the idle time.
+
+    `channel` is the TLS of the connection, None in the clear. `gone` is done when it has ended.
+    """
+
+    def __init__(self, context: ListenerContext, server: Endpoint, channel: TlsChannel | None) -> None:
+        loop = asyncio.get_running_loop()
+        self.closed: asyncio.Future[None] = loop.create_future()
+        self.last_activity_s = loop.time()
+        self._loop = loop
+        self._context = context
+        self._server = server
+        self._channel = channel
+        self._kind = Transport.TCP if channel is None else Transport.TLS
+        self._rcode_counts = context.counters.replies(self._kind)
+        self._durations = context.counters.durations[self._kind]
+        self._transport: asyncio.Transport
+        self._client: Endpoint = ("", 0)
+        self._proxy_buffer = bytearray()
+        self._awaits_proxy = False
+        self._buffer = bytearray()
+        self._at_eof = False
+        self._can_write = asyncio.Event()
+        self._can_write.set()
+        self._is_reading = True
+        self._has_backlog = False
+        self._over_buffer_threshold = False
+        self._streams: set[asyncio.Task[None]] = set()
+        self._idle_timeout_s = context.limits.tcp_idle_s
+        self._idle_timer: asyncio.TimerHandle | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)  # a stream; uvloop's class does not derive from it
+        peer = self._transport.get_extra_info("peername")
+        self._client = (peer[0], peer[1]) if peer else ("", 0)
+        self._awaits_proxy = self._client[0] in self._context.proxies
+        limiter = self._context.connection_limiter
+        if not limiter.acquire(self):
+            self._transport.abort()
+            return
+        if not self._awaits_proxy and not limiter.assign_client(self, self._client[0]):
+            self._transport.abort()
+            return
+        self._transport.set_write_buffer_limits(high=_WRITE_HIGH_WATER_BYTES)
+        self._check_idle()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        for stream in self._streams:
+            stream.cancel()
+        self._can_write.set()
+        self._context.connection_limiter.release(self)
+        if not self.closed.done():
+            self.closed.set_result(None)
+
+    def data_received(self, data: bytes) -> None:
+        if self._awaits_proxy and (data := self._consume_proxy_header(data)) == b"":
+            return
+        if self._channel is not None:
+            try:
+                data = self._channel.receive(data)
+            except ssl.SSLError as error:
+                self._context.counters.tls_errors += 1
+                log.debug("tls failed", client=self._client[0], error=str(error))
+                self._transport.write(self._channel.data_to_send())
+                self._close_transport()
+                return
+            if answer := self._channel.data_to_send():
+                self._transport.write(answer)
+            self._at_eof = self._channel.at_eof
+        self._buffer += data
+        if self._has_backlog:
+            self._report_buffer_size()
+        else:
+            self._answer_buffered()
+
+    def eof_received(self) -> bool:
+        """Nothing more will be asked: what was is still answered, then the connection is closed."""
+        self._at_eof = True
+        if not self._has_backlog:
+            self._schedule_next()
+        return True
+
+    def pause_writing(self) -> None:
+        self._can_write.clear()
+
+    def resume_writing(self) -> None:
+        self._can_write.set()
+        self._record_activity()
+        self._schedule_next()
+
+    def drain(self) -> None:
+        """Close at the first moment of silence: what was asked before is still answered."""
+        self._idle_timeout_s = _DRAIN_IDLE_TIMEOUT_S
+        self.last_activity_s = self._loop.time()  # a query may have arrived that has not been read yet
+        self._check_idle()
+
+    def close(self) -> None:
+        """Close once what has been written is sent, or is not taken for too long."""
+        if self._transport.is_closing():
+            return
+        if self._channel is not None:
+            self._transport.write(self._channel.close_notify())
+        self._close_transport()
+
+    def _close_transport(self) -> None:
+        self._transport.close()
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        if not self.closed.done():
+            self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._transport.abort)
+
+    def evict(self) -> None:
+        """Close at once."""
+        self._transport.abort()
+
+    def _consume_proxy_header(self, data: bytes) -> bytes:
+        """Return what follows the header that a proxy begins with, nothing as long as it is not whole."""
+        self._proxy_buffer += data
+        try:
+            header = decode_proxy_header(bytes(self._proxy_buffer))
+        except ProxyError as error:
+            self._context.counters.proxy_errors += 1
+            log.debug("proxy header is broken", proxy=self._client[0], error=str(error))
+            self._transport.abort()
+            return b""
+        if header is None:
+            return b""
+        self._awaits_proxy = False
+        self._client = header.client or self._client
+        if not self._context.connection_limiter.assign_client(self, self._client[0]):
+            self._transport.abort()
+            return b""
+        return bytes(self._proxy_buffer[header.size :])
+
+    @property
+    def _is_backpressured(self) -> bool:
+        """Whether no more queries are taken: the client does not read, or has enough long replies under way."""
+        return not self._can_write.is_set() or len(self._streams) >= _MAX_STREAMS
+
+    def _answer_buffered(self) -> None:
+        """Answer whole messages that have arrived, so many at a time."""
+        buffer, start, replies = self._buffer, 0, bytearray()
+        started_s, answered = perf_counter(), 0
+        while answered < _MAX_BATCH_QUERIES and len(replies) < _WRITE_HIGH_WATER_BYTES and not self._is_backpressured:
+            if answered and perf_counter() - started_s > _TIME_SLICE_S:
+                break
+            if (end := _message_end(buffer, start)) is None:
+                break
+            message, start = bytes(buffer[start + 2 : end]), end
+            if len(message) < _MIN_MESSAGE_BYTES:
+                self._at_eof = True  # no DNS client sends this, and there is no ID to answer to
+                start = len(buffer)
+                break
+            answered += 1
+            reply = self._answer(message)
+            if isinstance(reply, StreamedReply):
+                self._start_task(self._send_stream(reply))
+            elif isinstance(reply, DeferredReply):
+                self._start_task(self._send_deferred(message, reply))
+            elif reply is not None:
+                replies += len(reply).to_bytes(2, "big") + reply
+        if answered:
+            self._durations.add((perf_counter() - started_s) / answered, answered)
+            self._record_activity()
+        del buffer[:start]
+        if replies:
+            self._write(bytes(replies))
+        self._schedule_next()
+
+    def _schedule_next(self) -> None:
+        """Take the next turn or the next segment, wait, or leave."""
+        self._report_buffer_size()
+        if self._has_backlog or self._transport.is_closing():
+            return
+        is_reading = False
+        if not self._is_backpressured:
+            if _message_end(self._buffer, 0) is not None:
+                self._has_backlog = True
+                self._loop.call_soon(self._process_backlog)
+            elif self._at_eof and not self._streams:
+                self.close()
+                return
+            else:
+                is_reading = True
+        if is_reading is not self._is_reading:
+            self._is_reading = is_reading
+            (self._transport.resume_reading if is_reading else self._transport.pause_reading)()
+
+    def _process_backlog(self) -> None:
+        self._has_backlog = False
+        if not self._transport.is_closing():
+            self._answer_buffered()
+
+    def _answer(self, message: bytes) -> Reply:
+        reply = self._call_safely(message, self._context.matcher.answer, message, self._client[0], self._kind)
+        if not isinstance(reply, DeferredReply | StreamedReply):
+            self._record_response(message, reply)
+        return reply
+
+    def _call_safely(self, message: bytes, function: Callable[..., Made], *arguments: object) -> Made | None:
+        """Return what is made of a message, None for a fault; on any thread."""
+        try:
+            return function(*arguments)
+        except Exception:  # the socket edge: one packet's fault must not end the others
+            log.exception("query failed", transport=self._kind.name.lower(), packet=message[:512].hex())
+            return None
+
+    def _record_response(self, message: bytes, reply: bytes | None) -> None:
+        context = self._context
+        if reply is None:
+            context.counters.dropped += 1
+        else:
+            self._rcode_counts[read_rcode(reply)] += 1
+        if context.observers:
+            exchange = Exchange(self._kind, self._client, self._server, message, reply)
+            for observer in context.observers:
+                observer.observe(exchange)
+
+    def _start_task(self, coroutine: Coroutine[None, None, None]) -> None:
+        """Send a long reply while other queries are answered."""
+        task = self._loop.create_task(coroutine)
+        self._streams.add(task)
+        task.add_done_callback(self._on_task_done)
+
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        self._streams.discard(task)
+        if not task.cancelled() and task.exception() is not None:
+            log.error("a long reply broke off", client=self._client[0], error=repr(task.exception()))
+            self._transport.abort()  # what is missing must not look like the end
+        else:
+            self._schedule_next()
+
+    async def _send_stream(self, streamed: StreamedReply) -> None:
+        async with aclosing(streamed.messages) as messages:  # what makes them must not wait for the collector to end it
+            async for message in messages:
+                await self._can_write.wait()
+                if self._transport.is_closing():
+                    return
+                self._write(len(message).to_bytes(2, "big") + message)
+                self._rcode_counts[read_rcode(message)] += 1
+                self._record_activity()
+                self._report_buffer_size()
+
+    async def _send_deferred(self, message: bytes, deferred: DeferredReply) -> None:
+        reply = await self._loop.run_in_executor(self._context.executor, self._call_safely, message, deferred.compute)
+        if self._transport.is_closing():
+            return
+        self._record_response(message, reply)
+        if reply is not None:
+            self._write(len(reply).to_bytes(2, "big") + reply)
+            self._record_activity()
+
+    def _write(self, octets: bytes) -> None:
+        self._transport.write(octets if self._channel is None else self._channel.encrypt(octets))
+
+    @property
+    def buffered_bytes(self) -> int:
+        size_bytes = len(self._buffer) + self._transport.get_write_buffer_size()
+        return size_bytes if self._channel is None else size_bytes + self._channel.buffered_bytes
+
+    def _report_buffer_size(self) -> None:
+        """Have it noted how much is held, where it is or was much."""
+        was_over_threshold, self._over_buffer_threshold = (
+            self._over_buffer_threshold,
+            self.buffered_bytes > BUFFER_THRESHOLD_BYTES,
+        )
+        if was_over_threshold or self._over_buffer_threshold:
+            self._context.connection_limiter.enforce_buffer_limit(self)
+
+    def _record_activity(self) -> None:
+        self.last_activity_s = self._loop.time()
+        self._context.connection_limiter.touch(self)
+
+    def _check_idle(self) -> None:
+        """Close when the last message, or the last room for replies, is too long ago; else look again when it may be."""
+        if self._transport.is_closing():
+            return
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        remaining_s = self.last_activity_s + self._idle_timeout_s - self._loop.time()
+        if remaining_s > 0:
+            self._idle_timer = self._loop.call_later(remaining_s, self._check_idle)
+        elif not self._can_write.is_set():
+            self._context.counters.tcp_closed_slow += 1
+            self._transport.abort()  # a reader this slow would keep its replies, and us, for ever
+        elif self._streams:  # it waits for us, such as for the turn of its transfer
+            self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._check_idle)
+        else:
+            self._context.counters.tcp_closed_idle += 1
+            self.close()
+
+
+def _message_end(buffer: bytearray, start: int) -> int | None:
+    """Return where the message ends that begins with its length at `start`, None when it has not arrived whole."""
+    if len(buffer) - start < 2:
+        return None
+    end = start + 2 + int.from_bytes(buffer[start : start + 2], "big")
+    return end if end <= len(buffer) else None
+
+
+_ACCEPT_ITERATIONS: Final = 3
+_CLOSE_GRACE_S: Final = 0.2
 """How long clients that ask on at the end may take for what has been written to them."""
 
 
@@ -24,11 +361,15 @@ class TcpListener:
     """Answers on one bound, listening socket, in TLS when there is a certificate."""
 
     def __init__(
-        self, sock: socket.socket, address: Address, service: Service, certificate: Certificate | None = None
+        self,
+        sock: socket.socket,
+        address: Address,
+        context: ListenerContext,
+        certificate: CertificateStore | None = None,
     ) -> None:
         self._socket = sock
         self._address = (address.host, address.port)
-        self._service = service
+        self._context = context
         self._certificate = certificate
         self.connections: set[Connection] = set()
         self._server: asyncio.Server | None = None
@@ -42,23 +383,23 @@ class TcpListener:
         if self._server is None:
             self._socket.close()
             return
-        for _ in range(_ACCEPT_TURNS):
+        for _ in range(_ACCEPT_ITERATIONS):
             await asyncio.sleep(0)  # those that the kernel has accepted already have their turn
         self._server.close()
         for connection in list(self.connections):
-            connection.finish()
-        gone = [connection.gone for connection in self.connections]
-        if gone:
-            await asyncio.wait(gone, timeout=self._service.limits.drain_s)
+            connection.drain()
+        closed = [connection.closed for connection in self.connections]
+        if closed:
+            await asyncio.wait(closed, timeout=self._context.limits.drain_s)
         for connection in list(self.connections):
             connection.close()
-        await asyncio.sleep(_CLOSING_S if self.connections else 0)
+        await asyncio.sleep(_CLOSE_GRACE_S if self.connections else 0)
         for connection in list(self.connections):
             connection.evict()
 
     def _accept(self) -> Connection:
         channel = None if self._certificate is None else TlsChannel(self._certificate.context)
-        connection = Connection(self._service, self._address, channel)
+        connection = Connection(self._context, self._address, channel)
         self.connections.add(connection)
-        connection.gone.add_done_callback(lambda _: self.connections.discard(connection))
+        connection.closed.add_done_callback(lambda _: self.connections.discard(connection))
         return connection

@@ -12,7 +12,7 @@ from typing import Final
 
 import structlog
 
-from server.config import Tls
+from server.config import TlsConfig
 
 _READ_BYTES: Final = 65536
 
@@ -23,18 +23,18 @@ class CertificateError(Exception):
     """A certificate or key that cannot be used; the message says why."""
 
 
-class Certificate:
+class CertificateStore:
     """The certificate in use; `context` is what new connections begin with, and stays as it is when the files are broken."""
 
-    def __init__(self, config: Tls) -> None:
+    def __init__(self, config: TlsConfig) -> None:
         """Raises CertificateError."""
         self._config = config
-        self._seen = self._stamps()
+        self._last_stamps = self._stamps()
         self.context = self._load()
 
     def reload(self) -> None:
         """Read the files again. Broken ones change nothing, and the log says why."""
-        self._seen = self._stamps()
+        self._last_stamps = self._stamps()
         try:
             self.context = self._load()
         except CertificateError as error:
@@ -42,9 +42,9 @@ class Certificate:
         else:
             log.info("certificate read again", certificate=str(self._config.certificate))
 
-    def reload_if_replaced(self) -> None:
+    def reload_if_changed(self) -> None:
         """Read the files again when they are others than those last read, as issuers of short-lived certificates leave them."""
-        if self._stamps() != self._seen:
+        if self._stamps() != self._last_stamps:
             self.reload()
 
     def _load(self) -> ssl.SSLContext:
@@ -54,7 +54,7 @@ class Certificate:
         context.options |= ssl.OP_NO_RENEGOTIATION | ssl.OP_NO_COMPRESSION
         context.set_alpn_protocols(["dot"])
         try:
-            context.load_cert_chain(config.certificate, config.key, password=_no_password)
+            context.load_cert_chain(config.certificate, config.key, password=_reject_passphrase)
         except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
             reason = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
             raise CertificateError(
@@ -63,29 +63,29 @@ class Certificate:
         return context
 
     def _stamps(self) -> tuple[tuple[int, int, int] | None, ...]:
-        return tuple(stamp(path) for path in (self._config.certificate, self._config.key))
+        return tuple(file_stamp(path) for path in (self._config.certificate, self._config.key))
 
 
-def _no_password() -> str:
+def _reject_passphrase() -> str:
     raise ValueError("the key is encrypted, allowed is a key without a passphrase")
 
 
-def stamp(path: Path) -> tuple[int, int, int] | None:
+def file_stamp(path: Path) -> tuple[int, int, int] | None:
     """Return what tells one state of a file from another, None for a file that cannot be seen."""
     try:
-        found = path.stat()
+        stat = path.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return stat.st_ino, stat.st_mtime_ns, stat.st_size
 
 
 class TlsChannel:
     """The server's end of one TLS connection. Methods raise ssl.SSLError when the other end does not keep to the protocol."""
 
     def __init__(self, context: ssl.SSLContext) -> None:
-        self.at_end = False
+        self.at_eof = False
         """The client has said that nothing more comes."""
-        self.held_bytes = 0
+        self.buffered_bytes = 0
         """What came since anything was made of it: the beginning of a record."""
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
@@ -94,35 +94,35 @@ class TlsChannel:
     def receive(self, octets: bytes) -> bytes:
         """Take what came over the wire and return what it says; `to_send` may hold something afterwards."""
         self._incoming.write(octets)
-        self.held_bytes += len(octets)
-        said = bytearray()
+        self.buffered_bytes += len(octets)
+        plaintext = bytearray()
         try:
             if not self._is_established:
                 self._tls.do_handshake()
                 self._is_established = True
-                self.held_bytes = 0
-            while piece := self._tls.read(_READ_BYTES):
-                said += piece
-                self.held_bytes = 0
-            self.at_end = True
+                self.buffered_bytes = 0
+            while chunk := self._tls.read(_READ_BYTES):
+                plaintext += chunk
+                self.buffered_bytes = 0
+            self.at_eof = True
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLZeroReturnError:
-            self.at_end = True
-        return bytes(said)
+            self.at_eof = True
+        return bytes(plaintext)
 
-    def seal(self, octets: bytes) -> bytes:
+    def encrypt(self, octets: bytes) -> bytes:
         """Return what says this over the wire."""
         self._tls.write(octets)
-        return self.to_send()
+        return self.data_to_send()
 
-    def farewell(self) -> bytes:
+    def close_notify(self) -> bytes:
         """Return what says that nothing more comes from here."""
         if self._is_established:
             with suppress(ssl.SSLError):  # it wants the other end's farewell too, which we do not wait for
                 self._tls.unwrap()
-        return self.to_send()
+        return self.data_to_send()
 
-    def to_send(self) -> bytes:
+    def data_to_send(self) -> bytes:
         """Return what the protocol itself has to say over the wire."""
         return self._outgoing.read()

@@ -16,30 +16,29 @@ from typing import Final
 
 import structlog
 
-from server.answer.rate_limit import Verdict
+from server.answer.rate_limit import RrlAction
 from server.config import Address
-from server.listening.listen import IP_PKTINFO, is_wildcard
+from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
-from server.listening.service import Service
-from server.observe.exchange import Endpoint, Exchange
-from server.transport import Transport
-from server.wire import rcode_of
+from server.listening.sockets import IP_PKTINFO, is_wildcard
+from server.observe.query_log import Endpoint, Exchange
+from server.protocol.wire import Transport, read_rcode
 
-BATCH: Final = 64
+BATCH_SIZE: Final = 64
 """Datagrams taken at one wake-up, so that other work of the event loop gets its turn under a flood."""
 
-TURN_S: Final = 0.002
+TIME_SLICE_S: Final = 0.002
 """How long a wake-up may last, where answers take longer than a look-up."""
 
-MOST_WAITING: Final = 50_000
+MAX_DRAIN_DATAGRAMS: Final = 50_000
 """More small datagrams than the receive buffer holds: the bound on what a stopping server still answers."""
 
-_LARGEST_DATAGRAM_BYTES: Final = 65535
-_STRIDE: Final = 16
+_MAX_DATAGRAM_BYTES: Final = 65535
+_SAMPLE_STRIDE: Final = 16
 """One query of so many is timed, where nothing asks for more."""
 
 _ANCILLARY_BYTES: Final = 64
-_MOST_ADDRESSES: Final = 1000
+_MAX_CACHED_SOURCES: Final = 1000
 
 log = structlog.get_logger(__name__)
 
@@ -47,20 +46,20 @@ log = structlog.get_logger(__name__)
 class UdpListener:
     """Answers on one bound, non-blocking socket, which it closes when it stops."""
 
-    def __init__(self, sock: socket.socket, address: Address, service: Service) -> None:
+    def __init__(self, sock: socket.socket, address: Address, context: ListenerContext) -> None:
         self._socket = sock
         self._address: Endpoint = (address.host, address.port)
-        self._service = service
-        self._answer = service.matcher.answer_datagram
-        self._reply_to = self._reply_watched if service.proxies or service.observers else self._reply
-        self._over: Sized = () if service.limiter is None else service.limiter.over
-        self._by_rcode = service.counters.udp
-        self._spread = 2 * (_STRIDE if service.limiter is None else service.limiter.stride) - 1
-        self._gap = 1
-        self._until_sample = self._gap
+        self._context = context
+        self._answer = context.matcher.answer_datagram
+        self._reply_to = self._reply_with_hooks if context.proxies or context.observers else self._reply
+        self._exceeded: Sized = () if context.limiter is None else context.limiter.exceeded
+        self._by_rcode = context.counters.udp
+        self._max_sample_gap = 2 * (_SAMPLE_STRIDE if context.limiter is None else context.limiter.stride) - 1
+        self._sample_gap = 1
+        self._until_sample = self._sample_gap
 
     def start(self) -> None:
-        asyncio.get_running_loop().add_reader(self._socket.fileno(), self._take, BATCH, TURN_S)
+        asyncio.get_running_loop().add_reader(self._socket.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
 
     def stop(self) -> None:
         """Answer what has arrived already, then close.
@@ -68,154 +67,154 @@ class UdpListener:
         The socket is connected to itself before, so that nothing arrives any more: whoever asks from now on is told that nobody listens.
         """
         asyncio.get_running_loop().remove_reader(self._socket.fileno())
-        self._close_to_newcomers()
-        self._take(MOST_WAITING)
+        self._stop_receiving()
+        self._process_batch(MAX_DRAIN_DATAGRAMS)
         self._socket.close()
 
-    def tally(self) -> None:
+    def sync_counters(self) -> None:
         """Bring the service's counters up to date."""
 
-    def _close_to_newcomers(self) -> None:
+    def _stop_receiving(self) -> None:
         try:
-            self._socket.connect(self._own_address())
+            self._socket.connect(self._local_address())
         except OSError as error:
             log.debug("udp socket cannot be closed to newcomers", error=str(error))
 
-    def _own_address(self) -> tuple[str, int]:
+    def _local_address(self) -> tuple[str, int]:
         host, port = self._socket.getsockname()[:2]
         if is_wildcard(Address(host, port)):
             host = "127.0.0.1" if self._socket.family == socket.AF_INET else "::1"
         return host, port
 
-    def _take(self, most: int, limit_s: float = inf) -> None:
+    def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
         """Answer up to so many datagrams that have arrived, for about so long."""
-        until_s = perf_counter() + limit_s
+        deadline_s = perf_counter() + timeout_s
         receive, send, reply_to = self._socket.recvfrom, self._socket.sendto, self._reply_to
-        for number in range(most):
-            if number and perf_counter() > until_s:
+        for number in range(limit):
+            if number and perf_counter() > deadline_s:
                 return
             try:
-                packet, peer = receive(_LARGEST_DATAGRAM_BYTES)
+                packet, peer = receive(_MAX_DATAGRAM_BYTES)
             except BlockingIOError:
                 return
             except OSError as error:  # an ICMP error of an earlier reply is reported here
-                self._failed("udp receive failed", error)
+                self._record_error("udp receive failed", error)
                 continue
             reply = reply_to(packet, peer)
             if reply is not None:
                 try:
                     send(reply, peer)
                 except OSError as error:  # unreachable, or no room to send: clients ask again
-                    self._failed("udp send failed", error)
+                    self._record_error("udp send failed", error)
 
     def _reply(self, packet: bytes, peer: Endpoint) -> bytes | None:
         """Return what to send back, None for nothing."""
         client = peer[0]
         self._until_sample -= 1
         try:
-            reply = self._answer(packet, client) if self._until_sample else self._sample(packet, client)
+            reply = self._answer(packet, client) if self._until_sample else self._answer_sampled(packet, client)
         except Exception:  # the socket edge: one packet's fault must not end the others
             log.exception("query failed", transport="udp", packet=packet[:512].hex())
             return None
-        if self._over and reply is not None:
-            reply = self._limited(packet, client, reply)
+        if self._exceeded and reply is not None:
+            reply = self._apply_rate_limit(packet, client, reply)
         if reply is None:
-            self._service.counters.dropped += 1
+            self._context.counters.dropped += 1
             return None
-        self._by_rcode[rcode_of(reply)] += 1
+        self._by_rcode[read_rcode(reply)] += 1
         return reply
 
-    def _reply_watched(self, packet: bytes, peer: Endpoint) -> bytes | None:
+    def _reply_with_hooks(self, packet: bytes, peer: Endpoint) -> bytes | None:
         """The same where proxies may stand between, or somebody is told about it."""
-        service = self._service
-        if peer[0] in service.proxies:
+        context = self._context
+        if peer[0] in context.proxies:
             try:
-                packet, peer = _from_proxy(packet, peer)
+                packet, peer = _strip_proxy_header(packet, peer)
             except ProxyError:
-                service.counters.proxy_errors += 1
+                context.counters.proxy_errors += 1
                 return None
         reply = self._reply(packet, peer)
-        for observer in service.observers:
-            observer.note(Exchange(Transport.UDP, (peer[0], peer[1]), self._address, packet, reply))
+        for observer in context.observers:
+            observer.observe(Exchange(Transport.UDP, (peer[0], peer[1]), self._address, packet, reply))
         return reply
 
-    def _sample(self, packet: bytes, client: str) -> bytes | None:
+    def _answer_sampled(self, packet: bytes, client: str) -> bytes | None:
         """Answer a query that stands for others: it is timed, and its reply counted for the limiter."""
-        service, stands_for = self._service, self._gap
-        self._gap = 1 + int(random() * self._spread)  # not foreseeable: no sender stays out of the count
-        self._until_sample = self._gap
+        context, weight = self._context, self._sample_gap
+        self._sample_gap = 1 + int(random() * self._max_sample_gap)  # not foreseeable: no sender stays out of the count
+        self._until_sample = self._sample_gap
         started_s = perf_counter()
         reply = self._answer(packet, client)
-        service.counters.durations[Transport.UDP].add(perf_counter() - started_s, stands_for)
-        if service.limiter is not None and reply is not None:
-            service.limiter.count(client, reply)
+        context.counters.durations[Transport.UDP].add(perf_counter() - started_s, weight)
+        if context.limiter is not None and reply is not None:
+            context.limiter.count(client, reply)
         return reply
 
-    def _limited(self, packet: bytes, client: str, reply: bytes) -> bytes | None:
+    def _apply_rate_limit(self, packet: bytes, client: str, reply: bytes) -> bytes | None:
         """Return what is sent in place of a reply while some network is over its limit."""
-        limiter, responder = self._service.limiter, self._service.matcher.responder
-        if limiter is None or not limiter.is_over(client, reply) or responder.trusts(packet, client):
+        limiter, responder = self._context.limiter, self._context.matcher.responder
+        if limiter is None or not limiter.is_limited(client, reply) or responder.has_valid_cookie(packet, client):
             return reply
-        return responder.hold_back(packet, client) if limiter.verdict() is Verdict.HOLD_BACK else None
+        return responder.slip(packet, client) if limiter.next_action() is RrlAction.SLIP else None
 
-    def _failed(self, what: str, error: OSError) -> None:
-        self._service.counters.udp_errors += 1
-        log.debug(what, error=str(error))
+    def _record_error(self, event: str, error: OSError) -> None:
+        self._context.counters.udp_errors += 1
+        log.debug(event, error=str(error))
 
 
 class WildcardUdpListener(UdpListener):
     """Answers on a socket for all addresses of the machine, from the address that was asked: clients take no other's replies."""
 
-    def __init__(self, sock: socket.socket, address: Address, service: Service) -> None:
-        super().__init__(sock, address, service)
+    def __init__(self, sock: socket.socket, address: Address, context: ListenerContext) -> None:
+        super().__init__(sock, address, context)
         self._sources: dict[bytes, list[tuple[int, int, bytes]]] = {}
 
-    def _take(self, most: int, limit_s: float = inf) -> None:
-        until_s = perf_counter() + limit_s
+    def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
+        deadline_s = perf_counter() + timeout_s
         receive, send, reply_to = self._socket.recvmsg, self._socket.sendmsg, self._reply_to
-        for number in range(most):
-            if number and perf_counter() > until_s:
+        for number in range(limit):
+            if number and perf_counter() > deadline_s:
                 return
             try:
-                packet, ancillary, _, peer = receive(_LARGEST_DATAGRAM_BYTES, _ANCILLARY_BYTES)
+                packet, ancillary, _, peer = receive(_MAX_DATAGRAM_BYTES, _ANCILLARY_BYTES)
             except BlockingIOError:
                 return
             except OSError as error:
-                self._failed("udp receive failed", error)
+                self._record_error("udp receive failed", error)
                 continue
             reply = reply_to(packet, peer)
             if reply is not None:
                 try:
-                    send((reply,), self._source(ancillary), 0, peer)
+                    send((reply,), self._reply_ancillary(ancillary), 0, peer)
                 except OSError as error:
-                    self._failed("udp send failed", error)
+                    self._record_error("udp send failed", error)
 
-    def _source(self, ancillary: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
+    def _reply_ancillary(self, ancillary: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
         """Return the ancillary data that send a reply from the address that a datagram was sent to, by any way."""
         if not ancillary:
             return []
-        level, kind, told = ancillary[0]
-        found = self._sources.get(told)
-        if found is None:
-            if len(self._sources) >= _MOST_ADDRESSES:
+        level, kind, pktinfo = ancillary[0]
+        cached = self._sources.get(pktinfo)
+        if cached is None:
+            if len(self._sources) >= _MAX_CACHED_SOURCES:
                 self._sources.clear()
-            found = self._sources[told] = [(level, kind, _from_there(level, kind, told))]
-        return found
+            cached = self._sources[pktinfo] = [(level, kind, _reply_pktinfo(level, kind, pktinfo))]
+        return cached
 
 
-def udp_listener(sock: socket.socket, address: Address, service: Service) -> UdpListener:
+def create_udp_listener(sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
     """Return the listener for a socket that `listen` opened on the address."""
-    return (WildcardUdpListener if is_wildcard(address) else UdpListener)(sock, address, service)
+    return (WildcardUdpListener if is_wildcard(address) else UdpListener)(sock, address, context)
 
 
-def _from_there(level: int, kind: int, told: bytes) -> bytes:
+def _reply_pktinfo(level: int, kind: int, pktinfo: bytes) -> bytes:
     """Turn what was told about a datagram (ip(7), ipv6(7)) into the source of a reply; the way back is left to routing."""
     if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
-        return struct.pack("=I4s4x", 0, told[4:8])
-    return struct.pack("=16sI", told[:16], 0)
+        return struct.pack("=I4s4x", 0, pktinfo[4:8])
+    return struct.pack("=16sI", pktinfo[:16], 0)
 
 
-def _from_proxy(packet: bytes, peer: Endpoint) -> tuple[bytes, Endpoint]:
+def _strip_proxy_header(packet: bytes, peer: Endpoint) -> tuple[bytes, Endpoint]:
     """Return the packet and the client that a proxy speaks for; raises ProxyError."""
     header = decode_proxy_header(packet)
     if header is None:

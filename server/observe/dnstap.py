@@ -1,4 +1,8 @@
-"""dnstap: every query and reply as it was on the wire, for a collector on this machine.
+"""Frame Streams, the framing that dnstap collectors speak, from the sending side.
+
+Owns control frames and the handshake. Never looks into a data frame.
+
+dnstap: every query and reply as it was on the wire, for a collector on this machine.
 
 Owns the messages and the connection, made again whenever the collector comes back. Holds a bounded number of exchanges: a collector that
 is away or slow costs messages, never replies.
@@ -9,27 +13,111 @@ from __future__ import annotations
 import asyncio
 import importlib
 from collections import deque
+from enum import IntEnum
 from pathlib import Path
 from types import ModuleType
 from typing import Final
 
 import structlog
 
-from kube.backoff import Backoff
-from server.network import address_octets
-from server.observe.exchange import Exchange
-from server.observe.frame_stream import FrameSender, FrameStreamError
-from server.transport import Transport
+from kube.ratelimit import Backoff
+from server.observe.query_log import Exchange
+from server.protocol.address import pack_address
+from server.protocol.wire import Transport
 from zonemodel.extras import missing_extra_message
+
+_LENGTH_BYTES: Final = 4
+_CONTENT_TYPE_FIELD: Final = 1
+_MAX_CONTROL_BYTES: Final = 512
+
+
+class ControlFrameType(IntEnum):
+    """The types of control frames."""
+
+    ACCEPT = 1
+    START = 2
+    STOP = 3
+    READY = 4
+    FINISH = 5
+
+
+class FrameStreamError(Exception):
+    """The other side does not speak Frame Streams, or not with our content."""
+
+
+class FrameSender:
+    """One connection to a collector, over streams that are open."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, content_type: bytes) -> None:
+        self._reader = reader
+        self._writer = writer
+        self._content_type = content_type
+
+    async def open(self) -> None:
+        """Agree on the content type and begin; raises FrameStreamError, and OSError or EOFError when the connection ends."""
+        self._writer.write(encode_control(ControlFrameType.READY, self._content_type))
+        kind, content_types = await self._read_control()
+        if kind != ControlFrameType.ACCEPT or self._content_type not in content_types:
+            raise FrameStreamError(f"found control frame {kind} with {content_types}, allowed is ACCEPT of our content")
+        self._writer.write(encode_control(ControlFrameType.START, self._content_type))
+        await self._writer.drain()
+
+    async def send(self, frames: list[bytes]) -> None:
+        """Send data frames; raises OSError when the connection is gone."""
+        self._writer.write(b"".join(len(frame).to_bytes(_LENGTH_BYTES, "big") + frame for frame in frames))
+        await self._writer.drain()
+
+    async def close(self) -> None:
+        """Say that this is all and wait until the other side has read it; raises as `open` does."""
+        try:
+            self._writer.write(encode_control(ControlFrameType.STOP))
+            await self._read_control()
+        finally:
+            self._writer.close()
+
+    async def _read_control(self) -> tuple[int, list[bytes]]:
+        """Return the type and the content types of the next frame, which must be a control frame."""
+        escape = await self._read_uint32()
+        size = await self._read_uint32()
+        if escape or not _LENGTH_BYTES <= size <= _MAX_CONTROL_BYTES:
+            raise FrameStreamError(f"found frame lengths {escape} and {size}, allowed is a control frame")
+        return decode_control(await self._reader.readexactly(size))
+
+    async def _read_uint32(self) -> int:
+        return int.from_bytes(await self._reader.readexactly(_LENGTH_BYTES), "big")
+
+
+def decode_control(body: bytes) -> tuple[int, list[bytes]]:
+    """Return the type of a control frame and the content types it names."""
+    position, content_types = 4, []
+    while position + 8 <= len(body):
+        field, size = (
+            int.from_bytes(body[position : position + 4], "big"),
+            int.from_bytes(body[position + 4 : position + 8], "big"),
+        )
+        position += 8
+        if field == _CONTENT_TYPE_FIELD:
+            content_types.append(body[position : position + size])
+        position += size
+    return int.from_bytes(body[:4], "big"), content_types
+
+
+def encode_control(kind: ControlFrameType, content_type: bytes = b"") -> bytes:
+    """Return a control frame: an empty data frame announces it."""
+    body = int(kind).to_bytes(4, "big")
+    if content_type:
+        body += _CONTENT_TYPE_FIELD.to_bytes(4, "big") + len(content_type).to_bytes(4, "big") + content_type
+    return bytes(_LENGTH_BYTES) + len(body).to_bytes(_LENGTH_BYTES, "big") + body
+
 
 CONTENT_TYPE: Final = b"protobuf:dnstap.Dnstap"
 
-_MOST_WAITING: Final = 20_000
-_MOST_WAITING_BYTES: Final = 32 * 1024 * 1024
-_BATCH: Final = 100
-_PATIENCE_S: Final = 5.0
-_FAREWELL_S: Final = 1.0
-_CALM_S: Final = 10.0
+_MAX_QUEUED: Final = 20_000
+_MAX_QUEUED_BYTES: Final = 32 * 1024 * 1024
+_BATCH_SIZE: Final = 100
+_IO_TIMEOUT_S: Final = 5.0
+_CLOSE_TIMEOUT_S: Final = 1.0
+_BACKOFF_RESET_S: Final = 10.0
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=10.0)
 _NANOSECONDS: Final = 1_000_000_000
 _PROTOCOLS: Final = {Transport.UDP: "UDP", Transport.TCP: "TCP", Transport.TLS: "DOT"}
@@ -41,27 +129,27 @@ class DnstapMissingError(Exception):
     """The library of dnstap messages is not installed; the message says how to get it."""
 
 
-class Dnstap:
+class DnstapSender:
     """Sends to the collector that listens at `path`; `identity` and `version` are what it is told about us."""
 
     def __init__(self, path: Path, identity: str, version: str) -> None:
-        self.left_out = 0
+        self.dropped = 0
         self.sent = 0
         self._path = path
-        self._encoder = Encoder(identity, version)
-        self._waiting: deque[Exchange] = deque()
-        self._waiting_bytes = 0
-        self._arrived = asyncio.Event()
+        self._encoder = DnstapEncoder(identity, version)
+        self._queue: deque[Exchange] = deque()
+        self._queued_bytes = 0
+        self._not_empty = asyncio.Event()
         self._sender: FrameSender | None = None
 
-    def note(self, exchange: Exchange) -> None:
-        size_bytes = self._waiting_bytes + exchange.size_bytes
-        if self._sender is None or len(self._waiting) >= _MOST_WAITING or size_bytes > _MOST_WAITING_BYTES:
-            self.left_out += 1
+    def observe(self, exchange: Exchange) -> None:
+        size_bytes = self._queued_bytes + exchange.size_bytes
+        if self._sender is None or len(self._queue) >= _MAX_QUEUED or size_bytes > _MAX_QUEUED_BYTES:
+            self.dropped += 1
             return
-        self._waiting.append(exchange)
-        self._waiting_bytes = size_bytes
-        self._arrived.set()
+        self._queue.append(exchange)
+        self._queued_bytes = size_bytes
+        self._not_empty.set()
 
     async def run(self) -> None:
         """Send until cancelled; the connection stays open for `close`."""
@@ -70,16 +158,16 @@ class Dnstap:
         while True:
             started_s = loop.time()
             try:
-                await self._send_all()
+                await self._connect_and_send()
             except (OSError, EOFError, FrameStreamError) as error:
-                failures = 0 if loop.time() - started_s > _CALM_S else failures + 1
+                failures = 0 if loop.time() - started_s > _BACKOFF_RESET_S else failures + 1
                 delay_s = _BACKOFF.delay_s(failures)
                 log.warning(
                     "dnstap collector is away", path=str(self._path), error=str(error), retry_s=round(delay_s, 1)
                 )
-            self.left_out += len(self._waiting)
-            self._waiting.clear()
-            self._waiting_bytes = 0
+            self.dropped += len(self._queue)
+            self._queue.clear()
+            self._queued_bytes = 0
             await asyncio.sleep(delay_s)
 
     async def close(self) -> None:
@@ -87,65 +175,65 @@ class Dnstap:
         if self._sender is None:
             return
         try:
-            async with asyncio.timeout(_FAREWELL_S):
-                while self._waiting:
-                    await self._send_some(self._sender)
+            async with asyncio.timeout(_CLOSE_TIMEOUT_S):
+                while self._queue:
+                    await self._send_batch(self._sender)
                 await self._sender.close()
         except (OSError, EOFError, FrameStreamError) as error:
             log.warning("dnstap collector did not take the last messages", path=str(self._path), error=str(error))
         self._sender = None
 
-    async def _send_all(self) -> None:
+    async def _connect_and_send(self) -> None:
         """Connect, and send until the connection fails."""
-        async with asyncio.timeout(_PATIENCE_S):
+        async with asyncio.timeout(_IO_TIMEOUT_S):
             reader, writer = await asyncio.open_unix_connection(self._path)
         sender = FrameSender(reader, writer, CONTENT_TYPE)
         try:
-            async with asyncio.timeout(_PATIENCE_S):
+            async with asyncio.timeout(_IO_TIMEOUT_S):
                 await sender.open()
             log.info("dnstap collector is there", path=str(self._path))
             self._sender = sender
-            await self._send_what_comes(sender)
+            await self._send_loop(sender)
         except (OSError, EOFError, FrameStreamError):
             self._sender = None
             writer.close()
             raise
 
-    async def _send_what_comes(self, sender: FrameSender) -> None:
+    async def _send_loop(self, sender: FrameSender) -> None:
         while True:
-            await self._arrived.wait()
-            self._arrived.clear()
-            while self._waiting:
-                async with asyncio.timeout(_PATIENCE_S):
-                    await self._send_some(sender)
+            await self._not_empty.wait()
+            self._not_empty.clear()
+            while self._queue:
+                async with asyncio.timeout(_IO_TIMEOUT_S):
+                    await self._send_batch(sender)
                 await asyncio.sleep(0)  # answering queries comes first
 
-    async def _send_some(self, sender: FrameSender) -> None:
-        taken = [self._waiting.popleft() for _ in range(min(_BATCH, len(self._waiting)))]
-        self._waiting_bytes -= sum(exchange.size_bytes for exchange in taken)
-        frames = [frame for exchange in taken for frame in self._encoder.encode(exchange)]
+    async def _send_batch(self, sender: FrameSender) -> None:
+        batch = [self._queue.popleft() for _ in range(min(_BATCH_SIZE, len(self._queue)))]
+        self._queued_bytes -= sum(exchange.size_bytes for exchange in batch)
+        frames = [frame for exchange in batch for frame in self._encoder.encode(exchange)]
         await sender.send(frames)
         self.sent += len(frames)
 
 
-class Encoder:
+class DnstapEncoder:
     """Makes dnstap messages: AUTH_QUERY for each query, AUTH_RESPONSE for each reply. Raises DnstapMissingError."""
 
     def __init__(self, identity: str, version: str) -> None:
-        self._messages = _library()
+        self._messages = _import_protobuf()
         self._identity = identity.encode()
         self._version = version.encode()
 
     def encode(self, exchange: Exchange) -> list[bytes]:
         """Return the messages of one exchange."""
         kinds = self._messages.Message
-        frames = [self._frame(exchange, kinds.AUTH_QUERY, "query", exchange.query)]
+        frames = [self._encode_frame(exchange, kinds.AUTH_QUERY, "query", exchange.query)]
         if exchange.reply is not None:
-            frames.append(self._frame(exchange, kinds.AUTH_RESPONSE, "response", exchange.reply))
+            frames.append(self._encode_frame(exchange, kinds.AUTH_RESPONSE, "response", exchange.reply))
         return frames
 
-    def _frame(self, exchange: Exchange, kind: int, part: str, octets: bytes) -> bytes:
-        client, server = address_octets(exchange.client[0]), address_octets(exchange.server[0])
+    def _encode_frame(self, exchange: Exchange, kind: int, part: str, octets: bytes) -> bytes:
+        client, server = pack_address(exchange.client[0]), pack_address(exchange.server[0])
         seconds, nanoseconds = divmod(exchange.time_ns, _NANOSECONDS)
         tap = self._messages.Dnstap(identity=self._identity, version=self._version, type=self._messages.Dnstap.MESSAGE)
         message = tap.message
@@ -162,7 +250,7 @@ class Encoder:
         return encoded
 
 
-def _library() -> ModuleType:
+def _import_protobuf() -> ModuleType:
     """Import it only where dnstap is asked for: a name server needs no protocol buffers otherwise."""
     try:
         return importlib.import_module("dnstap_pb.dnstap_pb2")

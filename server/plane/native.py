@@ -1,24 +1,234 @@
-"""The native data plane's parts, made for one server.
+"""The rate limiter whose counts native threads and the event loop share.
+
+Owns nothing but the way there.
+
+The matcher that asks native code first.
+
+Owns that order. What the native matcher leaves, the Python one answers.
+
+Transfers that go out, packed by native code: the same messages as `server.transfer.message_writer` makes, in a fraction of the time.
+
+Owns how the content of a zone gets there. Never decides what is sent.
+
+DNS over UDP by a native thread for each socket; the event loop answers what the thread leaves.
+
+Owns that hand-over. Never composes a reply.
+
+The native data plane's parts, made for one server.
 
 Owns what the native side of them shares. Importing it needs the extension.
 """
 
 from __future__ import annotations
 
+import asyncio
 import socket
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from math import inf
+from operator import add
+from time import perf_counter
+from typing import Final
 
+from server._native import Bulk, Limiter, Packer, Tables, Worker
 from server.answer.matcher import Matcher
-from server.answer.policy import AnswerPolicy
-from server.answer.rate_limit import RateLimiter
-from server.config import Address, RateLimit, ServerConfig
-from server.listening.service import Service
-from server.listening.udp import UdpListener
-from server.plane.catalog import NativeCatalog
-from server.plane.limiter import NativeRateLimiter
-from server.plane.matcher import NativeMatcher
-from server.plane.packing import NativePacking
+from server.answer.rate_limit import ResponseRateLimiter, RrlAction
+from server.answer.responder import AnswerPolicy
+from server.config import Address, RateLimitConfig, ServerConfig
+from server.listening.context import ListenerContext
+from server.listening.sockets import is_wildcard
+from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener, WildcardUdpListener
+from server.observe.query_log import Endpoint
+from server.plane.catalog import NativeCatalog, get_bulk
 from server.plane.python import PythonPlane
-from server.plane.udp import NativeUdpListener
+from server.protocol.wire import Reply, Transport
+from server.transfer.message_writer import TransferEncoder
+from server.transfer.record import Record, iter_records, soa_record
+from server.zone.index import RRsetsByType, ZoneIndex
+from server.zone.persistent import OverlayMap
+from zonemodel import rdtype
+from zonemodel.name import WireName
+
+
+class NativeRateLimiter(ResponseRateLimiter):
+    """As RateLimiter; of the networks that one second sees, it forgets the quietest when they are more than it has places for."""
+
+    def __init__(self, config: RateLimitConfig) -> None:
+        super().__init__(config)
+        self.native = Limiter(
+            config.responses_per_s,
+            config.slip,
+            self.stride,
+            config.ipv4_prefix // 8,
+            config.ipv6_prefix // 8,
+            [(network.network_address.packed, network.prefixlen) for network in config.exempt],
+        )
+        self.exceeded = self.native
+
+    @property
+    def dropped(self) -> int:
+        return self.native.counts()[0]
+
+    @property
+    def slipped(self) -> int:
+        return self.native.counts()[1]
+
+    def tick(self) -> None:
+        self.native.tick()
+
+    def count(self, client: str, reply: bytes) -> None:
+        self.native.count(client.partition("%")[0], reply)
+
+    def is_limited(self, client: str, reply: bytes) -> bool:
+        return self.native.is_over(client.partition("%")[0], reply)
+
+    def next_action(self) -> RrlAction:
+        return RrlAction.SLIP if self.native.holds_back() else RrlAction.DROP
+
+
+class NativeMatcher(Matcher):
+    """Answers from the tables of a native catalog, whose payload limit is the policy's.
+
+    `answer_datagram` is Python's alone: what comes over UDP has been through the native matcher before.
+    """
+
+    __slots__ = ("_native",)
+
+    def __init__(self, catalog: NativeCatalog, policy: AnswerPolicy | None = None) -> None:
+        policy = policy or AnswerPolicy()
+        super().__init__(catalog, policy)
+        self.answer_datagram = super().answer  # type: ignore[assignment]  # every reply is one message at once
+        self._native = catalog.native.answer
+        policy.options.cookies.subscribe(catalog.native.set_cookie_secrets)
+
+    def answer(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:
+        reply = self._native(packet, client, transport is not Transport.UDP)
+        return super().answer(packet, client, transport) if reply is None else reply
+
+
+_PACK_BATCH_SIZE: Final = 500
+"""Sets that are handed over at once."""
+
+_FLUSH_BYTES: Final = 64 * 1024
+
+
+class NativeTransferEncoder(TransferEncoder):
+    """Packs records, or a whole zone, of which the plain names never come to Python."""
+
+    def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
+        packer = Packer(header, question, opt, ())
+        rest = iter(records)
+        while batch := list(islice(rest, _PACK_BATCH_SIZE)):
+            yield from packer.add(batch)
+        yield from packer.finish()
+
+    def encode_zone(self, index: ZoneIndex, header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
+        overlay, bulk, skipped = _split_layers(index)
+        packer = Packer(header, question, opt, skipped)
+        soa, apex = soa_record(index), index.origin
+        yield from packer.add([soa])
+        yield from packer.add([record for record in iter_records(index.rrsets_at(apex)) if record.rdtype != rdtype.SOA])
+        rest = (sets for owner, sets in overlay if owner != apex)
+        while batch := list(islice(rest, _PACK_BATCH_SIZE)):
+            yield from packer.add_sets([rrset for sets in batch if rdtype.RRSIG not in sets for rrset in sets.values()])
+            yield from packer.add([record for sets in batch if rdtype.RRSIG in sets for record in iter_records(sets)])
+        segment: int | None = 0
+        while bulk is not None and segment is not None:
+            messages, segment = packer.add_plain(bulk, segment, _FLUSH_BYTES)
+            yield from messages
+        yield from packer.add([soa])
+        yield from packer.finish()
+
+
+def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByType]], Bulk | None, list[bytes]]:
+    """Return the sets by owner that Python has, the plain names of the zone, and which of those have other sets now."""
+    bulk = get_bulk(index.sets)
+    if bulk is None or not isinstance(index.sets, OverlayMap):
+        return iter(index.sets.items()), None, []
+    return index.sets.overlay_items(), bulk, list(index.sets.overridden_keys())
+
+
+_NS_PER_S: Final = 1e9
+_MISS_BATCH_SIZE: Final = 4
+"""Queries taken from the thread at once, which have to be answered whatever the time is."""
+
+
+class NativeUdpListener(WildcardUdpListener):
+    """Answers on one bound socket from the start of its thread on; `place` is that of the thread's counts, from 1."""
+
+    def __init__(
+        self,
+        sock: socket.socket,
+        address: Address,
+        context: ListenerContext,
+        tables: Tables,
+        limiter: Limiter | None,
+        worker_id: int,
+    ) -> None:
+        super().__init__(sock, address, context)
+        self._tables = tables
+        self._limiter = limiter
+        self._worker_id = worker_id
+        self._use_pktinfo = is_wildcard(address)
+        self._worker: Worker | None = None
+
+    def start(self) -> None:
+        self._worker = self._tables.start_worker(
+            self._socket.fileno(), self._worker_id, self._use_pktinfo, self._limiter
+        )
+        asyncio.get_running_loop().add_reader(self._worker.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
+
+    def stop(self) -> None:
+        if self._worker is not None:
+            asyncio.get_running_loop().remove_reader(self._worker.fileno())
+            self._stop_receiving()
+            self._worker.stop()
+            self._process_batch(MAX_DRAIN_DATAGRAMS)
+            self.sync_counters()
+        self._socket.close()
+
+    def sync_counters(self) -> None:
+        if self._worker is None:
+            return
+        counters = self._context.counters
+        by_rcode, durations, busy_ns, dropped, errors, shed = self._worker.take_counts()
+        counters.udp[: len(by_rcode)] = map(add, counters.udp, by_rcode)
+        histogram = counters.durations[Transport.UDP]
+        histogram.buckets[:] = map(add, histogram.buckets, durations)
+        histogram.sum_s += busy_ns / _NS_PER_S
+        counters.dropped += dropped
+        counters.udp_errors += errors
+        counters.udp_shed += shed
+
+    def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
+        deadline_s = perf_counter() + timeout_s
+        for start in range(0, limit, _MISS_BATCH_SIZE):
+            if start and perf_counter() > deadline_s:
+                return
+            if self._worker is None or not (misses := self._worker.take(_MISS_BATCH_SIZE)):
+                return
+            for miss in misses:
+                self._handle_miss(*miss)
+
+    def _handle_miss(
+        self, packet: bytes, host: str, port: int, flow: int, scope: int, pktinfo: tuple[int, int, bytes] | None
+    ) -> None:
+        reply = self._reply_to(packet, (host, port))
+        if reply is None:
+            return
+        peer = (host, port) if self._socket.family == socket.AF_INET else (host, port, flow, scope)
+        try:
+            self._send(reply, peer, pktinfo)
+        except OSError as error:
+            self._record_error("udp send failed", error)
+
+    def _send(
+        self, reply: bytes, peer: Endpoint | tuple[str, int, int, int], pktinfo: tuple[int, int, bytes] | None
+    ) -> None:
+        if pktinfo is None:
+            self._socket.sendto(reply, peer)
+        else:
+            self._socket.sendmsg((reply,), self._reply_ancillary([pktinfo]), 0, peer)
 
 
 class NativePlane(PythonPlane):
@@ -27,21 +237,21 @@ class NativePlane(PythonPlane):
     def __init__(self, config: ServerConfig) -> None:
         self._native_catalog = NativeCatalog(config.limits.udp_payload_bytes, len(config.listen) * config.udp_sockets)
         self.catalog = self._native_catalog
-        self.packing = NativePacking()
-        self._places = 0
+        self.transfer_encoder = NativeTransferEncoder()
+        self._worker_count = 0
 
-    def keep_up(self) -> None:
+    def run_maintenance(self) -> None:
         self._native_catalog.native.collect()
 
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
         return NativeMatcher(self._native_catalog, policy)
 
-    def make_limiter(self, config: RateLimit) -> RateLimiter:
+    def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
         return NativeRateLimiter(config)
 
-    def make_udp_listener(self, sock: socket.socket, address: Address, service: Service) -> UdpListener:
-        if service.observers or service.proxies:
-            return super().make_udp_listener(sock, address, service)
-        self._places += 1
-        limiter = service.limiter.native if isinstance(service.limiter, NativeRateLimiter) else None
-        return NativeUdpListener(sock, address, service, self._native_catalog.native, limiter, self._places)
+    def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
+        if context.observers or context.proxies:
+            return super().make_udp_listener(sock, address, context)
+        self._worker_count += 1
+        limiter = context.limiter.native if isinstance(context.limiter, NativeRateLimiter) else None
+        return NativeUdpListener(sock, address, context, self._native_catalog.native, limiter, self._worker_count)

@@ -8,13 +8,13 @@ from __future__ import annotations
 import socket
 
 from server.answer.matcher import Matcher
-from server.answer.policy import AnswerPolicy
-from server.answer.rate_limit import RateLimiter
-from server.catalog import Catalog
-from server.config import Address, RateLimit
-from server.listening.service import Service
-from server.listening.udp import UdpListener, udp_listener
-from server.transfer.message import Packing
+from server.answer.rate_limit import ResponseRateLimiter
+from server.answer.responder import AnswerPolicy
+from server.config import Address, RateLimitConfig
+from server.listening.context import ListenerContext
+from server.listening.udp import UdpListener, create_udp_listener
+from server.transfer.message_writer import TransferEncoder
+from server.zone.catalog import Catalog
 
 
 class PythonPlane:
@@ -22,18 +22,18 @@ class PythonPlane:
 
     def __init__(self) -> None:
         self.catalog = Catalog()
-        self.packing = Packing()
+        self.transfer_encoder = TransferEncoder()
 
-    def keep_up(self) -> None:
+    def run_maintenance(self) -> None:
         """Do what has to be done now and then."""
 
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
         """Return what answers from the catalog."""
         return Matcher(self.catalog, policy)
 
-    def make_limiter(self, config: RateLimit) -> RateLimiter:
-        return RateLimiter(config)
+    def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
+        return ResponseRateLimiter(config)
 
-    def make_udp_listener(self, sock: socket.socket, address: Address, service: Service) -> UdpListener:
+    def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
         """Return the listener for a socket that `listen` opened on the address."""
-        return udp_listener(sock, address, service)
+        return create_udp_listener(sock, address, context)

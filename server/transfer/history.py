@@ -2,154 +2,286 @@
 
 Owns the step to the next version and what of it is written. Blocking where it works through whole zones or touches files: `Histories`
 takes that off the event loop.
+
+The histories of all zones that may be transferred, kept in step with what is served.
+
+Owns when a step is worked out, in which order it is told and written: first IXFR can answer with it, then others hear of it, then it
+goes to disk. Never decides who may transfer.
 """
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from threading import Lock
 from typing import Final
 
 import structlog
 
-from server.text import name_text
-from server.transfer.archive import Archive
-from server.transfer.difference import Difference, difference_between
-from server.transfer.fingerprint import moved, zone_fingerprint
-from server.transfer.journal import LIMIT_BYTES, Entry, Journal
-from server.transfer.serial import is_newer, serial_of
+from server.protocol.presentation import format_name
+from server.transfer.diff import ZoneDiff, diff_zones, update_fingerprint, zone_fingerprint
+from server.transfer.journal import MAX_JOURNAL_BYTES, Journal, JournalEntry, TransferStorage
+from server.transfer.record import apex_soa, is_newer, zone_serial
+from server.work import WorkQueue
+from server.zone.catalog import Catalog
+from server.zone.compile import Zone
 from server.zone.index import ZoneIndex
 from zonemodel.name import WireName
 
-_FILE_LIMIT_BYTES: Final = 2 * LIMIT_BYTES
+_MAX_FILE_BYTES: Final = 2 * MAX_JOURNAL_BYTES
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class HistoryUpdate:
     """The way to the next version; `entry` is None where it cannot be told to secondaries."""
 
     index: ZoneIndex
     fingerprint: int
-    difference: Difference
-    entry: Entry | None = None
+    diff: ZoneDiff
+    entry: JournalEntry | None = None
 
 
-class History:
+class ZoneHistory:
     """`index` is the version that `journal` leads to. Where `keeps_copy`, the archive has the zone itself, too."""
 
-    def __init__(self, index: ZoneIndex, archive: Archive | None = None, *, keeps_copy: bool = False) -> None:
+    def __init__(self, index: ZoneIndex, storage: TransferStorage | None = None, *, keeps_copy: bool = False) -> None:
         self.index = index
         self.journal = Journal()
-        self._archive = archive
+        self._storage = storage
         self._keeps_copy = keeps_copy
         self._fingerprint = 0
-        self._since_copy: int | None = None
-        self._unsaved: list[Entry] = []
+        self._entries_since_copy: int | None = None
+        self._unsaved: list[JournalEntry] = []
         self._must_rewrite = False
-        self._saving = Lock()
+        self._save_lock = Lock()
 
     @classmethod
-    def begin(cls, index: ZoneIndex, archive: Archive | None, *, keeps_copy: bool) -> History:
+    def load(cls, index: ZoneIndex, storage: TransferStorage | None, *, keeps_copy: bool) -> ZoneHistory:
         """Return the history of a version that has just appeared, with the part of an earlier journal that leads to it."""
-        history = cls(index, archive, keeps_copy=keeps_copy)
-        if archive is None:
+        history = cls(index, storage, keeps_copy=keeps_copy)
+        if storage is None:
             return history
         fingerprint = history._fingerprint = zone_fingerprint(index)
-        stored = archive.journal(index.origin)
-        kept = up_to(stored, serial_of(index), fingerprint)
-        history.journal = Journal(kept)
-        history._must_rewrite = len(kept) != len(stored)
+        stored = storage.read_journal(index.origin)
+        retained = entries_up_to(stored, zone_serial(index), fingerprint)
+        history.journal = Journal(retained)
+        history._must_rewrite = len(retained) != len(stored)
         if keeps_copy:
-            history._since_copy = entries_after(kept, archive.copy_fingerprint(index.origin), fingerprint)
+            history._entries_since_copy = count_entries_after(
+                retained, storage.copy_fingerprint(index.origin), fingerprint
+            )
         return history
 
     @property
     def is_saved(self) -> bool:
-        return self._archive is None or not (self._unsaved or self._must_rewrite or self._needs_copy)
+        return self._storage is None or not (self._unsaved or self._must_rewrite or self._needs_copy)
 
-    def step_to(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> Step:
+    def prepare_update(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> HistoryUpdate:
         """Work out the way to the next version, `index`; `owners` are all that can differ, None when any can.
 
         Changes nothing, so that a thread can do it while the history is read.
         """
-        difference = difference_between(self.index, index, owners)
-        if difference.is_empty:
-            return Step(index, self._fingerprint, difference)
-        fingerprint = moved(self._fingerprint, difference) if self._archive is not None else 0
-        is_newer_serial = is_newer(difference.until, difference.since)
-        return Step(index, fingerprint, difference, Entry.of(difference, fingerprint) if is_newer_serial else None)
+        diff = diff_zones(self.index, index, owners)
+        if diff.is_empty:
+            return HistoryUpdate(index, self._fingerprint, diff)
+        fingerprint = update_fingerprint(self._fingerprint, diff) if self._storage is not None else 0
+        is_newer_serial = is_newer(diff.to_serial, diff.from_serial)
+        return HistoryUpdate(
+            index, fingerprint, diff, JournalEntry.from_diff(diff, fingerprint) if is_newer_serial else None
+        )
 
-    def advance(self, step: Step) -> bool:
+    def advance(self, update: HistoryUpdate) -> bool:
         """Go on to the next version and return whether its serial is another one."""
-        self.index, self._fingerprint = step.index, step.fingerprint
-        difference = step.difference
-        if step.entry is not None:
-            self.journal.append(step.entry)
-            if self.journal.until is None:  # too large to keep
+        self.index, self._fingerprint = update.index, update.fingerprint
+        diff = update.diff
+        if update.entry is not None:
+            self.journal.append(update.entry)
+            if self.journal.last_serial is None:  # too large to keep
                 self._unsaved.clear()
                 self._must_rewrite = True
             else:
-                self._unsaved.append(step.entry)
-            if self._since_copy is not None:
-                self._since_copy += 1
-        elif not difference.is_empty:
-            self._break_off(difference)
-        return difference.until != difference.since
+                self._unsaved.append(update.entry)
+            if self._entries_since_copy is not None:
+                self._entries_since_copy += 1
+        elif not diff.is_empty:
+            self._reset_journal(diff)
+        return diff.to_serial != diff.from_serial
 
     def save(self) -> None:
         """Write what has not been written; raises OSError, after which `save` can be tried again."""
-        if self._archive is not None:
-            with self._saving:  # a server that stops does not wait for the thread that it left saving
-                self._save(self._archive)
+        if self._storage is not None:
+            with self._save_lock:  # a server that stops does not wait for the thread that it left saving
+                self._save(self._storage)
 
-    def _save(self, archive: Archive) -> None:
+    def _save(self, storage: TransferStorage) -> None:
         unsaved, self._unsaved = self._unsaved, []
         must_rewrite, self._must_rewrite = self._must_rewrite, True  # until all of it is written
         if self._needs_copy:
-            archive.store_copy(self.index, self._fingerprint)
-            self._since_copy = 0
+            storage.store_copy(self.index, self._fingerprint)
+            self._entries_since_copy = 0
         if not must_rewrite:
-            sizes = [archive.append(self.index.origin, entry) for entry in unsaved]
-            must_rewrite = max(sizes, default=0) > _FILE_LIMIT_BYTES
+            sizes = [storage.append(self.index.origin, entry) for entry in unsaved]
+            must_rewrite = max(sizes, default=0) > _MAX_FILE_BYTES
         if must_rewrite:
-            archive.rewrite(self.index.origin, self.journal)
+            storage.rewrite(self.index.origin, self.journal)
         self._must_rewrite = False
 
     @property
     def _needs_copy(self) -> bool:
         """Whether the journal no longer leads from the copy to the present version."""
-        return self._keeps_copy and (self._since_copy is None or self._since_copy > len(self.journal))
+        return self._keeps_copy and (self._entries_since_copy is None or self._entries_since_copy > len(self.journal))
 
-    def _break_off(self, difference: Difference) -> None:
+    def _reset_journal(self, diff: ZoneDiff) -> None:
         """Secondaries cannot follow to a serial that is not newer (RFC 1982): nothing leads there."""
         log.warning(
             "zone changed without a newer serial, secondaries will not take it",
-            zone=name_text(self.index.origin),
-            serial=difference.until,
-            before=difference.since,
+            zone=format_name(self.index.origin),
+            serial=diff.to_serial,
+            before=diff.from_serial,
         )
         self.journal.clear()
         self._unsaved.clear()
         self._must_rewrite = True
-        self._since_copy = None
+        self._entries_since_copy = None
 
 
-def up_to(entries: list[Entry], serial: int, fingerprint: int) -> list[Entry]:
+def entries_up_to(entries: list[JournalEntry], serial: int, fingerprint: int) -> list[JournalEntry]:
     """Return the entries that lead to this very version; none when it is not among those they lead to."""
     for number in range(len(entries), 0, -1):
         last = entries[number - 1]
-        if (last.until, last.fingerprint) == (serial, fingerprint):
+        if (last.to_serial, last.fingerprint) == (serial, fingerprint):
             return entries[:number]
     return []
 
 
-def entries_after(entries: list[Entry], start: int | None, present: int) -> int | None:
+def count_entries_after(entries: list[JournalEntry], start: int | None, current: int) -> int | None:
     """Return how many entries lead from the version with the fingerprint `start` to the present one, None when they do not."""
-    if start == present:
+    if start == current:
         return 0
     for number, entry in enumerate(reversed(entries)):
         if entry.fingerprint == start:
             return number
     return None
+
+
+_MAX_INLINE_OWNERS: Final = 300
+"""Owners that are compared on the event loop; more of them go to a thread, so that queries are answered."""
+
+_WORKERS: Final = 2
+
+
+class HistoryManager:
+    """`wants` says whether a zone's history is to be kept, `copied` are the zones that are kept whole.
+
+    `announce` is told of an apex whose newest version, or another serial of it, can be transferred now.
+    """
+
+    def __init__(
+        self,
+        catalog: Catalog,
+        storage: TransferStorage | None,
+        secondary_apexes: Collection[WireName],
+        should_track: Callable[[WireName], bool],
+        notify: Callable[[WireName], None],
+    ) -> None:
+        self._catalog = catalog
+        self._storage = storage
+        self._secondary_apexes = secondary_apexes
+        self._should_track = should_track
+        self._notify = notify
+        self._by_apex: dict[WireName, ZoneHistory] = {}
+        self._dirty_owners: dict[WireName, frozenset[WireName]] = {}
+        self._pending: dict[WireName, asyncio.Future[None]] = {}
+        self._queue: WorkQueue[WireName] = WorkQueue("history", self._sync, format_name)
+        catalog.change_handlers.append(self._on_zone_change)
+
+    async def run(self) -> None:
+        """Keep in step until cancelled."""
+        await self._queue.run(_WORKERS)
+
+    async def flush(self) -> None:
+        """Write what is served and has not been written, as far as the disk takes it.
+
+        For a server that stops, when nothing else keeps step any more.
+        """
+        if self._storage is None:
+            return
+        pending = {apex for apex in self._pending if apex in self._by_apex or apex in self._secondary_apexes}
+        unsaved = {apex for apex, history in self._by_apex.items() if not history.is_saved}
+        for apex in pending | unsaved:
+            try:
+                await self._sync(apex)
+            except OSError as error:
+                log.error("history cannot be written", zone=format_name(apex), error=str(error))
+
+    async def wait_until_synced(self, apex: WireName) -> None:
+        """Wait until the history leads to the version that is served."""
+        while (pending := self._pending.get(apex)) is not None:
+            await asyncio.shield(pending)
+
+    def entries_since(self, index: ZoneIndex, serial: int) -> list[JournalEntry] | None:
+        """Return the steps from the version with this serial to the given one, None when the history does not tell them."""
+        history = self._by_apex.get(index.origin)
+        if history is None or history.index is not index:
+            return None
+        return history.journal.entries_since(serial)
+
+    def _on_zone_change(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:
+        """Remember which owners differ from the version that the history has reached, or that any may."""
+        owners = None if before is None or after is None else _changed_owners(before, after)
+        is_first = apex not in self._pending
+        if is_first:
+            self._pending[apex] = asyncio.get_running_loop().create_future()
+        dirty = frozenset() if is_first else self._dirty_owners.get(apex)
+        if owners is None or dirty is None:
+            self._dirty_owners.pop(apex, None)
+        else:
+            self._dirty_owners[apex] = dirty | owners
+        self._queue.add(apex)
+
+    async def _sync(self, apex: WireName) -> None:
+        owners = self._dirty_owners.pop(apex, None)
+        zone = self._catalog.zones.get(apex)
+        pending = self._pending.get(apex)
+        if zone is None or not self._should_track(apex):
+            await self._discard(apex)
+        else:
+            await self._advance_to(zone.index, owners)
+        if pending is not None and self._catalog.zones.get(apex) is zone:
+            del self._pending[apex]
+            pending.set_result(None)
+        history = self._by_apex.get(apex)
+        if history is not None and not history.is_saved:
+            await asyncio.to_thread(history.save)
+
+    async def _advance_to(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> None:
+        history = self._by_apex.get(index.origin)
+        if history is None:
+            keeps_copy = index.origin in self._secondary_apexes
+            history = await asyncio.to_thread(ZoneHistory.load, index, self._storage, keeps_copy=keeps_copy)
+            self._by_apex[index.origin] = history
+            self._notify(index.origin)
+        elif history.index is not index:
+            if owners is not None and len(owners) <= _MAX_INLINE_OWNERS:
+                step = history.prepare_update(index, owners)
+            else:
+                step = await asyncio.to_thread(history.prepare_update, index, owners)
+            if history.advance(step):
+                self._notify(index.origin)
+
+    async def _discard(self, apex: WireName) -> None:
+        """A zone that is gone, or may not be transferred any more, has no history; one that is withheld keeps it."""
+        if apex in self._catalog.tables and self._should_track(apex):
+            return
+        if apex in self._by_apex and self._storage is not None:
+            await asyncio.to_thread(self._storage.delete, apex)
+        self._by_apex.pop(apex, None)
+
+
+def _changed_owners(before: Zone, after: Zone) -> frozenset[WireName] | None:
+    """Return the owners that can differ between two versions, None when any can."""
+    step = after.delta
+    return step.owners if step is not None and step.base_soa is apex_soa(before.index) else None

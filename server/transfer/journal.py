@@ -1,44 +1,60 @@
 """The recent history of one zone: the differences that lead to its present version, oldest first.
 
 Owns the bound on it: differences are kept as octets, and the oldest go when they take too many. Never reads or writes files.
+
+Histories and copies of zones on disk, so that a restart goes on where the server ended.
+
+Owns one folder: a journal for each zone, and a copy of each zone that comes from a primary. A file that is broken is read up to there
+and no further. Blocking: the caller takes it off the event loop.
 """
 
 from __future__ import annotations
 
+import hashlib
+import os
 from collections import deque
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
+from struct import Struct
 from typing import Final
 
-from server.transfer.difference import Difference, decode_difference, encode_difference
+import structlog
 
-LIMIT_BYTES: Final = 1024 * 1024
-MOST_ENTRIES: Final = 2000
+from server.storage import CacheDirectory, fsync_directory, write_atomic
+from server.transfer.diff import FINGERPRINT_BYTES, ZoneDiff, decode_diff, encode_diff
+from server.transfer.record import Record, decode_records, encode_record, encode_records, soa_record, zone_records
+from server.zone.index import ZoneIndex
+from zonemodel.name import WireName
+
+MAX_JOURNAL_BYTES: Final = 1024 * 1024
+MAX_JOURNAL_ENTRIES: Final = 2000
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class JournalEntry:
     """One stored difference; `fingerprint` is that of the zone after it, 0 where nobody asked for it."""
 
-    since: int
-    until: int
+    from_serial: int
+    to_serial: int
     octets: bytes
     fingerprint: int = 0
 
     @classmethod
-    def of(cls, difference: Difference, fingerprint: int = 0) -> Entry:
-        return cls(difference.since, difference.until, encode_difference(difference), fingerprint)
+    def from_diff(cls, diff: ZoneDiff, fingerprint: int = 0) -> JournalEntry:
+        return cls(diff.from_serial, diff.to_serial, encode_diff(diff), fingerprint)
 
-    def difference(self) -> Difference:
-        return decode_difference(self.octets)
+    def to_diff(self) -> ZoneDiff:
+        return decode_diff(self.octets)
 
 
 class Journal:
     """Entries that follow one another without a gap; together they take at most `limit_bytes`."""
 
-    def __init__(self, entries: Iterable[Entry] = (), limit_bytes: int = LIMIT_BYTES) -> None:
+    def __init__(self, entries: Iterable[JournalEntry] = (), limit_bytes: int = MAX_JOURNAL_BYTES) -> None:
         self._limit_bytes = limit_bytes
-        self._entries: deque[Entry] = deque()
+        self._entries: deque[JournalEntry] = deque()
         self._bytes = 0
         for entry in entries:
             self.append(entry)
@@ -46,32 +62,182 @@ class Journal:
     def __len__(self) -> int:
         return len(self._entries)
 
-    def __iter__(self) -> Iterator[Entry]:
+    def __iter__(self) -> Iterator[JournalEntry]:
         return iter(self._entries)
 
     @property
-    def until(self) -> int | None:
+    def last_serial(self) -> int | None:
         """The serial that the journal leads to, None while it is empty."""
-        return self._entries[-1].until if self._entries else None
+        return self._entries[-1].to_serial if self._entries else None
 
-    def append(self, entry: Entry) -> None:
+    def append(self, entry: JournalEntry) -> None:
         """Add the step to the next version. One that does not follow the last, or is too large to keep, ends what was before."""
-        if self.until not in (None, entry.since):
+        if self.last_serial not in (None, entry.from_serial):
             self.clear()
         self._entries.append(entry)
         self._bytes += len(entry.octets)
-        while self._entries and (self._bytes > self._limit_bytes or len(self._entries) > MOST_ENTRIES):
+        while self._entries and (self._bytes > self._limit_bytes or len(self._entries) > MAX_JOURNAL_ENTRIES):
             self._bytes -= len(self._entries.popleft().octets)
 
     def clear(self) -> None:
         self._entries.clear()
         self._bytes = 0
 
-    def since(self, serial: int) -> list[Entry] | None:
+    def entries_since(self, serial: int) -> list[JournalEntry] | None:
         """Return the entries from the version with this serial to the last one, None when the journal does not reach back."""
-        found: list[Entry] = []
+        entries: list[JournalEntry] = []
         for entry in reversed(self._entries):
-            found.append(entry)
-            if entry.since == serial:
-                return found[::-1]
+            entries.append(entry)
+            if entry.from_serial == serial:
+                return entries[::-1]
         return None
+
+
+_JOURNAL_MAGIC: Final = b"dns-api journal 1\n"
+_COPY_MAGIC: Final = b"dns-api zone copy 1\n"
+_CHECKSUM_BYTES: Final = 16
+_ENTRY_HEADER: Final = Struct(f"!III{FINGERPRINT_BYTES}s{_CHECKSUM_BYTES}s")
+"""Length of the difference, serials since and until, fingerprint, checksum."""
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneCopy:
+    """A zone as it was kept: its records, the SOA first, and when it was last known to be what its primary has (Unix time)."""
+
+    records: list[Record]
+    fingerprint: int
+    refreshed_s: float
+
+
+class TransferStorage:
+    """One folder, used by one server at a time."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = CacheDirectory(directory)
+
+    def open(self) -> None:
+        """Raises CacheError when the folder cannot be used."""
+        self._directory.open()
+
+    def close(self) -> None:
+        self._directory.close()
+
+    def read_journal(self, apex: WireName) -> list[JournalEntry]:
+        """Return the entries of a zone's journal, oldest first; none where there is no journal."""
+        path = self._path(apex, "journal")
+        try:
+            octets = path.read_bytes()
+        except FileNotFoundError:
+            return []
+        header = _JOURNAL_MAGIC + apex
+        if not octets.startswith(header):
+            log.warning("journal is left out", file=str(path), reason="it has another form")
+            path.unlink()
+            return []
+        entries = list(_decode_entries(octets, len(header)))
+        valid_bytes = len(header) + sum(_ENTRY_HEADER.size + len(entry.octets) for entry in entries)
+        if valid_bytes < len(octets):
+            log.warning("journal is cut at its first broken entry", file=str(path), entries=len(entries))
+            os.truncate(path, valid_bytes)
+        return entries
+
+    def append(self, apex: WireName, entry: JournalEntry) -> int:
+        """Add an entry at a journal's end and return how long the file is now; it survives a crash once this returns."""
+        path = self._path(apex, "journal")
+        is_new = not path.exists()
+        with path.open("ab") as file:
+            if is_new:
+                file.write(_JOURNAL_MAGIC + apex)
+            file.write(_encode_entry(entry))
+            file.flush()
+            os.fsync(file.fileno())
+            size = file.tell()
+        if is_new:
+            fsync_directory(self._directory.path)
+        return size
+
+    def rewrite(self, apex: WireName, entries: Iterable[JournalEntry]) -> None:
+        """Put a journal of these entries in place."""
+        write_atomic(
+            self._path(apex, "journal"), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries)))
+        )
+        fsync_directory(self._directory.path)
+
+    def read_copy(self, apex: WireName) -> ZoneCopy | None:
+        """Return a zone's copy, None when there is none that is whole."""
+        path = self._path(apex, "copy")
+        try:
+            octets = path.read_bytes()
+            refreshed_s = path.stat().st_mtime
+        except FileNotFoundError:
+            return None
+        header, checksum = _COPY_MAGIC + apex, octets[-_CHECKSUM_BYTES:]
+        if not octets.startswith(header) or _checksum(octets[:-_CHECKSUM_BYTES]) != checksum:
+            log.warning("copy of a zone is left out", file=str(path), reason="it is not whole, or has another form")
+            return None
+        records_offset = len(header) + FINGERPRINT_BYTES
+        records = list(decode_records(octets[records_offset:-_CHECKSUM_BYTES]))
+        return ZoneCopy(records, int.from_bytes(octets[len(header) : records_offset], "big"), refreshed_s)
+
+    def copy_fingerprint(self, apex: WireName) -> int | None:
+        """Return the fingerprint of a zone's copy, None when there is no copy."""
+        header = _COPY_MAGIC + apex
+        try:
+            with self._path(apex, "copy").open("rb") as file:
+                octets = file.read(len(header) + FINGERPRINT_BYTES)
+        except FileNotFoundError:
+            return None
+        return int.from_bytes(octets[len(header) :], "big") if octets.startswith(header) else None
+
+    def store_copy(self, index: ZoneIndex, fingerprint: int) -> None:
+        """Keep this version, which is what its primary has now, in place of the zone's previous copy."""
+        apex = index.origin
+        header = _COPY_MAGIC + apex + fingerprint.to_bytes(FINGERPRINT_BYTES, "big")
+        payload = b"".join((header, encode_record(soa_record(index)), encode_records(zone_records(index))))
+        write_atomic(self._path(apex, "copy"), payload + _checksum(payload))
+        fsync_directory(self._directory.path)
+
+    def record_refresh(self, apex: WireName, refreshed_s: float) -> None:
+        """Remember when a zone's copy was last known to be what its primary has: the file's time says it."""
+        with suppress(FileNotFoundError):  # not stored yet; storing it sets the time
+            os.utime(self._path(apex, "copy"), (refreshed_s, refreshed_s))
+
+    def delete(self, apex: WireName) -> None:
+        """Drop all that is kept of a zone."""
+        for kind in ("journal", "copy"):
+            self._path(apex, kind).unlink(missing_ok=True)
+
+    def _path(self, apex: WireName, kind: str) -> Path:
+        return self._directory.path / f"{hashlib.sha256(apex).hexdigest()[:32]}.{kind}"
+
+
+def _decode_entries(octets: bytes, position: int) -> Iterator[JournalEntry]:
+    """Yield entries up to the first that is not whole: a crash may have cut the last one short."""
+    while position + _ENTRY_HEADER.size <= len(octets):
+        length, from_serial, to_serial, fingerprint, checksum = _ENTRY_HEADER.unpack_from(octets, position)
+        position += _ENTRY_HEADER.size
+        diff = octets[position : position + length]
+        entry = JournalEntry(from_serial, to_serial, diff, int.from_bytes(fingerprint, "big"))
+        if len(diff) != length or _entry_checksum(entry) != checksum:
+            return
+        position += length
+        yield entry
+
+
+def _encode_entry(entry: JournalEntry) -> bytes:
+    fingerprint = entry.fingerprint.to_bytes(FINGERPRINT_BYTES, "big")
+    return (
+        _ENTRY_HEADER.pack(len(entry.octets), entry.from_serial, entry.to_serial, fingerprint, _entry_checksum(entry))
+        + entry.octets
+    )
+
+
+def _entry_checksum(entry: JournalEntry) -> bytes:
+    header = entry.from_serial.to_bytes(4, "big") + entry.to_serial.to_bytes(4, "big")
+    return _checksum(header + entry.fingerprint.to_bytes(FINGERPRINT_BYTES, "big") + entry.octets)
+
+
+def _checksum(octets: bytes) -> bytes:
+    return hashlib.blake2b(octets, digest_size=_CHECKSUM_BYTES).digest()

@@ -12,32 +12,30 @@ from typing import Final
 
 import structlog
 
-from server.address import Address
-from server.catalog import Catalog
-from server.transfer.archive import Archive
+from server.observe.counters import TransferCounters
+from server.protocol.address import Address
+from server.protocol.keyring import KeyStore
+from server.transfer.client import SourceAddresses
 from server.transfer.config import TransferConfig
-from server.transfer.counters import TransferCounters
-from server.transfer.delegate import PlainAnswer, TransferDelegate
-from server.transfer.exchange import Sources
-from server.transfer.histories import Histories
-from server.transfer.key_store import KeyStore
-from server.transfer.message import Packing
+from server.transfer.handler import QueryHandler, TransferDelegate, TransferSender
+from server.transfer.history import HistoryManager
+from server.transfer.journal import TransferStorage
+from server.transfer.message_writer import TransferEncoder
 from server.transfer.notifier import Notifier
-from server.transfer.outgoing import Outgoing
-from server.transfer.permission import Permissions
-from server.transfer.secondary.secondaries import Secondaries
-from server.transfer.secondary.secondary import Surroundings
-from server.transfer.slots import Slots
+from server.transfer.policy import TransferPolicies
+from server.transfer.quota import TransferQuota
+from server.transfer.secondary import SecondaryContext, SecondaryManager
+from server.zone.catalog import Catalog
 from zonemodel.name import WireName
 
-_FOLDER: Final = "transfer"
-_MOST_ASKED: Final = 512
+_SUBDIRECTORY: Final = "transfer"
+_MAX_SOA_QUERIES: Final = 512
 """How many primaries are asked at once whether there is news: each takes a file descriptor, for ten seconds if it is away."""
 
 log = structlog.get_logger(__name__)
 
 
-class Transfers:
+class TransferService:
     """The transfers of one server; `delegate` is what its answer policy needs.
 
     `listen` are the addresses that others know the server by, `plain` answers what was signed as if it was not,
@@ -50,52 +48,54 @@ class Transfers:
         catalog: Catalog,
         cache_dir: Path | None,
         listen: Collection[Address],
-        plain: PlainAnswer,
+        answer_unsigned: QueryHandler,
         payload_bytes: int,
-        packing: Packing,
+        encoder: TransferEncoder,
     ) -> None:
         self.counters = TransferCounters()
-        self._archive = None if cache_dir is None else Archive(cache_dir / _FOLDER)
+        self._storage = None if cache_dir is None else TransferStorage(cache_dir / _SUBDIRECTORY)
         self._keys = KeyStore(config.key_files)
         self._tasks: list[asyncio.Task[None]] = []
-        permissions = Permissions(catalog, config)
-        sources = Sources(listen)
-        asking = Slots(_MOST_ASKED, config.incoming_per_primary, None)
-        incoming = Slots(config.incoming, config.incoming_per_primary, None)
-        surroundings = Surroundings(catalog, self._archive, asking, incoming, self._keys, sources, self.counters)
-        self._secondaries = Secondaries(config.secondaries, surroundings)
-        self._notifier = Notifier(catalog, permissions, self._keys, sources, self.counters)
-        pulled = self._secondaries.apexes
-        self._histories = Histories(
+        policies = TransferPolicies(catalog, config)
+        sources = SourceAddresses(listen)
+        soa_quota = TransferQuota(_MAX_SOA_QUERIES, config.incoming_per_primary, None)
+        incoming = TransferQuota(config.incoming, config.incoming_per_primary, None)
+        context = SecondaryContext(catalog, self._storage, soa_quota, incoming, self._keys, sources, self.counters)
+        self._secondaries = SecondaryManager(config.secondaries, context)
+        self._notifier = Notifier(catalog, policies, self._keys, sources, self.counters)
+        secondary_apexes = self._secondaries.apexes
+        self._histories = HistoryManager(
             catalog,
-            self._archive,
-            pulled,
-            lambda apex: apex in pulled or bool(permissions.of(apex).access),
-            self._notifier.announce,
+            self._storage,
+            secondary_apexes,
+            lambda apex: apex in secondary_apexes or bool(policies.for_zone(apex).acl),
+            self._notifier.notify,
         )
-        slots = Slots(config.outgoing, config.outgoing_per_client)
-        outgoing = Outgoing(catalog, self._histories, permissions, slots, self.counters, packing)
-        self.delegate = TransferDelegate(self._keys, outgoing, self._secondaries.take_notice, plain, payload_bytes)
-        if config.secondaries and self._archive is None:
+        quota = TransferQuota(config.outgoing, config.outgoing_per_client)
+        outgoing = TransferSender(catalog, self._histories, policies, quota, self.counters, encoder)
+        self.delegate = TransferDelegate(
+            self._keys, outgoing, self._secondaries.handle_notify, answer_unsigned, payload_bytes
+        )
+        if config.secondaries and self._storage is None:
             log.warning(
                 "there is no cache directory: zones of primaries are gone after a restart until they were pulled"
             )
 
     @property
-    def withheld(self) -> int:
+    def unavailable_count(self) -> int:
         """How many zones of primaries are not served: never pulled, or expired."""
-        return self._secondaries.withheld
+        return self._secondaries.unavailable_count
 
     @property
-    def pulled(self) -> Collection[WireName]:
+    def secondary_apexes(self) -> Collection[WireName]:
         """The zones that come from primaries."""
         return self._secondaries.apexes
 
     async def load(self) -> None:
         """Read keys, take the archive and serve what it keeps; raises KeyFileError or CacheError."""
         self._keys.load()
-        if self._archive is not None:
-            await asyncio.to_thread(self._archive.open)
+        if self._storage is not None:
+            await asyncio.to_thread(self._storage.open)
         await self._secondaries.load()
 
     def start(self) -> None:
@@ -103,7 +103,7 @@ class Transfers:
         runs = (self._keys.run(), self._histories.run(), self._secondaries.run())
         self._tasks = [asyncio.create_task(run) for run in runs]
         for task in self._tasks:
-            task.add_done_callback(_on_end)
+            task.add_done_callback(_on_task_done)
 
     def reload(self) -> None:
         """Read keys again and ask all primaries."""
@@ -118,10 +118,10 @@ class Transfers:
             await asyncio.wait(self._tasks)
         await self._histories.flush()
         await self._notifier.stop()
-        if self._archive is not None:
-            self._archive.close()
+        if self._storage is not None:
+            self._storage.close()
 
 
-def _on_end(task: asyncio.Task[None]) -> None:
+def _on_task_done(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()) is not None:
         log.error("a part of transfers ended", error=repr(error))

@@ -10,16 +10,16 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
 from typing import Final
 
-from server import rdtype
-from server.zone.persistent import Persistent
+from server.zone.persistent import PersistentMap
+from zonemodel import rdtype
 from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
 
-Sets = Mapping[int, RRset]
+RRsetsByType = Mapping[int, RRset]
 """The RRsets of one owner, by type."""
 
-NO_SETS: Final[Sets] = {}
-STAR: Final = b"\x01*"
+NO_RRSETS: Final[RRsetsByType] = {}
+WILDCARD_LABEL: Final = b"\x01*"
 
 
 def parent(name: WireName) -> WireName:
@@ -27,21 +27,21 @@ def parent(name: WireName) -> WireName:
     return WireName(name[name[0] + 1 :])
 
 
-def wildcard_of(name: WireName) -> WireName:
+def wildcard_name(name: WireName) -> WireName:
     """Return the wildcard owner directly below `name`."""
-    return WireName(STAR + name)
+    return WireName(WILDCARD_LABEL + name)
 
 
 @dataclass(frozen=True, slots=True)
-class Changes:
+class ZoneChanges:
     """RRsets that appear or get another content, and (owner, type) pairs that go."""
 
-    put: tuple[RRset, ...]
+    upserted: tuple[RRset, ...]
     removed: tuple[tuple[WireName, int], ...] = ()
 
     @property
     def owners(self) -> set[WireName]:
-        return {rrset.owner for rrset in self.put} | {owner for owner, _ in self.removed}
+        return {rrset.owner for rrset in self.upserted} | {owner for owner, _ in self.removed}
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,49 +53,54 @@ class ZoneIndex:
     """
 
     origin: WireName
-    sets: Persistent[WireName, Sets]
-    children: Persistent[WireName, int]
-    barriers: Persistent[WireName, None]
+    sets: PersistentMap[WireName, RRsetsByType]
+    children: PersistentMap[WireName, int]
+    barriers: PersistentMap[WireName, None]
 
     @classmethod
-    def of(cls, zone: ZoneData) -> ZoneIndex:
+    def from_zone(cls, zone: ZoneData) -> ZoneIndex:
         """Arrange a whole zone."""
         sets: dict[WireName, dict[int, RRset]] = {}
         for rrset in zone.rrsets:
             sets.setdefault(rrset.owner, {})[rrset.rdtype] = rrset
         children: dict[WireName, int] = {zone.origin: 0}
-        for owner, found in sets.items():
-            if _makes_exist(found):
+        for owner, rrsets in sets.items():
+            if _creates_name(rrsets):
                 _add_name(children, owner)
-        barriers = {owner: None for owner, found in sets.items() if is_barrier(owner, found, zone.origin)}
-        return cls(zone.origin, Persistent.of(sets), Persistent.of(children), Persistent.of(barriers))
+        barriers = {owner: None for owner, rrsets in sets.items() if is_barrier(owner, rrsets, zone.origin)}
+        return cls(
+            zone.origin,
+            PersistentMap.from_mapping(sets),
+            PersistentMap.from_mapping(children),
+            PersistentMap.from_mapping(barriers),
+        )
 
-    def with_changes(self, changes: Changes) -> ZoneIndex:
+    def with_changes(self, changes: ZoneChanges) -> ZoneIndex:
         """Return the next version; this one stays as it is."""
         sets, children, barriers = self.sets.edit(), self.children.edit(), self.barriers.edit()
-        edited: dict[WireName, dict[int, RRset]] = {owner: dict(self.at(owner)) for owner in changes.owners}
+        edited: dict[WireName, dict[int, RRset]] = {owner: dict(self.rrsets_at(owner)) for owner in changes.owners}
         for owner, type_ in changes.removed:
             edited[owner].pop(type_, None)
-        for rrset in changes.put:
+        for rrset in changes.upserted:
             edited[rrset.owner][rrset.rdtype] = rrset
-        for owner, found in edited.items():
-            if found:
-                sets[owner] = found
+        for owner, rrsets in edited.items():
+            if rrsets:
+                sets[owner] = rrsets
             else:
                 sets.pop(owner, None)
-            if _makes_exist(found):
+            if _creates_name(rrsets):
                 _add_name(children, owner)
             else:
                 _drop_name(children, owner, sets, self.origin)
-            if is_barrier(owner, found, self.origin):
+            if is_barrier(owner, rrsets, self.origin):
                 barriers[owner] = None
             else:
                 barriers.pop(owner, None)
         return ZoneIndex(self.origin, sets.finish(), children.finish(), barriers.finish())
 
-    def at(self, name: WireName) -> Sets:
+    def rrsets_at(self, name: WireName) -> RRsetsByType:
         """Return the RRsets of an owner, none when it has none."""
-        return self.sets.get(name, NO_SETS)
+        return self.sets.get(name, NO_RRSETS)
 
     def exists(self, name: WireName) -> bool:
         return name in self.children
@@ -114,24 +119,24 @@ class ZoneIndex:
         """Return the topmost zone cut or DNAME owner strictly above `name`, or None when nothing hides it."""
         if not self.barriers:
             return None
-        found = None
-        for above in self.ancestors(name):
-            if above in self.barriers:
-                found = above
-        return found
+        barrier = None
+        for ancestor in self.ancestors(name):
+            if ancestor in self.barriers:
+                barrier = ancestor
+        return barrier
 
     def closest_encloser(self, name: WireName) -> WireName:
         """Return the longest existing name above `name`, which lies in the zone."""
-        return next(above for above in self.ancestors(name) if above in self.children)
+        return next(ancestor for ancestor in self.ancestors(name) if ancestor in self.children)
 
 
-def is_barrier(owner: WireName, found: Sets, origin: WireName) -> bool:
-    return rdtype.DNAME in found or (rdtype.NS in found and owner != origin)
+def is_barrier(owner: WireName, rrsets: RRsetsByType, origin: WireName) -> bool:
+    return rdtype.DNAME in rrsets or (rdtype.NS in rrsets and owner != origin)
 
 
-def _makes_exist(found: Sets) -> bool:
+def _creates_name(rrsets: RRsetsByType) -> bool:
     """Say whether sets make their owner a name of the zone; hashed owners of NSEC3 records are none (RFC 5155 section 7.2.8)."""
-    return not found.keys() <= {rdtype.NSEC3, rdtype.RRSIG} or (bool(found) and rdtype.NSEC3 not in found)
+    return not rrsets.keys() <= {rdtype.NSEC3, rdtype.RRSIG} or (bool(rrsets) and rdtype.NSEC3 not in rrsets)
 
 
 def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
@@ -139,17 +144,17 @@ def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
     if name in children:
         return
     children[name] = 0
-    while (above := parent(name)) not in children:
-        children[above] = 1
-        name = above
-    children[above] += 1
+    while (ancestor := parent(name)) not in children:
+        children[ancestor] = 1
+        name = ancestor
+    children[ancestor] += 1
 
 
 def _drop_name(
-    children: MutableMapping[WireName, int], name: WireName, sets: Mapping[WireName, Sets], origin: WireName
+    children: MutableMapping[WireName, int], name: WireName, sets: Mapping[WireName, RRsetsByType], origin: WireName
 ) -> None:
     """End the existence of `name` unless something stands below it, and of the names above that existed for it alone."""
-    while children.get(name) == 0 and not _makes_exist(sets.get(name, NO_SETS)) and name != origin:
+    while children.get(name) == 0 and not _creates_name(sets.get(name, NO_RRSETS)) and name != origin:
         del children[name]
         name = parent(name)
         children[name] -= 1

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from server import rdtype
-from server.zone.index import NO_SETS, Sets, ZoneIndex, wildcard_of
+from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
+from zonemodel import rdtype
 from zonemodel.name import MAX_NAME_OCTETS, WireName, is_within
 from zonemodel.rrset import RRset
 
@@ -22,13 +22,13 @@ YXDOMAIN: Final = 6
 MAX_CHAIN: Final = 20
 """How many CNAME and DNAME steps one answer follows; a longer chain is answered up to there."""
 
-_MOST_OCTETS: Final = 65535
-_LEAST_RECORD_OCTETS: Final = 11
+_MAX_MESSAGE_OCTETS: Final = 65535
+_MIN_RECORD_OCTETS: Final = 11
 """What a record takes at least: an owner of one octet, and type, class, TTL and length (RFC 1035 section 4.1.3)."""
 
 
 @dataclass(slots=True)
-class Reply:
+class LookupResult:
     """The RRsets of a reply by section. `glue` is required in the additional section (RFC 9471), `extra` may be left out.
 
     `denial` asks for the zone's SOA in the authority section. `chain` are the names of the zone that were looked up, the
@@ -36,26 +36,26 @@ class Reply:
     the last name of the chain holds, by type. Of addresses, each section has all or more than `most_octets` hold.
     """
 
-    most_octets: int = _MOST_OCTETS
+    max_octets: int = _MAX_MESSAGE_OCTETS
     rcode: int = NOERROR
     authoritative: bool = True
     denial: bool = False
     answer: list[RRset] = field(default_factory=list)
     authority: list[RRset] = field(default_factory=list)
     glue: list[RRset] = field(default_factory=list)
-    extra: list[RRset] = field(default_factory=list)
+    additional: list[RRset] = field(default_factory=list)
     chain: list[WireName] = field(default_factory=list)
     consulted: list[WireName] = field(default_factory=list)
-    final: Sets = field(default_factory=dict)
+    final_rrsets: RRsetsByType = field(default_factory=dict)
 
 
 def resolve(
     index: ZoneIndex,
-    question: WireName,
+    qname: WireName,
     qtype: int,
-    is_elsewhere: Callable[[WireName, int], bool] | None = None,
-    most_octets: int = _MOST_OCTETS,
-) -> Reply:
+    is_in_other_zone: Callable[[WireName, int], bool] | None = None,
+    max_octets: int = _MAX_MESSAGE_OCTETS,
+) -> LookupResult:
     """Return the reply to a question inside the zone; `question` is lowercase.
 
     A message may take up to `most_octets`: no more addresses of name servers are looked up than show that not all of them fit.
@@ -63,94 +63,98 @@ def resolve(
     A chain of aliases is followed while it stays in the zone and out of those that `is_elsewhere` tells of, which lie within; a loop or
     a chain past MAX_CHAIN ends where it is found.
     """
-    reply = Reply(most_octets)
-    name: WireName | None = question
-    while name is not None and name not in reply.chain and len(reply.chain) < MAX_CHAIN:
-        reply.chain.append(name)
-        name = _step(index, name, qtype, reply)
+    result = LookupResult(max_octets)
+    name: WireName | None = qname
+    while name is not None and name not in result.chain and len(result.chain) < MAX_CHAIN:
+        result.chain.append(name)
+        name = _resolve_name(index, name, qtype, result)
         if name is not None:
-            reply.consulted.append(name)
-            if not is_within(name, index.origin) or (is_elsewhere is not None and is_elsewhere(name, qtype)):
+            result.consulted.append(name)
+            if not is_within(name, index.origin) or (is_in_other_zone is not None and is_in_other_zone(name, qtype)):
                 break
-    return reply
+    return result
 
 
-def _step(index: ZoneIndex, name: WireName, qtype: int, reply: Reply) -> WireName | None:
+def _resolve_name(index: ZoneIndex, name: WireName, qtype: int, result: LookupResult) -> WireName | None:
     """Add what one name of the chain gives; return the name to go on with, if any."""
     barrier = index.barrier_above(name)
     if barrier is None and qtype != rdtype.DS and index.is_cut(name):
         barrier = name
     if barrier is not None:
         if index.is_cut(barrier):
-            _refer(index, barrier, reply)
+            _add_referral(index, barrier, result)
             return None
-        return _redirect(index, barrier, name, qtype, reply)
+        return _apply_dname(index, barrier, name, qtype, result)
     if index.exists(name):
-        return _match(index, name, index.at(name), qtype, reply)
-    wildcard = wildcard_of(index.closest_encloser(name))
+        return _match(index, name, index.rrsets_at(name), qtype, result)
+    wildcard = wildcard_name(index.closest_encloser(name))
     if index.exists(wildcard):
-        return _match(index, name, index.at(wildcard), qtype, reply)
-    reply.rcode, reply.denial = NXDOMAIN, True
+        return _match(index, name, index.rrsets_at(wildcard), qtype, result)
+    result.rcode, result.denial = NXDOMAIN, True
     return None
 
 
-def _match(index: ZoneIndex, name: WireName, sets: Sets, qtype: int, reply: Reply) -> WireName | None:
+def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, result: LookupResult) -> WireName | None:
     """Answer from the sets of the name or of the wildcard that covers it (RFC 1034 section 4.3.2 steps 3a and 3c)."""
-    reply.final = sets
+    result.final_rrsets = sets
     if qtype == rdtype.ANY and sets:
-        reply.answer += (_owned_by(name, part) for each in sets.values() for part in _parts(each, sets))
+        result.answer += (
+            _with_owner(name, part) for candidate in sets.values() for part in _split_rrsigs_by_ttl(candidate, sets)
+        )
         return None
-    found = sets.get(qtype)
-    if found is not None:
-        for part in _parts(found, sets):
-            owned = _owned_by(name, part)
-            if owned not in reply.answer:  # a DNAME may lead to its own owner
-                reply.answer.append(owned)
+    rrset = sets.get(qtype)
+    if rrset is not None:
+        for part in _split_rrsigs_by_ttl(rrset, sets):
+            owned = _with_owner(name, part)
+            if owned not in result.answer:  # a DNAME may lead to its own owner
+                result.answer.append(owned)
         if qtype == rdtype.NS:
-            reply.extra += _addresses(index, found, _targets(found, reply), reply)
+            result.additional += _address_rrsets(index, rrset, _ns_targets(rrset, result), result)
         return None
     alias = sets.get(rdtype.CNAME)
     if alias is None:
-        reply.denial = True
+        result.denial = True
         return None
-    reply.answer.append(_owned_by(name, alias))
+    result.answer.append(_with_owner(name, alias))
     return WireName(alias.rdatas[0].lower())
 
 
-def _parts(found: RRset, sets: Sets) -> Iterable[RRset]:
+def _split_rrsigs_by_ttl(rrset: RRset, sets: RRsetsByType) -> Iterable[RRset]:
     """Return a set as it is, signatures by TTL: each has that of the set that it covers (RFC 4034 section 3)."""
-    if found.rdtype != rdtype.RRSIG:
-        return (found,)
+    if rrset.rdtype != rdtype.RRSIG:
+        return (rrset,)
     by_ttl: dict[int, list[bytes]] = {}
-    for rdata in found.rdatas:
-        covered = sets.get(int.from_bytes(rdata[:2], "big"), found)
+    for rdata in rrset.rdatas:
+        covered = sets.get(int.from_bytes(rdata[:2], "big"), rrset)
         by_ttl.setdefault(covered.ttl_s, []).append(rdata)
-    return (RRset(found.owner, found.rdtype, ttl_s, tuple(rdatas)) for ttl_s, rdatas in by_ttl.items())
+    return (RRset(rrset.owner, rrset.rdtype, ttl_s, tuple(rdatas)) for ttl_s, rdatas in by_ttl.items())
 
 
-def _refer(index: ZoneIndex, cut: WireName, reply: Reply) -> None:
+def _add_referral(index: ZoneIndex, cut: WireName, result: LookupResult) -> None:
     """Point to the child zone (RFC 1034 section 4.3.2 step 3b); glue inside the child is required, other glue helps."""
-    if not reply.answer:
-        reply.authoritative = False
-    servers = index.at(cut)[rdtype.NS]
-    reply.authority.append(servers)
-    reply.final = NO_SETS
-    targets = _targets(servers, reply)
-    reply.glue += _addresses(index, servers, (name for name in targets if is_within(name, cut)), reply)
-    reply.extra += _addresses(index, servers, (name for name in targets if not is_within(name, cut)), reply)
+    if not result.answer:
+        result.authoritative = False
+    servers = index.rrsets_at(cut)[rdtype.NS]
+    result.authority.append(servers)
+    result.final_rrsets = NO_RRSETS
+    targets = _ns_targets(servers, result)
+    result.glue += _address_rrsets(index, servers, (name for name in targets if is_within(name, cut)), result)
+    result.additional += _address_rrsets(index, servers, (name for name in targets if not is_within(name, cut)), result)
 
 
-def _redirect(index: ZoneIndex, owner: WireName, name: WireName, qtype: int, reply: Reply) -> WireName | None:
+def _apply_dname(
+    index: ZoneIndex, owner: WireName, name: WireName, qtype: int, result: LookupResult
+) -> WireName | None:
     """Substitute a DNAME (RFC 6672 section 3.2)."""
-    dname = index.at(owner)[rdtype.DNAME]
-    if dname not in reply.answer:
-        reply.answer.append(dname)
+    dname = index.rrsets_at(owner)[rdtype.DNAME]
+    if dname not in result.answer:
+        result.answer.append(dname)
     target = WireName(name[: -len(owner)] + dname.rdatas[0])
     if len(target) > MAX_NAME_OCTETS:
-        reply.rcode = YXDOMAIN
+        result.rcode = YXDOMAIN
         return None
     alias = RRset(name, rdtype.CNAME, dname.ttl_s, (target,))
-    reply.answer.append(alias)
+    result.answer.append(alias)
     return None if qtype in {rdtype.CNAME, rdtype.ANY} else WireName(target.lower())
 
 
@@ -160,35 +164,37 @@ def negative_soa(soa: RRset) -> RRset:
     return RRset(soa.owner, soa.rdtype, min(soa.ttl_s, minimum_s), soa.rdatas)
 
 
-def _targets(servers: RRset, reply: Reply) -> list[WireName]:
+def _ns_targets(servers: RRset, result: LookupResult) -> list[WireName]:
     targets = [WireName(rdata.lower()) for rdata in servers.rdatas]
-    reply.consulted += targets
+    result.consulted += targets
     return targets
 
 
-def _addresses(index: ZoneIndex, servers: RRset, targets: Iterable[WireName], reply: Reply) -> Iterator[RRset]:
+def _address_rrsets(
+    index: ZoneIndex, servers: RRset, targets: Iterable[WireName], result: LookupResult
+) -> Iterator[RRset]:
     """Yield the address sets that the zone itself holds for targets of an NS set, occluded ones and wildcards' included.
 
     It ends with the set that takes the reply past its octets: what is left out then could not be sent with the others.
     """
-    room = reply.most_octets // _LEAST_RECORD_OCTETS - len(servers.rdatas)
+    remaining = result.max_octets // _MIN_RECORD_OCTETS - len(servers.rdatas)
     for target in targets:
-        if room < 0:
+        if remaining < 0:
             return
-        sets = sets_for(index, target)
+        sets = matching_rrsets(index, target)
         for type_ in (rdtype.A, rdtype.AAAA):
-            if type_ in sets and (found := _owned_by(target, sets[type_])) not in reply.answer:
-                yield found
-                room -= len(found.rdatas)
+            if type_ in sets and (rrset := _with_owner(target, sets[type_])) not in result.answer:
+                yield rrset
+                remaining -= len(rrset.rdatas)
 
 
-def sets_for(index: ZoneIndex, target: WireName) -> Sets:
+def matching_rrsets(index: ZoneIndex, target: WireName) -> RRsetsByType:
     """Return what a name holds, or the wildcard that covers it, whatever a zone cut hides."""
     if index.exists(target) or not is_within(target, index.origin):
-        return index.at(target)
-    return index.at(wildcard_of(index.closest_encloser(target)))
+        return index.rrsets_at(target)
+    return index.rrsets_at(wildcard_name(index.closest_encloser(target)))
 
 
-def _owned_by(name: WireName, found: RRset) -> RRset:
+def _with_owner(name: WireName, rrset: RRset) -> RRset:
     """Give a wildcard's set the name that was asked for (RFC 4592 section 2.2)."""
-    return found if found.owner == name else RRset(name, found.rdtype, found.ttl_s, found.rdatas)
+    return rrset if rrset.owner == name else RRset(name, rrset.rdtype, rrset.ttl_s, rrset.rdatas)

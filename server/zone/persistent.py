@@ -14,14 +14,14 @@ Key = TypeVar("Key")
 Value = TypeVar("Value")
 Default = TypeVar("Default")
 
-_FEWEST_PAGES: Final = 8
-_ABSENT: Final = object()
-_GONE: Final = object()
-_CROWDED: Final = 4
+_MIN_PAGES: Final = 8
+_MISSING: Final = object()
+_TOMBSTONE: Final = object()
+_RESIZE_FACTOR: Final = 4
 """A mapping that has grown by so much is divided up anew."""
 
 
-class Persistent(Mapping[Key, Value]):
+class PersistentMap(Mapping[Key, Value]):
     """Never changes. `edit` begins the next version."""
 
     __slots__ = ("_mask", "_size", "pages")
@@ -32,20 +32,20 @@ class Persistent(Mapping[Key, Value]):
         self._size = size
 
     @classmethod
-    def sized(cls, entries: int) -> Persistent[Key, Value]:
+    def with_capacity(cls, entries: int) -> PersistentMap[Key, Value]:
         """Return an empty mapping that is divided up for so many entries."""
-        return cls([{} for _ in range(_pages_for(entries))], 0)
+        return cls([{} for _ in range(_page_count(entries))], 0)
 
     @classmethod
-    def of(cls, found: Mapping[Key, Value]) -> Persistent[Key, Value]:
+    def from_mapping(cls, mapping: Mapping[Key, Value]) -> PersistentMap[Key, Value]:
         """Return a mapping of these entries."""
-        later = cls.sized(len(found)).edit()
-        later.update(found)
-        return later.finish()
+        editor = cls.with_capacity(len(mapping)).edit()
+        editor.update(mapping)
+        return editor.finish()
 
-    def edit(self) -> Edit[Key, Value]:
+    def edit(self) -> MapEditor[Key, Value]:
         """Return a copy that may be changed."""
-        return Edit(self)
+        return MapEditor(self)
 
     def __getitem__(self, key: Key) -> Value:
         return self.pages[hash(key) & self._mask][key]
@@ -68,35 +68,35 @@ class Persistent(Mapping[Key, Value]):
         return self._size
 
 
-class Edit(MutableMapping[Key, Value]):
+class MapEditor(MutableMapping[Key, Value]):
     """The next version of a mapping, which stays as it is; nobody else may change this one."""
 
-    __slots__ = ("_mask", "_own", "_pages", "_size")
+    __slots__ = ("_copied_pages", "_mask", "_pages", "_size")
 
-    def __init__(self, before: Persistent[Key, Value]) -> None:
+    def __init__(self, before: PersistentMap[Key, Value]) -> None:
         self._pages = list(before.pages)
         self._mask = len(self._pages) - 1
-        self._own: set[int] = set()
+        self._copied_pages: set[int] = set()
         self._size = len(before)
 
-    def finish(self) -> Persistent[Key, Value]:
+    def finish(self) -> PersistentMap[Key, Value]:
         """Return the version; this must not be changed after that."""
-        if self._size > _CROWDED * _CROWDED * len(self._pages) ** 2:
-            wider = Persistent[Key, Value].sized(self._size).edit()
-            wider.update(self)
-            return wider.finish()
-        return Persistent(self._pages, self._size)
+        if self._size > _RESIZE_FACTOR * _RESIZE_FACTOR * len(self._pages) ** 2:
+            resized = PersistentMap[Key, Value].with_capacity(self._size).edit()
+            resized.update(self)
+            return resized.finish()
+        return PersistentMap(self._pages, self._size)
 
     def __getitem__(self, key: Key) -> Value:
         return self._pages[hash(key) & self._mask][key]
 
     def __setitem__(self, key: Key, value: Value) -> None:
-        page = self._page(key)
+        page = self._writable_page(key)
         self._size += key not in page
         page[key] = value
 
     def __delitem__(self, key: Key) -> None:
-        del self._page(key)[key]
+        del self._writable_page(key)[key]
         self._size -= 1
 
     def __contains__(self, key: object) -> bool:
@@ -109,16 +109,16 @@ class Edit(MutableMapping[Key, Value]):
     def __len__(self) -> int:
         return self._size
 
-    def _page(self, key: Key) -> dict[Key, Value]:
+    def _writable_page(self, key: Key) -> dict[Key, Value]:
         """Return the page of a key for a change: copied the first time."""
         number = hash(key) & self._mask
-        if number not in self._own:
-            self._own.add(number)
+        if number not in self._copied_pages:
+            self._copied_pages.add(number)
             self._pages[number] = self._pages[number].copy()
         return self._pages[number]
 
 
-class Layered(Persistent[Key, Value]):
+class OverlayMap(PersistentMap[Key, Value]):
     """The same over another mapping, which holds most of it and never changes; what is gone from that is marked."""
 
     __slots__ = ("base",)
@@ -128,90 +128,92 @@ class Layered(Persistent[Key, Value]):
         self.base = base
 
     @classmethod
-    def over(cls, base: Mapping[Key, Value], later: Mapping[Key, Value]) -> Layered[Key, Value]:
+    def over(cls, base: Mapping[Key, Value], overlay: Mapping[Key, Value]) -> OverlayMap[Key, Value]:
         """Return the mapping of both; of a key in both, the later value holds."""
-        edit = LayeredEdit(cls(Persistent[Key, Value].sized(len(base) + len(later)).pages, len(base), base))
-        edit.update(later)
+        edit = OverlayEditor(
+            cls(PersistentMap[Key, Value].with_capacity(len(base) + len(overlay)).pages, len(base), base)
+        )
+        edit.update(overlay)
         return edit.finish()
 
-    def edit(self) -> LayeredEdit[Key, Value]:
-        return LayeredEdit(self)
+    def edit(self) -> OverlayEditor[Key, Value]:
+        return OverlayEditor(self)
 
-    def later(self) -> Iterator[tuple[Key, Value]]:
+    def overlay_items(self) -> Iterator[tuple[Key, Value]]:
         """Yield the entries that do not come from the base."""
         for page in self.pages:
-            yield from ((key, value) for key, value in page.items() if value is not _GONE)
+            yield from ((key, value) for key, value in page.items() if value is not _TOMBSTONE)
 
-    def touched(self) -> Iterator[Key]:
+    def overridden_keys(self) -> Iterator[Key]:
         """Yield the keys for which the base no longer holds."""
         for page in self.pages:
             yield from page
 
     def __getitem__(self, key: Key) -> Value:
-        found = self.get(key, _ABSENT)
-        if found is _ABSENT:
+        value = self.get(key, _MISSING)
+        if value is _MISSING:
             raise KeyError(key)
-        return found  # type: ignore[return-value]  # nothing else is absent
+        return value  # type: ignore[return-value]  # nothing else is absent
 
     def get(self, key: Key, /, default: object = None) -> object:  # type: ignore[override]  # the overloads above
-        found = self.pages[hash(key) & self._mask].get(key, _ABSENT)
-        if found is _ABSENT:
+        value = self.pages[hash(key) & self._mask].get(key, _MISSING)
+        if value is _MISSING:
             return self.base.get(key, default)
-        return default if found is _GONE else found
+        return default if value is _TOMBSTONE else value
 
     def __contains__(self, key: object) -> bool:
         page: dict[object, object] = self.pages[hash(key) & self._mask]  # type: ignore[assignment]  # any key may be asked for
-        found = page.get(key, _ABSENT)
-        return key in self.base if found is _ABSENT else found is not _GONE
+        value = page.get(key, _MISSING)
+        return key in self.base if value is _MISSING else value is not _TOMBSTONE
 
     def __iter__(self) -> Iterator[Key]:
         for page in self.pages:
-            yield from (key for key, value in page.items() if value is not _GONE)
+            yield from (key for key, value in page.items() if value is not _TOMBSTONE)
         yield from (key for key in self.base if key not in self.pages[hash(key) & self._mask])
 
 
-class LayeredEdit(Edit[Key, Value]):
+class OverlayEditor(MapEditor[Key, Value]):
     """The next version of a layered mapping."""
 
     __slots__ = ("_base",)
 
-    def __init__(self, before: Layered[Key, Value]) -> None:
+    def __init__(self, before: OverlayMap[Key, Value]) -> None:
         super().__init__(before)
         self._base = before.base
 
-    def finish(self) -> Layered[Key, Value]:
-        return Layered(self._pages, self._size, self._base)
+    def finish(self) -> OverlayMap[Key, Value]:
+        return OverlayMap(self._pages, self._size, self._base)
 
     def __getitem__(self, key: Key) -> Value:
-        found = self._pages[hash(key) & self._mask].get(key, _ABSENT)
-        if found is _ABSENT:
+        value = self._pages[hash(key) & self._mask].get(key, _MISSING)
+        if value is _MISSING:
             return self._base[key]
-        if found is _GONE:
+        if value is _TOMBSTONE:
             raise KeyError(key)
-        return found  # type: ignore[return-value]  # nothing else is absent
+        return value  # type: ignore[return-value]  # nothing else is absent
 
     def __setitem__(self, key: Key, value: Value) -> None:
         self._size += key not in self
-        self._page(key)[key] = value
+        self._writable_page(key)[key] = value
 
     def __delitem__(self, key: Key) -> None:
         if key not in self:
             raise KeyError(key)
         if key in self._base:
-            self._page(key)[key] = _GONE  # type: ignore[assignment]  # a mark that nobody else sees
+            self._writable_page(key)[key] = _TOMBSTONE  # type: ignore[assignment]  # a mark that nobody else sees
         else:
-            del self._page(key)[key]
+            del self._writable_page(key)[key]
         self._size -= 1
 
     def __contains__(self, key: object) -> bool:
         page: dict[object, object] = self._pages[hash(key) & self._mask]  # type: ignore[assignment]  # any key may be asked for
-        found = page.get(key, _ABSENT)
-        return key in self._base if found is _ABSENT else found is not _GONE
+        value = page.get(key, _MISSING)
+        return key in self._base if value is _MISSING else value is not _TOMBSTONE
 
     def __iter__(self) -> Iterator[Key]:
         return iter(self.finish())
 
 
-def _pages_for(entries: int) -> int:
+def _page_count(entries: int) -> int:
     """Return a power of two near the square root, at least a few."""
-    return max(_FEWEST_PAGES, 1 << isqrt(entries).bit_length())
+    return max(_MIN_PAGES, 1 << isqrt(entries).bit_length())

@@ -13,19 +13,19 @@ from functools import cache
 from itertools import count
 from typing import Final
 
-from server.rdtype import no_counts
-from server.zone.persistent import Persistent
+from server.zone.persistent import PersistentMap
 from zonemodel.name import WireName
+from zonemodel.rdtype import new_qtype_counts
 
 AUTHORITATIVE: Final = 0x0400
 TRUNCATED: Final = 0x0200
 
-Heads = tuple[bytes, bytes, bytes, bytes]
+HeaderVariants = tuple[bytes, bytes, bytes, bytes]
 """The ten header octets after the ID, by variant: 1 where the query has RD, 2 where the reply has an OPT record."""
 
 
 @cache
-def heads(flags: int, answers: int, authorities: int, additionals: int) -> Heads:
+def encode_headers(flags: int, answers: int, authorities: int, additionals: int) -> HeaderVariants:
     """Return the header of a reply; `flags` are those beside QR and RD, the RCODE included (RFC 1035 section 4.1.1)."""
 
     def head(variant: int) -> bytes:
@@ -40,7 +40,7 @@ class Trim:
     """A shorter form of an answer: its first `size` octets, without the optional records after them."""
 
     size: int
-    heads: Heads
+    heads: HeaderVariants
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class Answer:
     after the body; `heads` count it. `trims` are the shorter forms allowed where space is short, longest first.
     """
 
-    heads: Heads
+    heads: HeaderVariants
     body: bytes
     step: int = 0
     soa: bool = False
@@ -64,7 +64,7 @@ class Answer:
         return (int.from_bytes(self.body, "big") + length * self.step).to_bytes(len(self.body), "big")
 
 
-COMPUTED: Final = Answer(heads(0, 0, 0, 0), b"")
+COMPUTED: Final = Answer(encode_headers(0, 0, 0, 0), b"")
 """Stands for an answer that depends on the question name itself; the responder works it out (compared by identity)."""
 
 
@@ -88,13 +88,13 @@ class Node:
 
 
 @dataclass(frozen=True, slots=True)
-class Patch:
+class TablePatch:
     """How a table differs from the one of version `since`: in the nodes and answers of `names`.
 
     Each name has the types of its answers now, which are none for a name that is gone.
     """
 
-    since: int
+    base_version: int
     names: Mapping[WireName, tuple[int, ...]]
 
 
@@ -112,19 +112,19 @@ class ZoneTable:
     """
 
     apex: WireName
-    answers: Persistent[bytes, Answer]
-    nodes: Persistent[bytes, Node]
+    answers: PersistentMap[bytes, Answer]
+    nodes: PersistentMap[bytes, Node]
     soa: Answer
     signed: bool = False
-    asked: list[int] = field(default_factory=no_counts, compare=False)
+    query_counts: list[int] = field(default_factory=new_qtype_counts, compare=False)
     version: int = field(default_factory=lambda: next(_versions), compare=False)
-    patch: Patch | None = field(default=None, compare=False)
+    patch: TablePatch | None = field(default=None, compare=False)
 
 
-_SERVFAIL: Final = Answer(heads(2, 0, 0, 0), b"")
+_SERVFAIL: Final = Answer(encode_headers(2, 0, 0, 0), b"")
 
 
-def withheld_table(apex: WireName) -> ZoneTable:
+def servfail_table(apex: WireName) -> ZoneTable:
     """Return the table of a zone that answers SERVFAIL to everything."""
-    nodes = Persistent[bytes, Node].of({apex: Node(_SERVFAIL, Cover(b"", _SERVFAIL))})
-    return ZoneTable(apex, Persistent[bytes, Answer].of({}), nodes, _SERVFAIL)
+    nodes = PersistentMap[bytes, Node].from_mapping({apex: Node(_SERVFAIL, Cover(b"", _SERVFAIL))})
+    return ZoneTable(apex, PersistentMap[bytes, Answer].from_mapping({}), nodes, _SERVFAIL)

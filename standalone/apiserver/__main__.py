@@ -14,12 +14,12 @@ from pathlib import Path
 
 import structlog
 
-from kube.log_stream import standard_error
+from kube.log_stream import nonblocking_stderr
 from zonemodel.extras import exit_on_missing_extra
 
 with exit_on_missing_extra("standalone.apiserver"):
     from standalone.apiserver.server import ApiServer, ListenError
-    from standalone.store.failure import DataDirError
+    from standalone.store.errors import DataDirError
     from standalone.up.kubeconfig import write_kubeconfig
 
 
@@ -46,7 +46,7 @@ def main() -> int:
     arguments = parser.parse_args()
     structlog.configure(
         wrapper_class=structlog.make_filtering_bound_logger(logging.INFO),
-        logger_factory=structlog.WriteLoggerFactory(file=standard_error()),
+        logger_factory=structlog.WriteLoggerFactory(file=nonblocking_stderr()),
         processors=[
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True),

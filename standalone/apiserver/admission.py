@@ -14,14 +14,13 @@ from typing import Any
 
 import structlog
 
-from standalone.apiserver.option import WriteOptions
-from standalone.apiserver.status import ApiError, internal
-from standalone.apiserver.target import Target, User
+from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
+from standalone.apiserver.status import ApiError, internal_error
 
 log = structlog.get_logger()
 
 JsonObject = dict[str, Any]
-Handler = Callable[[JsonObject], Awaitable[JsonObject]]
+AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
 
 
 class Operation(StrEnum):
@@ -40,15 +39,15 @@ _OPTION_KINDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Registration:
+class AdmissionWebhook:
     """One handler and what it wants to see; `name` stands in the message of its denials."""
 
     name: str
     operations: frozenset[Operation]
-    handler: Handler
+    handler: AdmissionHandler
 
 
-class DeniedError(ApiError):
+class AdmissionDeniedError(ApiError):
     """A handler's refusal, with the Status it gave."""
 
     def __init__(self, status: JsonObject) -> None:
@@ -60,51 +59,51 @@ class DeniedError(ApiError):
         return {"kind": "Status", "apiVersion": "v1", "metadata": {}, **self._status}
 
 
-class Admission:
+class AdmissionChain:
     """The registered handlers by group, version, plural and subresource."""
 
     def __init__(self) -> None:
-        self._registrations: dict[tuple[str, str, str, str], list[Registration]] = {}
+        self._registrations: dict[tuple[str, str, str, str], list[AdmissionWebhook]] = {}
 
     def register(
-        self, group: str, version: str, plural: str, subresource: str | None, registration: Registration
+        self, group: str, version: str, plural: str, subresource: str | None, webhook: AdmissionWebhook
     ) -> None:
         """Add a handler; it sees writes made through this version only."""
-        self._registrations.setdefault((group, version, plural, subresource or ""), []).append(registration)
+        self._registrations.setdefault((group, version, plural, subresource or ""), []).append(webhook)
 
     async def review(
         self,
         operation: Operation,
-        target: Target,
+        target: RequestTarget,
         obj: JsonObject | None,
         old: JsonObject | None,
         options: WriteOptions,
-        user: User,
+        user: UserInfo,
     ) -> list[str]:
         """Ask every handler concerned; return their warnings. Raises ApiError when one denies or fails."""
         resource = target.resource
-        place = (resource.group, resource.version, resource.plural, target.subresource)
+        key = (resource.group, resource.version, resource.plural, target.subresource)
         warnings: list[str] = []
-        for registration in self._registrations.get(place, ()):
-            if operation in registration.operations:
-                request = _request(operation, target, obj, old, options, user)
-                warnings.extend(await _ask(registration, request))
+        for webhook in self._registrations.get(key, ()):
+            if operation in webhook.operations:
+                request = _build_request(operation, target, obj, old, options, user)
+                warnings.extend(await _call_webhook(webhook, request))
         return warnings
 
 
-def operations(names: Iterable[str]) -> frozenset[Operation]:
+def parse_operations(names: Iterable[str]) -> frozenset[Operation]:
     """`CREATE`, `UPDATE`, `DELETE` or `*`."""
-    wanted = set(names)
-    return frozenset(Operation) if "*" in wanted else frozenset(Operation(name) for name in wanted)
+    requested = set(names)
+    return frozenset(Operation) if "*" in requested else frozenset(Operation(name) for name in requested)
 
 
-def _request(
+def _build_request(
     operation: Operation,
-    target: Target,
+    target: RequestTarget,
     obj: JsonObject | None,
     old: JsonObject | None,
     options: WriteOptions,
-    user: User,
+    user: UserInfo,
 ) -> JsonObject:
     resource = target.resource
     kind = {"group": resource.group, "version": resource.version, "kind": resource.kind}
@@ -130,28 +129,28 @@ def _request(
     return request
 
 
-async def _ask(registration: Registration, request: JsonObject) -> list[str]:
-    name = registration.name
+async def _call_webhook(webhook: AdmissionWebhook, request: JsonObject) -> list[str]:
+    name = webhook.name
     review = {"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": request}
     try:
-        response = (await registration.handler(review))["response"]
+        response = (await webhook.handler(review))["response"]
     except Exception as error:  # a handler is foreign code: its failure refuses this write, no more
         log.exception("admission handler failed", handler=name, operation=request["operation"])
-        raise internal(f'failed calling webhook "{name}": {error}') from error
+        raise internal_error(f'failed calling webhook "{name}": {error}') from error
     if response.get("uid") != request["uid"]:
-        raise internal(f'failed calling webhook "{name}": expected response.uid="{request["uid"]}"')
+        raise internal_error(f'failed calling webhook "{name}": expected response.uid="{request["uid"]}"')
     if response.get("patch"):
-        raise internal(f'failed calling webhook "{name}": a validating webhook may not return response.patch')
+        raise internal_error(f'failed calling webhook "{name}": a validating webhook may not return response.patch')
     if not response["allowed"]:
-        raise DeniedError(_denial(name, response.get("status") or {}))
+        raise AdmissionDeniedError(_build_denial_status(name, response.get("status") or {}))
     warnings: list[str] = response.get("warnings") or []
     return warnings
 
 
-def _denial(name: str, given: JsonObject) -> JsonObject:
+def _build_denial_status(name: str, status: JsonObject) -> JsonObject:
     """A handler's Status made fit for the client: never below 400, never a success, and saying who denied."""
     denied = f'admission webhook "{name}" denied the request'
-    why = given.get("message") or given.get("reason")
-    message = f"{denied}: {why}" if why else f"{denied} without explanation"
-    code = max(given.get("code") or 0, 400)
-    return {**given, "status": "Failure", "message": message, "code": code}
+    detail = status.get("message") or status.get("reason")
+    message = f"{denied}: {detail}" if detail else f"{denied} without explanation"
+    code = max(status.get("code") or 0, 400)
+    return {**status, "status": "Failure", "message": message, "code": code}

@@ -28,21 +28,21 @@ _TO_CORE = {name: core_name for core_name, name in _TO_EVENTS_GROUP.items()}
 _EVENT_FIELDS = {"v1": _TO_CORE, "events.k8s.io/v1": _TO_EVENTS_GROUP}
 
 
-def decoded(resource: Resource, record: Record) -> JsonObject:
+def decode_record(resource: Resource, record: Record) -> JsonObject:
     """A fresh copy of the object in `resource`'s version."""
     obj = record.object()
-    return obj if record.api_version == resource.api_version else converted(resource, obj)
+    return obj if record.api_version == resource.api_version else convert_version(resource, obj)
 
 
-def encoded(resource: Resource, record: Record) -> bytes:
+def encode_record(resource: Resource, record: Record) -> bytes:
     """The object's JSON in `resource`'s version."""
     if record.api_version == resource.api_version:
         return record.body
-    return orjson.dumps(decoded(resource, record))
+    return orjson.dumps(decode_record(resource, record))
 
 
-def converted(resource: Resource, obj: JsonObject) -> JsonObject:
+def convert_version(resource: Resource, obj: JsonObject) -> JsonObject:
     """`obj`, which is in another version, in that of `resource`."""
     names = _EVENT_FIELDS.get(resource.api_version, {}) if resource.kind == "Event" else {}
-    shown = {names.get(name, name): value for name, value in obj.items()}
-    return shown | {"apiVersion": resource.api_version}
+    renamed = {names.get(name, name): value for name, value in obj.items()}
+    return renamed | {"apiVersion": resource.api_version}

@@ -12,10 +12,11 @@ from enum import StrEnum
 from typing import Any
 
 from standalone.apiserver.admission import Operation
-from standalone.apiserver.api import Api, Outcome
-from standalone.apiserver.conversion import decoded
-from standalone.apiserver.kinds import namespace
-from standalone.apiserver.option import Query, WriteOptions, dry_run
+from standalone.apiserver.context import ApiContext, WriteResult
+from standalone.apiserver.conversion import decode_record
+from standalone.apiserver.kinds import core
+from standalone.apiserver.request import Query, RequestTarget, UserInfo, WriteOptions, parse_dry_run
+from standalone.apiserver.scheduling import TimeSlice
 from standalone.apiserver.status import (
     ApiError,
     bad_request,
@@ -23,19 +24,17 @@ from standalone.apiserver.status import (
     invalid_options,
     kind_conflict,
     not_found,
-    success,
+    success_status,
 )
-from standalone.apiserver.target import Target, User
-from standalone.apiserver.turn import Turn
-from standalone.schema.fault import invalid, not_supported
+from standalone.schema.errors import invalid, not_supported
 from standalone.store.record import Record
 
 JsonObject = dict[str, Any]
 
 FOREGROUND_FINALIZER = "foregroundDeletion"
 ORPHAN_FINALIZER = "orphan"
-KIND = "DeleteOptions"
-_TYPES = {
+DELETE_OPTIONS_KIND = "DeleteOptions"
+_OPTION_TYPES = {
     "preconditions": dict,
     "dryRun": list,
     "gracePeriodSeconds": int,
@@ -44,7 +43,7 @@ _TYPES = {
 }
 
 
-class Propagation(StrEnum):
+class PropagationPolicy(StrEnum):
     """What happens to the objects that the deleted one owns."""
 
     BACKGROUND = "Background"
@@ -56,68 +55,73 @@ class Propagation(StrEnum):
 class DeleteOptions:
     """meta/v1 DeleteOptions; `uid` and `version` are preconditions."""
 
-    propagation: Propagation | None = None
+    propagation: PropagationPolicy | None = None
     uid: str | None = None
     version: str | None = None
     dry_run: bool = False
 
 
-def delete_options(body: Any, query: Query) -> DeleteOptions:
+def parse_delete_options(body: Any, query: Query) -> DeleteOptions:
     """Read the options from the request body, or from the query when there is none. Raises ApiError 400 and 422."""
     if body is not None and not isinstance(body, dict):
         raise bad_request("the body of a delete must be DeleteOptions")
-    given = _of_body(body) if body else _of_query(query)
-    preconditions = given.get("preconditions") or {}
+    raw_options = _options_from_body(body) if body else _options_from_query(query)
+    preconditions = raw_options.get("preconditions") or {}
     return DeleteOptions(
-        propagation=_propagation(given),
+        propagation=_parse_propagation_policy(raw_options),
         uid=preconditions.get("uid"),
         version=preconditions.get("resourceVersion"),
-        dry_run=dry_run([str(each) for each in given.get("dryRun") or ()], KIND),
+        dry_run=parse_dry_run([str(item) for item in raw_options.get("dryRun") or ()], DELETE_OPTIONS_KIND),
     )
 
 
-def _of_body(body: JsonObject) -> JsonObject:
+def _options_from_body(body: JsonObject) -> JsonObject:
     """The options of a body, in which nothing may be that is to be taken for something else. Raises ApiError 400."""
-    if body.get("kind", KIND) != KIND:
-        raise bad_request(f"the body of a delete must be {KIND}, found kind {body['kind']!r}")
-    for name, expected in _TYPES.items():
+    if body.get("kind", DELETE_OPTIONS_KIND) != DELETE_OPTIONS_KIND:
+        raise bad_request(f"the body of a delete must be {DELETE_OPTIONS_KIND}, found kind {body['kind']!r}")
+    for name, expected in _OPTION_TYPES.items():
         if body.get(name) is not None and type(body[name]) is not expected:
-            raise bad_request(f"{KIND}.{name}: found {body[name]!r}, a value of type {expected.__name__} is required")
+            raise bad_request(
+                f"{DELETE_OPTIONS_KIND}.{name}: found {body[name]!r}, a value of type {expected.__name__} is required"
+            )
     return body
 
 
-def _of_query(query: Query) -> JsonObject:
-    given: JsonObject = {"dryRun": query.getall("dryRun", []), "propagationPolicy": query.get("propagationPolicy", "")}
+def _options_from_query(query: Query) -> JsonObject:
+    raw_options: JsonObject = {
+        "dryRun": query.getall("dryRun", []),
+        "propagationPolicy": query.get("propagationPolicy", ""),
+    }
     orphan = query.get("orphanDependents", "")
-    return given | ({"orphanDependents": orphan in ("true", "1")} if orphan else {})
+    return raw_options | ({"orphanDependents": orphan in ("true", "1")} if orphan else {})
 
 
-async def delete(api: Api, target: Target, options: DeleteOptions, user: User) -> Outcome:
+async def delete(api: ApiContext, target: RequestTarget, options: DeleteOptions, user: UserInfo) -> WriteResult:
     """Delete the object, or mark it when finalizers hold it. Raises ApiError 403, 404, 409."""
-    if target.name in api.kind(target.resource).immortal:
+    if target.name in api.get_strategy(target.resource).protected_names:
         raise forbidden(target.resource, target.name, f"this {target.resource.singular} may not be deleted")
     async with api.store.locked(target.key) as record:
         if record is None:
             raise not_found(target.resource, target.name)
-        live = decoded(target.resource, record)
+        live = decode_record(target.resource, record)
         _check_preconditions(target, live, options)
-        as_write = WriteOptions(manager="", dry_run=options.dry_run)
-        warnings = tuple(await api.admission.review(Operation.DELETE, target, None, live, as_write, user))
-        marked = _marked(api, target, live, options.propagation)
+        write_options = WriteOptions(manager="", dry_run=options.dry_run)
+        warnings = tuple(await api.admission.review(Operation.DELETE, target, None, live, write_options, user))
+        marked = _mark_for_deletion(api, target, live, options.propagation)
         if options.dry_run:
-            return Outcome(200, marked or _success(target, live), None, warnings)
+            return WriteResult(200, marked or _build_success_status(target, live), None, warnings)
         if marked is None:
             await api.store.remove(target.key, live)
-            return Outcome(200, _success(target, live), None, warnings)
+            return WriteResult(200, _build_success_status(target, live), None, warnings)
         stored: Record = record if marked == live else await api.store.put(target.key, marked)
-    return Outcome(200, marked, stored, warnings)
+    return WriteResult(200, marked, stored, warnings)
 
 
 async def delete_collection(
-    api: Api, target: Target, records: list[Record], options: DeleteOptions, user: User
+    api: ApiContext, target: RequestTarget, records: list[Record], options: DeleteOptions, user: UserInfo
 ) -> None:
     """Delete every record that is still there."""
-    turn = Turn()
+    time_slice = TimeSlice()
     for record in records:
         member = replace(target, namespace=record.key.namespace, name=record.key.name)
         try:
@@ -125,43 +129,45 @@ async def delete_collection(
         except ApiError as error:
             if error.code != 404:
                 raise
-        await turn.pause()  # a dry run waits for nothing
+        await time_slice.yield_if_expired()  # a dry run waits for nothing
 
 
-def _propagation(given: Mapping[str, Any]) -> Propagation | None:
-    value, orphan = given.get("propagationPolicy"), given.get("orphanDependents")
+def _parse_propagation_policy(raw_options: Mapping[str, Any]) -> PropagationPolicy | None:
+    value, orphan = raw_options.get("propagationPolicy"), raw_options.get("orphanDependents")
     if value and orphan is not None:
-        why = "orphanDependents and deletionPropagation cannot be both set"
-        raise invalid_options(KIND, invalid("propagationPolicy", value, why))
+        detail = "orphanDependents and deletionPropagation cannot be both set"
+        raise invalid_options(DELETE_OPTIONS_KIND, invalid("propagationPolicy", value, detail))
     if value:
         try:
-            return Propagation(value)
+            return PropagationPolicy(value)
         except ValueError:
-            policies = (Propagation.FOREGROUND, Propagation.BACKGROUND, Propagation.ORPHAN, "nil")
-            raise invalid_options(KIND, not_supported("propagationPolicy", value, policies)) from None
+            policies = (PropagationPolicy.FOREGROUND, PropagationPolicy.BACKGROUND, PropagationPolicy.ORPHAN, "nil")
+            raise invalid_options(DELETE_OPTIONS_KIND, not_supported("propagationPolicy", value, policies)) from None
     if orphan is None:
         return None
-    return Propagation.ORPHAN if orphan else Propagation.BACKGROUND
+    return PropagationPolicy.ORPHAN if orphan else PropagationPolicy.BACKGROUND
 
 
-def _check_preconditions(target: Target, live: JsonObject, options: DeleteOptions) -> None:
+def _check_preconditions(target: RequestTarget, live: JsonObject, options: DeleteOptions) -> None:
     metadata = live["metadata"]
     if options.uid is not None and options.uid != metadata["uid"]:
-        why = f"the UID in the precondition ({options.uid}) does not match the UID in record ({metadata['uid']})"
+        detail = f"the UID in the precondition ({options.uid}) does not match the UID in record ({metadata['uid']})"
         raise kind_conflict(
-            target.resource, target.name, f"{why}. The object might have been deleted and then recreated"
+            target.resource, target.name, f"{detail}. The object might have been deleted and then recreated"
         )
     version = metadata["resourceVersion"]
     if options.version is not None and options.version != version:
-        why = (
+        detail = (
             f"the ResourceVersion in the precondition ({options.version}) does not match the ResourceVersion in record"
         )
-        raise kind_conflict(target.resource, target.name, f"{why} ({version}). The object might have been modified")
+        raise kind_conflict(target.resource, target.name, f"{detail} ({version}). The object might have been modified")
 
 
-def _marked(api: Api, target: Target, live: JsonObject, propagation: Propagation | None) -> JsonObject | None:
+def _mark_for_deletion(
+    api: ApiContext, target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None
+) -> JsonObject | None:
     """The object marked as terminating, or None when nothing holds it and it can go at once."""
-    finalizers = _finalizers(target, live, propagation)
+    finalizers = _compute_finalizers(target, live, propagation)
     is_namespace = target.resource.storage_key == ("", "namespaces")
     if not finalizers and not (is_namespace and live.get("spec", {}).get("finalizers")):
         return None
@@ -174,22 +180,22 @@ def _marked(api: Api, target: Target, live: JsonObject, propagation: Propagation
             metadata["generation"] += 1
     marked = {**live, "metadata": metadata}
     if is_namespace:
-        marked["status"] = {**live.get("status", {}), "phase": namespace.TERMINATING}
+        marked["status"] = {**live.get("status", {}), "phase": core.TERMINATING}
     return marked
 
 
-def _finalizers(target: Target, live: JsonObject, propagation: Propagation | None) -> list[str]:
+def _compute_finalizers(target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None) -> list[str]:
     """The finalizers after a delete was asked for: the propagation policy adds and removes the collector's two."""
     present = list(live["metadata"].get("finalizers") or ())
     if propagation is None:
         return present
-    kept = [name for name in present if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
-    if propagation is Propagation.FOREGROUND:
-        kept.append(FOREGROUND_FINALIZER)
-    elif propagation is Propagation.ORPHAN:
-        kept.append(ORPHAN_FINALIZER)
-    return kept
+    retained = [name for name in present if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
+    if propagation is PropagationPolicy.FOREGROUND:
+        retained.append(FOREGROUND_FINALIZER)
+    elif propagation is PropagationPolicy.ORPHAN:
+        retained.append(ORPHAN_FINALIZER)
+    return retained
 
 
-def _success(target: Target, live: JsonObject) -> JsonObject:
-    return success(target.resource, target.name, live["metadata"]["uid"])
+def _build_success_status(target: RequestTarget, live: JsonObject) -> JsonObject:
+    return success_status(target.resource, target.name, live["metadata"]["uid"])

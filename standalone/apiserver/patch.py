@@ -9,9 +9,8 @@ from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any
 
-from standalone.apiserver.api import Api, Outcome
-from standalone.apiserver.create import create
-from standalone.apiserver.option import WriteOptions
+from standalone.apiserver.context import ApiContext, WriteResult
+from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from standalone.apiserver.status import (
     ApiError,
     apply_conflict,
@@ -20,12 +19,11 @@ from standalone.apiserver.status import (
     invalid_options,
     unsupported_media_type,
 )
-from standalone.apiserver.target import Target, User
-from standalone.apiserver.update import Edit, change
-from standalone.fields.apply import ApplyConflict, ApplyError, server_side_apply
+from standalone.apiserver.write import UpdateFunction, create_object, update_object
+from standalone.fields.apply import ApplyConflictError, ApplyError, server_side_apply
 from standalone.patch import PatchError, json_patch, merge_patch, strategic_merge_patch
 from standalone.resource import Resource
-from standalone.schema.fault import forbidden, required
+from standalone.schema.errors import forbidden, required
 
 JsonObject = dict[str, Any]
 
@@ -41,30 +39,32 @@ class PatchType(StrEnum):
 
 def accepted_types(resource: Resource) -> Sequence[PatchType]:
     """Custom resources have no strategic merge patch."""
-    return [each for each in PatchType if each is not PatchType.STRATEGIC or not resource.custom]
+    return [item for item in PatchType if item is not PatchType.STRATEGIC or not resource.custom]
 
 
-def patch_type(resource: Resource, media_type: str) -> PatchType:
+def parse_patch_type(resource: Resource, media_type: str) -> PatchType:
     """Raises ApiError 415 for a format the resource does not take."""
     accepted = accepted_types(resource)
-    for each in accepted:
-        if each.value == media_type:
-            return each
+    for item in accepted:
+        if item.value == media_type:
+            return item
     raise unsupported_media_type(accepted)
 
 
-async def patch(api: Api, target: Target, kind: PatchType, content: Any, options: WriteOptions, user: User) -> Outcome:
+async def patch(
+    api: ApiContext, target: RequestTarget, kind: PatchType, content: Any, options: WriteOptions, user: UserInfo
+) -> WriteResult:
     """Apply a decoded patch to the stored object; server-side apply creates it when it is absent. Raises ApiError."""
     _check_options(kind, options)
     try:
         if kind is PatchType.APPLY:
             return await _apply(api, target, content, options, user)
-        return await change(api, target, _edit(target.resource, kind, content), options, user)
+        return await update_object(api, target, _build_update_function(target.resource, kind, content), options, user)
     except PatchError as error:
         raise ApiError(error.status_code, error.reason, error.message) from error
 
 
-def _edit(resource: Resource, kind: PatchType, content: Any) -> Edit:
+def _build_update_function(resource: Resource, kind: PatchType, content: Any) -> UpdateFunction:
     if kind is PatchType.JSON:
         return lambda live: json_patch(live, content)
     if not isinstance(content, dict):
@@ -74,7 +74,9 @@ def _edit(resource: Resource, kind: PatchType, content: Any) -> Edit:
     return lambda live: strategic_merge_patch(live, content, resource)
 
 
-async def _apply(api: Api, target: Target, applied: Any, options: WriteOptions, user: User) -> Outcome:
+async def _apply(
+    api: ApiContext, target: RequestTarget, applied: Any, options: WriteOptions, user: UserInfo
+) -> WriteResult:
     """Server-side apply: creates what is absent, and otherwise merges by field ownership."""
     if not isinstance(applied, dict):
         raise bad_request("the body of an apply patch must be one object")
@@ -83,34 +85,39 @@ async def _apply(api: Api, target: Target, applied: Any, options: WriteOptions, 
             absent = api.store.get(target.key) is None and not target.subresource
             try:
                 if absent:
-                    _check_new(target, applied)
-                    merged = await api.aside.run(
-                        options.body_bytes, lambda: _merged(api, target, None, applied, options)
+                    _check_no_uid(target, applied)
+                    merged = await api.executor.run(
+                        options.body_bytes, lambda: _merge_applied(api, target, None, applied, options)
                     )
-                    return await create(api, target, merged, options, user, applied=True)
-                return await change(
-                    api, target, lambda live: _merged(api, target, live, applied, options), options, user, applied=True
+                    return await create_object(api, target, merged, options, user, applied=True)
+                return await update_object(
+                    api,
+                    target,
+                    lambda live: _merge_applied(api, target, live, applied, options),
+                    options,
+                    user,
+                    applied=True,
                 )
             except ApiError as error:  # somebody else made or deleted it since it was looked for
-                lost = "AlreadyExists" if absent else "NotFound"
-                if error.reason != lost or target.subresource or absent is (api.store.get(target.key) is None):
+                race_reason = "AlreadyExists" if absent else "NotFound"
+                if error.reason != race_reason or target.subresource or absent is (api.store.get(target.key) is None):
                     raise
-    except ApplyConflict as error:
+    except ApplyConflictError as error:
         raise apply_conflict(error.message, error.causes) from error
     except ApplyError as error:
         raise ApiError(error.status_code, error.reason, error.message) from error
 
 
-def _check_new(target: Target, applied: JsonObject) -> None:
+def _check_no_uid(target: RequestTarget, applied: JsonObject) -> None:
     """Refuse to make anew what a configuration that names a uid says is there (409)."""
     metadata = applied.get("metadata")
     if isinstance(metadata, dict) and (uid := metadata.get("uid")):
-        why = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
-        raise conflict(target.resource, target.name, why)
+        detail = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+        raise conflict(target.resource, target.name, detail)
 
 
-def _merged(
-    api: Api, target: Target, live: JsonObject | None, applied: JsonObject, options: WriteOptions
+def _merge_applied(
+    api: ApiContext, target: RequestTarget, live: JsonObject | None, applied: JsonObject, options: WriteOptions
 ) -> JsonObject:
     resource = target.resource
     return server_side_apply(
@@ -129,7 +136,7 @@ def _merged(
 
 def _check_options(kind: PatchType, options: WriteOptions) -> None:
     """What PatchOptions must and may not say for a format (meta/v1 validation)."""
-    if kind is PatchType.APPLY and not options.manager_given:
+    if kind is PatchType.APPLY and not options.explicit_manager:
         raise invalid_options("PatchOptions", required("fieldManager", "is required for apply patch"))
     if kind is not PatchType.APPLY and options.force:
         raise invalid_options("PatchOptions", forbidden("force", "may not be specified for non-apply patch"))

@@ -13,15 +13,21 @@ from typing import Any
 
 import orjson
 
-from standalone.apiserver.api import Api
-from standalone.apiserver.option import ListOptions
-from standalone.apiserver.selector import Matcher, matcher, name_of
-from standalone.apiserver.status import ApiError, bad_request, invalid_options, list_expired, not_found, version_ahead
-from standalone.apiserver.target import Target
-from standalone.apiserver.turn import Turn
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.request import ListOptions, RequestTarget
+from standalone.apiserver.scheduling import TimeSlice
+from standalone.apiserver.selector import Matcher, build_matcher, get_selected_name
+from standalone.apiserver.status import (
+    ApiError,
+    bad_request,
+    invalid_options,
+    list_expired,
+    not_found,
+    version_too_large,
+)
 from standalone.resource import Resource
-from standalone.schema.fault import forbidden, not_supported
-from standalone.store.failure import VersionTooOldError
+from standalone.schema.errors import forbidden, not_supported
+from standalone.store.errors import VersionTooOldError
 from standalone.store.record import Key, Record
 
 JsonObject = dict[str, Any]
@@ -29,7 +35,7 @@ JsonObject = dict[str, Any]
 EXACT = "Exact"
 NOT_OLDER_THAN = "NotOlderThan"
 LIST_OPTIONS = "ListOptions"
-MATCH = "resourceVersionMatch"
+RESOURCE_VERSION_MATCH = "resourceVersionMatch"
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +58,7 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
-class _Position:
+class _ContinueToken:
     """Where a page ended: the version of the list and the last (namespace, name) it held."""
 
     version: int
@@ -63,7 +69,7 @@ class _Position:
         return base64.urlsafe_b64encode(content).decode()
 
     @classmethod
-    def decode(cls, token: str) -> _Position:
+    def decode(cls, token: str) -> _ContinueToken:
         try:
             content = orjson.loads(base64.urlsafe_b64decode(token))
             namespace, name = content["start"]
@@ -72,7 +78,7 @@ class _Position:
             raise bad_request(f"continue key is not valid: {error}") from error
 
 
-def get(api: Api, target: Target, options: ListOptions) -> Record:
+def get(api: ApiContext, target: RequestTarget, options: ListOptions) -> Record:
     """The record of one object. Raises ApiError 404, 504."""
     check_version(api, options.version)
     record = api.store.get(target.key)
@@ -81,63 +87,65 @@ def get(api: Api, target: Target, options: ListOptions) -> Record:
     return record
 
 
-async def list_page(api: Api, target: Target, options: ListOptions) -> Page:
+async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions) -> Page:
     """The matching records in order of namespace and name, at most `limit` of them. Raises ApiError 400, 410, 504."""
     _check_options(options)
-    position = _Position.decode(options.continue_token) if options.continue_token else None
-    matches = matcher(target.resource, options.label_selector, options.field_selector)
-    records, version = _snapshot(api, target, options, position)
+    position = _ContinueToken.decode(options.continue_token) if options.continue_token else None
+    matches = build_matcher(target.resource, options.label_selector, options.field_selector)
+    records, version = _read_snapshot(api, target, options, position)
     if matches is not None:
-        records = await _matching(records, matches, options.limit + 1 if options.limit else None)
+        records = await _filter_records(records, matches, options.limit + 1 if options.limit else None)
     if not options.limit or len(records) <= options.limit:
         return Page(records, version)
     page = records[: options.limit]
     last = page[-1].key
-    token = _Position(version, (last.namespace, last.name)).encode()
+    token = _ContinueToken(version, (last.namespace, last.name)).encode()
     remaining = len(records) - len(page) if matches is None else None
     return Page(page, version, token, remaining)
 
 
-async def _matching(records: list[Record], matches: Matcher, wanted: int | None) -> list[Record]:
+async def _filter_records(records: list[Record], matches: Matcher, limit: int | None) -> list[Record]:
     """The matching records, of which no more than `wanted` are of interest."""
     found: list[Record] = []
-    turn = Turn()
+    time_slice = TimeSlice()
     for record in records:
-        await turn.pause()
+        await time_slice.yield_if_expired()
         if matches(record):
             found.append(record)
-            if len(found) == wanted:
+            if len(found) == limit:
                 break
     return found
 
 
-def check_version(api: Api, version: int | None) -> None:
+def check_version(api: ApiContext, version: int | None) -> None:
     """Refuse a version this server has not reached yet."""
     if version and version > api.store.version:
-        raise version_ahead(version, api.store.version)
+        raise version_too_large(version, api.store.version)
 
 
-def _snapshot(api: Api, target: Target, options: ListOptions, position: _Position | None) -> tuple[list[Record], int]:
+def _read_snapshot(
+    api: ApiContext, target: RequestTarget, options: ListOptions, position: _ContinueToken | None
+) -> tuple[list[Record], int]:
     store, resource = api.store, target.resource
-    one_version = options.version_match == EXACT or (options.limit and not options.version_match)
-    exact = (options.version or None) if one_version else None
-    wanted = position.version if position else exact
-    check_version(api, wanted or options.version)
+    is_exact = options.version_match == EXACT or (options.limit and not options.version_match)
+    exact = (options.version or None) if is_exact else None
+    requested_version = position.version if position else exact
+    check_version(api, requested_version or options.version)
     after = position.after if position else ("", "")
-    if wanted is None or wanted == store.version:
-        return _current(api, resource, target.namespace, options, after), store.version
+    if requested_version is None or requested_version == store.version:
+        return _list_current(api, resource, target.namespace, options, after), store.version
     try:
-        return store.records_at(*resource.storage_key, target.namespace, wanted, after), wanted
+        return store.records_at(*resource.storage_key, target.namespace, requested_version, after), requested_version
     except VersionTooOldError as error:
-        token = _Position(store.version, position.after).encode() if position else None
+        token = _ContinueToken(store.version, position.after).encode() if position else None
         raise list_expired(token) from error
 
 
-def _current(
-    api: Api, resource: Resource, namespace: str, options: ListOptions, after: tuple[str, str]
+def _list_current(
+    api: ApiContext, resource: Resource, namespace: str, options: ListOptions, after: tuple[str, str]
 ) -> list[Record]:
     """All records beyond `after` now, or the one a field selector pins."""
-    name = name_of(options.field_selector)
+    name = get_selected_name(options.field_selector)
     if name is not None and (namespace or not resource.namespaced):
         record = api.store.get(Key(*resource.storage_key, namespace, name))
         return [record] if record is not None and record.key[2:] > after else []
@@ -148,19 +156,19 @@ def _check_options(options: ListOptions) -> None:
     """Combinations the API forbids (meta/v1 ListOptions validation)."""
     match = options.version_match
     if match and match not in (EXACT, NOT_OLDER_THAN):
-        raise invalid_options(LIST_OPTIONS, not_supported(MATCH, match, (EXACT, NOT_OLDER_THAN)))
+        raise invalid_options(LIST_OPTIONS, not_supported(RESOURCE_VERSION_MATCH, match, (EXACT, NOT_OLDER_THAN)))
     if match and options.version is None:
-        raise match_forbidden(f"{MATCH} is forbidden unless resourceVersion is provided")
+        raise match_forbidden(f"{RESOURCE_VERSION_MATCH} is forbidden unless resourceVersion is provided")
     if match and options.continue_token:
-        raise match_forbidden(f"{MATCH} is forbidden when continue is provided")
+        raise match_forbidden(f"{RESOURCE_VERSION_MATCH} is forbidden when continue is provided")
     if match == EXACT and options.version == 0:
-        raise match_forbidden(f'{MATCH} "{EXACT}" is forbidden for resourceVersion "0"')
+        raise match_forbidden(f'{RESOURCE_VERSION_MATCH} "{EXACT}" is forbidden for resourceVersion "0"')
     if options.send_initial_events is not None:
         raise invalid_options(LIST_OPTIONS, forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list"))
     if options.continue_token and options.version:
         raise bad_request("specifying resource version is not allowed when using continue")
 
 
-def match_forbidden(why: str) -> ApiError:
+def match_forbidden(detail: str) -> ApiError:
     """A resourceVersionMatch that does not go with the other options."""
-    return invalid_options(LIST_OPTIONS, forbidden(MATCH, why))
+    return invalid_options(LIST_OPTIONS, forbidden(RESOURCE_VERSION_MATCH, detail))

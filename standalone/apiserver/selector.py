@@ -12,11 +12,11 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any
 
-from standalone.apiserver.conversion import decoded
-from standalone.apiserver.metadata.name import label_value_objections, qualified_objections
+from standalone.apiserver.conversion import decode_record
+from standalone.apiserver.metadata.names import validate_label_value, validate_qualified_name
 from standalone.apiserver.status import bad_request
 from standalone.resource import Resource
-from standalone.schema.gotext import quote
+from standalone.schema.go_format import quote
 from standalone.store.record import Record
 
 _SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
@@ -30,7 +30,7 @@ class Operator(Enum):
     IN = "in"
     NOT_IN = "notin"
     EXISTS = "exists"
-    ABSENT = "absent"
+    DOES_NOT_EXIST = "absent"
     GREATER = ">"
     LESS = "<"
 
@@ -43,16 +43,16 @@ class Requirement:
     operator: Operator
     values: frozenset[str] = frozenset()
 
-    def holds(self, value: str | None) -> bool:
+    def matches(self, value: str | None) -> bool:
         if self.operator is Operator.EXISTS:
             return value is not None
-        if self.operator is Operator.ABSENT:
+        if self.operator is Operator.DOES_NOT_EXIST:
             return value is None
         if self.operator in (Operator.GREATER, Operator.LESS):
-            return self._is_beyond(value)
+            return self._compare_numeric(value)
         return (value in self.values) is (self.operator is Operator.IN)
 
-    def _is_beyond(self, value: str | None) -> bool:
+    def _compare_numeric(self, value: str | None) -> bool:
         """Whether a label is a number beyond that of the requirement; what is no number is not."""
         if value is None or not _INTEGER.fullmatch(value):
             return False
@@ -67,24 +67,24 @@ Matcher = Callable[[Record], bool]
 @lru_cache(maxsize=512)
 def parse_label_selector(text: str) -> Selector:
     """Raises ApiError 400 with what could not be read."""
-    return tuple(_label_requirement(term.strip()) for term in _terms(text))
+    return tuple(_parse_label_requirement(term.strip()) for term in _split_terms(text))
 
 
 @lru_cache(maxsize=512)
 def parse_field_selector(text: str) -> Selector:
     """Raises ApiError 400 with what could not be read."""
-    found = []
+    requirements = []
     for term in filter(None, re.split(r"(?<!\\),", text)):
         match = _EQUALITY.fullmatch(term.strip())
         if match is None:
             raise bad_request(f"invalid selector: '{text}'; can't understand '{term}'")
         value = re.sub(r"\\(.)", r"\1", match["value"])
         operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
-        found.append(Requirement(match["key"], operator, frozenset({value})))
-    return tuple(found)
+        requirements.append(Requirement(match["key"], operator, frozenset({value})))
+    return tuple(requirements)
 
 
-def matcher(resource: Resource, label_selector: str, field_selector: str) -> Matcher | None:
+def build_matcher(resource: Resource, label_selector: str, field_selector: str) -> Matcher | None:
     """One predicate for both selectors, or None when everything matches. Raises ApiError 400."""
     labels = parse_label_selector(label_selector)
     fields = parse_field_selector(field_selector)
@@ -102,10 +102,10 @@ def matcher(resource: Resource, label_selector: str, field_selector: str) -> Mat
 
 
 def matches_labels(selector: Selector, labels: Mapping[str, str]) -> bool:
-    return all(requirement.holds(labels.get(requirement.key)) for requirement in selector)
+    return all(requirement.matches(labels.get(requirement.key)) for requirement in selector)
 
 
-def name_of(field_selector: str) -> str | None:
+def get_selected_name(field_selector: str) -> str | None:
     """The one name a field selector pins, so that a list or watch need not look at the others."""
     for requirement in parse_field_selector(field_selector):
         if requirement.key == "metadata.name" and requirement.operator is Operator.IN:
@@ -121,14 +121,14 @@ def _matches_fields(selector: Selector, resource: Resource, record: Record) -> b
         elif requirement.key == "metadata.namespace":
             value = record.key.namespace
         else:
-            obj = decoded(resource, record) if obj is None else obj
-            value = _field(obj, requirement.key)
-        if not requirement.holds(value):
+            obj = decode_record(resource, record) if obj is None else obj
+            value = _get_field(obj, requirement.key)
+        if not requirement.matches(value):
             return False
     return True
 
 
-def _field(obj: Mapping[str, Any], path: str) -> str:
+def _get_field(obj: Mapping[str, Any], path: str) -> str:
     value: Any = obj
     for part in path.split("."):
         value = value.get(part) if isinstance(value, Mapping) else None
@@ -139,33 +139,37 @@ def _field(obj: Mapping[str, Any], path: str) -> str:
     return str(value)
 
 
-def _terms(text: str) -> list[str]:
+def _split_terms(text: str) -> list[str]:
     return _COMMA_OUTSIDE_PARENTHESES.split(text) if text.strip() else []
 
 
-def _label_requirement(term: str) -> Requirement:
+def _parse_label_requirement(term: str) -> Requirement:
     if match := _SET.fullmatch(term):
         values = frozenset(value.strip() for value in match["values"].split(","))
-        return _checked(Requirement(match["key"], Operator(match["operator"]), values))
+        return _validate_requirement(Requirement(match["key"], Operator(match["operator"]), values))
     if match := _EQUALITY.fullmatch(term):
         operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
-        return _checked(Requirement(match["key"].strip(), operator, frozenset({match["value"].strip()})))
+        return _validate_requirement(Requirement(match["key"].strip(), operator, frozenset({match["value"].strip()})))
     if match := _ORDER.fullmatch(term):
         if not _INTEGER.fullmatch(match["value"]):
-            why = "for 'Gt', 'Lt' operators, the value must be an integer"
-            raise bad_request(f"unable to parse requirement: values[0]: Invalid value: {quote(match['value'])}: {why}")
-        return _checked(Requirement(match["key"], Operator(match["operator"]), frozenset({match["value"]})))
+            detail = "for 'Gt', 'Lt' operators, the value must be an integer"
+            raise bad_request(
+                f"unable to parse requirement: values[0]: Invalid value: {quote(match['value'])}: {detail}"
+            )
+        return _validate_requirement(
+            Requirement(match["key"], Operator(match["operator"]), frozenset({match["value"]}))
+        )
     if term.startswith("!"):
-        return _checked(Requirement(term[1:].strip(), Operator.ABSENT))
-    return _checked(Requirement(term, Operator.EXISTS))
+        return _validate_requirement(Requirement(term[1:].strip(), Operator.DOES_NOT_EXIST))
+    return _validate_requirement(Requirement(term, Operator.EXISTS))
 
 
-def _checked(requirement: Requirement) -> Requirement:
+def _validate_requirement(requirement: Requirement) -> Requirement:
     key = requirement.key
-    if objections := qualified_objections(key):
-        raise bad_request(f"unable to parse requirement: key: Invalid value: {quote(key)}: {'; '.join(objections)}")
+    if messages := validate_qualified_name(key):
+        raise bad_request(f"unable to parse requirement: key: Invalid value: {quote(key)}: {'; '.join(messages)}")
     for value in sorted(requirement.values):
-        if objections := label_value_objections(value):
+        if messages := validate_label_value(value):
             where = f"values[0][{key}]: Invalid value: {quote(value)}"
-            raise bad_request(f"unable to parse requirement: {where}: {'; '.join(objections)}")
+            raise bad_request(f"unable to parse requirement: {where}: {'; '.join(messages)}")
     return requirement

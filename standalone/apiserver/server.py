@@ -1,4 +1,8 @@
-"""The embedded API server: opens the data directory, listens, and stops cleanly.
+"""What exists from the first start on: the namespaces that every cluster has.
+
+Owns their names. Never touches what is already there.
+
+The embedded API server: opens the data directory, listens, and stops cleanly.
 
 Owns the life of its parts. A process has as many as it likes, each on its own data directory.
 """
@@ -19,26 +23,37 @@ from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http_parser import RawRequestMessage
 from aiohttp.web_protocol import RequestHandler
 
-from kube.access import Access, with_token
-from kube.http_listener import HttpLimits, HttpListener
+from kube.http_server import HttpLimits, HttpListener
 from kube.tls import client_context
-from standalone.apiserver.admission import Admission, Handler, Registration, operations
-from standalone.apiserver.answered import VERBS as ANSWERED_VERBS
-from standalone.apiserver.answered import Answered
-from standalone.apiserver.answered import Handler as AnswerHandler
-from standalone.apiserver.api import Api
-from standalone.apiserver.bootstrap import ensure_namespaces
-from standalone.apiserver.cleanup.collector import Collector
-from standalone.apiserver.cleanup.definition import DefinitionCleaner
-from standalone.apiserver.cleanup.expiry import EventExpiry
-from standalone.apiserver.cleanup.namespace import NamespaceCleaner
-from standalone.apiserver.endpoint import LIMIT_BODY_BYTES, Endpoint
-from standalone.apiserver.kinds.builtin import CUSTOM_RESOURCE_DEFINITION
-from standalone.apiserver.security import Security, security_for
+from kube.transport import ClientConfig, config_with_token
+from standalone.apiserver.admission import AdmissionChain, AdmissionHandler, AdmissionWebhook, parse_operations
+from standalone.apiserver.cleanup.crd import CrdFinalizer
+from standalone.apiserver.cleanup.event_ttl import EventTtlController
+from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
+from standalone.apiserver.cleanup.namespace import NamespaceController
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE
+from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
+from standalone.apiserver.router import MAX_BODY_BYTES, Router
+from standalone.apiserver.security import SecurityConfig, load_security_config
+from standalone.apiserver.virtual import VIRTUAL_VERBS, VirtualHandler, VirtualResources
+from standalone.apiserver.write import create_object
 from standalone.registry import Registry
 from standalone.resource import Resource
-from standalone.store.limits import DEFAULT_LIMITS, Limits
+from standalone.store.history import DEFAULT_LIMITS, StoreLimits
 from standalone.store.store import Store
+
+DEFAULT_NAMESPACES = ("default", "kube-system", "kube-public")
+
+
+async def ensure_namespaces(api: ApiContext) -> None:
+    """Create the standard namespaces that are missing."""
+    for name in DEFAULT_NAMESPACES:
+        target = RequestTarget(NAMESPACE, name=name)
+        if api.store.get(target.key) is None:
+            obj = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+            await create_object(api, RequestTarget(NAMESPACE), obj, WriteOptions(manager="kube-apiserver"), ADMIN)
+
 
 HTTP_LIMITS = HttpLimits(connections=1024, buffered_bytes=128 * 1024 * 1024, shutdown_s=2.0)
 
@@ -50,19 +65,21 @@ class ListenError(OSError):
 class ApiServer:
     """A Kubernetes API on a data directory. Also an asynchronous context manager that starts and stops it."""
 
-    def __init__(self, data_dir: Path, host: str = "127.0.0.1", port: int = 0, limits: Limits = DEFAULT_LIMITS) -> None:
+    def __init__(
+        self, data_dir: Path, host: str = "127.0.0.1", port: int = 0, limits: StoreLimits = DEFAULT_LIMITS
+    ) -> None:
         self._data_dir = data_dir
         self._host = host
         self._port = port
         self._limits = limits
-        self._admission = Admission()
-        self._answered = Answered()
+        self._admission = AdmissionChain()
+        self._virtual_resources = VirtualResources()
         self._registry: Registry | None = None
-        self._security: Security | None = None
+        self._security: SecurityConfig | None = None
         self._store: Store | None = None
-        self._endpoint: Endpoint | None = None
+        self._router: Router | None = None
         self._listener: HttpListener | None = None
-        self._cleaning: list[asyncio.Task[None]] = []
+        self._controller_tasks: list[asyncio.Task[None]] = []
 
     async def start(self) -> None:
         """Load the data and listen. Raises DataDirError or ListenError; then nothing is left running."""
@@ -70,30 +87,30 @@ class ApiServer:
         try:
             definitions = [record.object() for record in store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key)]
             self._registry = Registry(definitions)
-            api = Api(store, self._registry, self._admission)
-            store.listen(api.registry.follow)
+            api = ApiContext(store, self._registry, self._admission)
+            store.add_listener(api.registry.on_event)
             await ensure_namespaces(api)
-            self._start_cleaning(api)
-            self._security = security_for(self._host, self._data_dir)
-            self._endpoint = Endpoint(api, self._authenticate, self._answered)
-            await self._listen(self._endpoint)
+            self._start_controllers(api)
+            self._security = load_security_config(self._host, self._data_dir)
+            self._router = Router(api, self._authenticate, self._virtual_resources)
+            await self._listen(self._router)
         except BaseException:
             await self.stop()
             raise
 
     async def stop(self) -> None:
         """Refuse new connections, end watches, answer what is being answered, and close the data directory."""
-        if self._endpoint is not None:
-            self._endpoint.close()
+        if self._router is not None:
+            self._router.close()
         if self._listener is not None:
             await self._listener.stop()
-        for task in self._cleaning:
+        for task in self._controller_tasks:
             task.cancel()
-        await asyncio.gather(*self._cleaning, return_exceptions=True)
-        self._cleaning.clear()
+        await asyncio.gather(*self._controller_tasks, return_exceptions=True)
+        self._controller_tasks.clear()
         if self._store is not None:
             await self._store.close()
-        self._store = self._endpoint = self._listener = None
+        self._store = self._router = self._listener = None
 
     @property
     def port(self) -> int:
@@ -107,16 +124,16 @@ class ApiServer:
         return f"https://{host}:{self._port}"
 
     @property
-    def security(self) -> Security:
+    def security(self) -> SecurityConfig:
         """The token and certificates, available once the server has started."""
         if self._security is None:
             raise RuntimeError("the API server has not started")
         return self._security
 
-    def access(self) -> Access:
+    def access(self) -> ClientConfig:
         """Return the URL and credentials for a client in this process."""
         context = client_context(cadata=self.security.ca_pem.decode())
-        return with_token(self.url, self.security.token, context)
+        return config_with_token(self.url, self.security.token, context)
 
     @property
     def writes(self) -> Counter[tuple[str, str]]:
@@ -129,8 +146,8 @@ class ApiServer:
         version: str,
         plural: str,
         subresource: str | None,
-        wanted: Iterable[str],
-        handler: Handler,
+        operation_names: Iterable[str],
+        handler: AdmissionHandler,
         *,
         name: str,
     ) -> None:
@@ -138,10 +155,12 @@ class ApiServer:
 
         `wanted` are CREATE, UPDATE, DELETE or `*`; `name` stands in the message of a denial.
         """
-        self._admission.register(group, version, plural, subresource, Registration(name, operations(wanted), handler))
+        self._admission.register(
+            group, version, plural, subresource, AdmissionWebhook(name, parse_operations(operation_names), handler)
+        )
 
-    def register_answered(
-        self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: AnswerHandler
+    def register_virtual_resource(
+        self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: VirtualHandler
     ) -> None:
         """Serve a cluster-scoped resource whose objects `handler` answers when they are created; none is stored.
 
@@ -158,9 +177,9 @@ class ApiServer:
             list_kind=f"{kind}List",
             namespaced=False,
             schema=schema,
-            verbs=ANSWERED_VERBS,
+            verbs=VIRTUAL_VERBS,
         )
-        self._answered.register(resource, handler)
+        self._virtual_resources.register(resource, handler)
         self._registry.add(resource)
 
     def _tls_context(self) -> ssl.SSLContext | None:
@@ -169,23 +188,23 @@ class ApiServer:
     def _authenticate(self, request: web.BaseRequest) -> None:
         self.security.authenticate(request)
 
-    def _start_cleaning(self, api: Api) -> None:
-        for cleaner in (Collector(api), NamespaceCleaner(api), DefinitionCleaner(api), EventExpiry(api)):
-            api.store.listen(cleaner.follow)
-            cleaner.start()
-            self._cleaning.append(asyncio.create_task(cleaner.run()))
+    def _start_controllers(self, api: ApiContext) -> None:
+        for controller in (GarbageCollector(api), NamespaceController(api), CrdFinalizer(api), EventTtlController(api)):
+            api.store.add_listener(controller.on_event)
+            controller.start()
+            self._controller_tasks.append(asyncio.create_task(controller.run()))
 
-    async def _listen(self, endpoint: Endpoint) -> None:
-        self._listener = HttpListener(endpoint.handle, HTTP_LIMITS, self._tls_context(), request_factory=_request)
+    async def _listen(self, router: Router) -> None:
+        self._listener = HttpListener(router.handle, HTTP_LIMITS, self._tls_context(), request_factory=_create_request)
         try:
             await self._listener.listen(self._host, self._port)
         except OSError as error:
-            what = (
+            problem = (
                 "is in use by another program"
                 if error.errno == errno.EADDRINUSE
                 else f"cannot be used: {error.strerror}"
             )
-            raise ListenError(f"address {self._host}:{self._port} {what}; choose another one with --api") from error
+            raise ListenError(f"address {self._host}:{self._port} {problem}; choose another one with --api") from error
         self._port = self._listener.port
 
     async def __aenter__(self) -> ApiServer:
@@ -193,12 +212,12 @@ class ApiServer:
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await self.stop()
 
 
-def _request(
+def _create_request(
     message: RawRequestMessage,
     payload: StreamReader,
     protocol: RequestHandler,
@@ -207,4 +226,4 @@ def _request(
 ) -> web.BaseRequest:
     """A request whose body may be as large as the largest object with some room for its encoding."""
     loop = asyncio.get_running_loop()
-    return web.BaseRequest(message, payload, protocol, writer, task, loop, client_max_size=LIMIT_BODY_BYTES)
+    return web.BaseRequest(message, payload, protocol, writer, task, loop, client_max_size=MAX_BODY_BYTES)

@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Any
 
 from standalone.resource import Resource
-from standalone.schema.fault import Fault
-from standalone.schema.fault import invalid as invalid_value
+from standalone.schema.errors import FieldError
+from standalone.schema.errors import invalid as invalid_value
 
 JsonObject = dict[str, Any]
 
@@ -48,7 +48,7 @@ class ApiError(Exception):
 
 
 @contextmanager
-def warning(warnings: list[str]) -> Iterator[None]:
+def attach_warnings(warnings: list[str]) -> Iterator[None]:
     """Let a refusal that is raised inside carry the warnings, which are often what explains it."""
     try:
         yield
@@ -57,42 +57,42 @@ def warning(warnings: list[str]) -> Iterator[None]:
         raise
 
 
-def success(resource: Resource, name: str, uid: str) -> JsonObject:
+def success_status(resource: Resource, name: str, uid: str) -> JsonObject:
     """The Status that answers a completed delete."""
-    details = _details(resource, name) | {"uid": uid}
+    details = _build_details(resource, name) | {"uid": uid}
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
 
 
 def not_found(resource: Resource, name: str) -> ApiError:
-    return ApiError(404, "NotFound", f'{resource.group_resource} "{name}" not found', _details(resource, name))
+    return ApiError(404, "NotFound", f'{resource.group_resource} "{name}" not found', _build_details(resource, name))
 
 
-def no_such_path() -> ApiError:
+def path_not_found() -> ApiError:
     return ApiError(404, "NotFound", "the server could not find the requested resource", {})
 
 
 def already_exists(resource: Resource, name: str, *, terminating: bool = False) -> ApiError:
-    going = "object is being deleted: " if terminating else ""
-    message = f'{going}{resource.group_resource} "{name}" already exists'
-    return ApiError(409, "AlreadyExists", message, _details(resource, name))
+    prefix = "object is being deleted: " if terminating else ""
+    message = f'{prefix}{resource.group_resource} "{name}" already exists'
+    return ApiError(409, "AlreadyExists", message, _build_details(resource, name))
 
 
-def conflict(resource: Resource, name: str, why: str) -> ApiError:
-    message = f'Operation cannot be fulfilled on {resource.group_resource} "{name}": {why}'
-    return ApiError(409, "Conflict", message, _details(resource, name))
+def conflict(resource: Resource, name: str, detail: str) -> ApiError:
+    message = f'Operation cannot be fulfilled on {resource.group_resource} "{name}": {detail}'
+    return ApiError(409, "Conflict", message, _build_details(resource, name))
 
 
-def kind_conflict(resource: Resource, name: str, why: str) -> ApiError:
+def kind_conflict(resource: Resource, name: str, detail: str) -> ApiError:
     """A conflict that names the kind, as those of delete preconditions do."""
-    kind = _kind(resource)
+    kind = _format_group_kind(resource)
     details = {"name": name} | ({"group": resource.group} if resource.group else {}) | {"kind": resource.kind}
-    return ApiError(409, "Conflict", f'Operation cannot be fulfilled on {kind} "{name}": {why}', details)
+    return ApiError(409, "Conflict", f'Operation cannot be fulfilled on {kind} "{name}": {detail}', details)
 
 
-def modified(resource: Resource, name: str) -> ApiError:
+def version_conflict(resource: Resource, name: str) -> ApiError:
     """The conflict of a stale resourceVersion."""
-    why = "the object has been modified; please apply your changes to the latest version and try again"
-    return conflict(resource, name, why)
+    detail = "the object has been modified; please apply your changes to the latest version and try again"
+    return conflict(resource, name, detail)
 
 
 def apply_conflict(message: str, causes: Sequence[JsonObject]) -> ApiError:
@@ -108,32 +108,32 @@ def unauthorized() -> ApiError:
     return ApiError(401, "Unauthorized", "Unauthorized")
 
 
-def forbidden(resource: Resource, name: str, why: str, causes: Sequence[JsonObject] = ()) -> ApiError:
-    message = f'{resource.group_resource} "{name}" is forbidden: {why}'
-    details = _details(resource, name) | ({"causes": list(causes)} if causes else {})
+def forbidden(resource: Resource, name: str, detail: str, causes: Sequence[JsonObject] = ()) -> ApiError:
+    message = f'{resource.group_resource} "{name}" is forbidden: {detail}'
+    details = _build_details(resource, name) | ({"causes": list(causes)} if causes else {})
     return ApiError(403, "Forbidden", message, details)
 
 
-def invalid(resource: Resource, name: str, faults: Sequence[Fault]) -> ApiError:
+def invalid_object(resource: Resource, name: str, errors: Sequence[FieldError]) -> ApiError:
     """Every fault of an object in one refusal, by field path."""
-    faults = list({(fault.kind, fault.message): fault for fault in faults}.values())
-    messages = list(dict.fromkeys(fault.message for fault in faults))
+    errors = list({(error.kind, error.message): error for error in errors}.values())
+    messages = list(dict.fromkeys(error.message for error in errors))
     text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
-    details = _details(replace(resource, plural=resource.kind), name)
-    details |= {"causes": [fault.cause for fault in faults]}
-    return ApiError(422, "Invalid", f'{_kind(resource)} "{name}" is invalid: {text}', details)
+    details = _build_details(replace(resource, plural=resource.kind), name)
+    details |= {"causes": [error.cause for error in errors]}
+    return ApiError(422, "Invalid", f'{_format_group_kind(resource)} "{name}" is invalid: {text}', details)
 
 
 def version_missing(resource: Resource, name: str) -> ApiError:
     """An update that does not say which state it is based on; it names the plural where other faults name the kind."""
-    fault = invalid_value("metadata.resourceVersion", 0, "must be specified for an update")
-    return invalid(replace(resource, kind=resource.plural), name, [fault])
+    error = invalid_value("metadata.resourceVersion", 0, "must be specified for an update")
+    return invalid_object(replace(resource, kind=resource.plural), name, [error])
 
 
-def invalid_options(kind: str, *faults: Fault) -> ApiError:
+def invalid_options(kind: str, *errors: FieldError) -> ApiError:
     """Faults of the options of a request, e.g. of `CreateOptions` (meta/v1)."""
-    text = faults[0].message if len(faults) == 1 else f"[{', '.join(fault.message for fault in faults)}]"
-    details = {"group": "meta.k8s.io", "kind": kind, "causes": [fault.cause for fault in faults]}
+    text = errors[0].message if len(errors) == 1 else f"[{', '.join(error.message for error in errors)}]"
+    details = {"group": "meta.k8s.io", "kind": kind, "causes": [error.cause for error in errors]}
     return ApiError(422, "Invalid", f'{kind}.meta.k8s.io "" is invalid: {text}', details)
 
 
@@ -163,10 +163,10 @@ def list_expired(next_token: str | None) -> ApiError:
         "results. Continuing with the provided token results in an inconsistent list - objects that were created, "
         "modified, or deleted between the time the first chunk was returned and now may show up in the list.",
     )
-    return ContinueError(error, next_token)
+    return ContinueExpiredError(error, next_token)
 
 
-class ContinueError(ApiError):
+class ContinueExpiredError(ApiError):
     """An expired list that tells how to go on; the token travels in the Status' list metadata."""
 
     def __init__(self, error: ApiError, next_token: str) -> None:
@@ -182,7 +182,7 @@ def watch_expired(requested: int, oldest: int) -> ApiError:
     return ApiError(410, "Expired", f"too old resource version: {requested} ({oldest})")
 
 
-def version_ahead(requested: int, current: int) -> ApiError:
+def version_too_large(requested: int, current: int) -> ApiError:
     """A resource version this server has not reached; clients retry after a second (api-concepts, "timeout")."""
     causes = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     message = f"Timeout: Too large resource version: {requested}, current: {current}"
@@ -203,16 +203,16 @@ def object_too_large(size_bytes: int, limit_bytes: int) -> ApiError:
     return ApiError(413, "RequestEntityTooLarge", message, {})
 
 
-def internal(message: str) -> ApiError:
+def internal_error(message: str) -> ApiError:
     return ApiError(500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": message}]})
 
 
-def _kind(resource: Resource) -> str:
+def _format_group_kind(resource: Resource) -> str:
     """The `Kind.group` form of messages about an object's content; bare kind for core."""
     return f"{resource.kind}.{resource.group}" if resource.group else resource.kind
 
 
-def _details(resource: Resource, name: str) -> JsonObject:
+def _build_details(resource: Resource, name: str) -> JsonObject:
     details: JsonObject = {"name": name} if name else {}
     if resource.group:
         details["group"] = resource.group

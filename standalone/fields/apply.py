@@ -1,4 +1,13 @@
-"""Server-side apply.
+"""Conflicts of an apply with other managers, and how they are told.
+
+Owns the wording of the refusal. What conflicts is decided in `ownership`.
+
+Whether an applied configuration fits the shape of its kind.
+
+Owns the faults that make an apply impossible: undeclared fields, values of another type, items that cannot be told
+apart. The schema's own validation comes later and says more.
+
+Server-side apply.
 
 Owns the order of its steps: merge what is applied, drop what is no longer applied and nobody else owns, refuse
 conflicts. Entry point of this package together with `track_update`, which is for every other write.
@@ -6,40 +15,218 @@ conflicts. Entry point of this package together with `track_update`, which is fo
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Final
 
 import orjson
 
-from standalone.fields.builtin import shape_for
 from standalone.fields.compare import compare
-from standalone.fields.conflict import ApplyConflict, Conflict, conflicts_from
-from standalone.fields.declared import undeclared
-from standalone.fields.extent import claimed
-from standalone.fields.managed import Entry, ManagedFieldsError, ManagerId, Managers, applier, decode, encode
-from standalone.fields.managed import updater as updater_id
-from standalone.fields.merge import merge
-from standalone.fields.ownership import (
-    conflicts_with,
-    managed_fields_of,
-    ownable,
-    reset_fields,
-    without_managed_fields,
-    yielded,
+from standalone.fields.fieldset import (
+    FieldSet,
+    collect_applied_fields,
+    difference,
+    format_path,
+    has_path,
+    item_element,
+    iter_paths,
+    recursive_difference,
 )
-from standalone.fields.removal import drop_unapplied
-from standalone.fields.shape import Shape
-from standalone.fields.tracking import track_update, update_managers
-from standalone.fields.trie import Trie, difference, has_path, recursive_difference
-from standalone.schema.equality import same
+from standalone.fields.managed_fields import (
+    UPDATE,
+    ManagedFieldsEntry,
+    ManagedFieldsError,
+    ManagerId,
+    Managers,
+    apply_manager_id,
+    decode_managed_fields,
+    encode_managed_fields,
+    find_conflicts,
+    get_managed_fields,
+    get_reset_fields,
+    release_fields,
+    strip_system_fields,
+    track_update,
+    update_manager_id,
+    update_managers,
+    without_managed_fields,
+)
+from standalone.fields.merge import merge, prune_unapplied
+from standalone.fields.merge_schema import MergeSchema, get_merge_schema
+from standalone.schema.equality import json_equal
+from standalone.schema.go_format import quote
+from standalone.schema.node import ListType
 from standalone.schema.structural import StructuralSchema
 
-__all__ = ["ApplyConflict", "ApplyError", "server_side_apply", "track_update"]
+
+@dataclass(frozen=True, slots=True)
+class FieldConflict:
+    """One field another manager owns; `manager` is who, as messages show it."""
+
+    manager: str
+    path: tuple[str, ...]
+
+    @property
+    def field(self) -> str:
+        return format_path(self.path)
+
+
+class ApplyConflictError(Exception):
+    """Fields owned by others would change: 409 Conflict, with a cause for each field."""
+
+    status_code = 409
+    reason = "Conflict"
+
+    def __init__(self, conflicts: Iterable[FieldConflict]) -> None:
+        self.conflicts = tuple(conflicts)
+        self.message = _format_conflicts(self.conflicts)
+        super().__init__(self.message)
+
+    @property
+    def causes(self) -> list[dict[str, str]]:
+        """The `details.causes` of the Status."""
+        return [
+            {
+                "reason": "FieldManagerConflict",
+                "message": f"conflict with {conflict.manager}",
+                "field": conflict.field,
+            }
+            for conflict in self.conflicts
+        ]
+
+
+def list_conflicts(found: dict[ManagerId, FieldSet]) -> list[FieldConflict]:
+    """Return one conflict for each field, by manager and then by path."""
+    return [
+        FieldConflict(_format_manager(manager_id), path)
+        for manager_id in sorted(found)
+        for path in iter_paths(found[manager_id])
+    ]
+
+
+def _format_manager(manager_id: ManagerId) -> str:
+    text = quote(manager_id.manager)
+    if manager_id.subresource:
+        text = f"{text} with subresource {quote(manager_id.subresource)}"
+    if manager_id.operation == UPDATE:
+        text = f"{text} using {manager_id.api_version}"
+    return text
+
+
+def _format_conflicts(conflicts: tuple[FieldConflict, ...]) -> str:
+    if len(conflicts) == 1:
+        only = conflicts[0]
+        return f"Apply failed with 1 conflict: conflict with {only.manager}: {only.field}"
+    lines = []
+    for manager in sorted({conflict.manager for conflict in conflicts}):
+        lines.append(f"conflicts with {manager}:")
+        lines.extend(f"- {conflict.field}" for conflict in conflicts if conflict.manager == manager)
+    return f"Apply failed with {len(conflicts)} conflicts: " + "\n".join(lines)
+
+
+_SCALAR_NAMES: Final = {
+    "numeric": "numeric (int or float)",
+    "string": "string",
+    "boolean": "boolean",
+    "untyped": "any scalar",
+}
+
+
+def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] = ()) -> list[str]:
+    """Return what does not fit, each with its path, in document order."""
+    if value is None:
+        return []
+    if isinstance(value, dict):
+        return (
+            _validate_map(merge_schema, value, path)
+            if merge_schema.allows_map
+            else [_format_type_mismatch(merge_schema, value, path)]
+        )
+    if isinstance(value, list):
+        return (
+            _validate_list(merge_schema, value, path)
+            if merge_schema.allows_list
+            else [_format_type_mismatch(merge_schema, value, path)]
+        )
+    return (
+        [] if _matches_scalar_type(merge_schema.scalar, value) else [_format_type_mismatch(merge_schema, value, path)]
+    )
+
+
+def _matches_scalar_type(scalar: str, value: Any) -> bool:
+    if scalar == "untyped":
+        return True
+    if isinstance(value, bool):
+        return scalar == "boolean"
+    if isinstance(value, str):
+        return scalar == "string"
+    return scalar == "numeric"
+
+
+def _format_type_mismatch(merge_schema: MergeSchema, value: Any, path: tuple[str, ...]) -> str:
+    expected = _SCALAR_NAMES.get(merge_schema.scalar) or ("map" if merge_schema.allows_map else "list")
+    return f"{format_path(path)}: expected {expected}, got {_type_name(value)}"
+
+
+def _type_name(value: Any) -> str:
+    names = {bool: "boolean", str: "string", dict: "map", list: "list"}
+    return next((name for kind, name in names.items() if isinstance(value, kind)), "numeric")
+
+
+def _validate_map(merge_schema: MergeSchema, value: dict[str, Any], path: tuple[str, ...]) -> list[str]:
+    errors: list[str] = []
+    for name, member in value.items():
+        subtree = merge_schema.member(name)
+        current_path = (*path, "f:" + name)
+        if subtree is None:
+            errors.append(f"{format_path(current_path)}: field not declared in schema")
+        else:
+            errors += validate_types(subtree, member, current_path)
+    return errors
+
+
+def _validate_list(merge_schema: MergeSchema, value: list[Any], path: tuple[str, ...]) -> list[str]:
+    if merge_schema.list_type is ListType.ATOMIC:
+        return [
+            error
+            for index, item in enumerate(value)
+            for error in validate_types(merge_schema.item, item, (*path, f"i:{index}"))
+        ]
+    errors: list[str] = []
+    seen: set[str] = set()
+    for index, item in enumerate(value):
+        element = item_element(merge_schema, item)
+        if element is None:
+            errors.append(f"{format_path(path)}: element {index}: {_describe_invalid_item(merge_schema, item)}")
+            continue
+        if element in seen:
+            errors.append(f"{format_path(path)}: duplicate entries for key {format_path((element,))}")
+        seen.add(element)
+        errors += validate_types(merge_schema.item, item, (*path, element))
+    return errors
+
+
+def _describe_invalid_item(merge_schema: MergeSchema, item: Any) -> str:
+    if not merge_schema.keys:
+        kind = "map" if isinstance(item, dict) else "list" if isinstance(item, list) else "null"
+        return f"associative list without keys has an element that's a {kind} type"
+    if item is None:
+        return "associative list with keys may not have a null element"
+    if not isinstance(item, dict):
+        return "associative list with keys may not have non-map elements"
+    keys = " ".join(f'"{key}"' for key in merge_schema.keys)
+    return (
+        f"associative list with keys has an element that omits all key fields [{keys}] "
+        "(and doesn't have default values for any key fields)"
+    )
+
+
+__all__ = ["ApplyConflictError", "ApplyError", "server_side_apply", "track_update"]
 
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _KUBECTL: Final = "kubectl"
 _BEFORE_FIRST_APPLY: Final = "before-first-apply"
-_ANNOTATIONS_LIMIT_BYTES: Final = 256 * 1024
+_MAX_ANNOTATIONS_BYTES: Final = 256 * 1024
 
 
 class ApplyError(Exception):
@@ -53,15 +240,15 @@ class ApplyError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class _Request:
+class _ApplyRequest:
     """One apply with all that stays the same over its steps."""
 
-    shape: Shape
+    merge_schema: MergeSchema
     live: dict[str, Any]
     applied: dict[str, Any]
-    identity: ManagerId
+    manager_id: ManagerId
     api_version: str
-    excluded: Trie
+    excluded: FieldSet
     now: str
 
 
@@ -86,24 +273,24 @@ def server_side_apply(
     `force`, and ApplyError for a configuration that is not of this version, carries managedFields, or does not fit
     the schema.
     """
-    _judge(applied, api_version, kind)
-    shape = shape_for(schema, applied)
-    _judge_shape(shape, applied)
+    _check_apply_patch(applied, api_version, kind)
+    merge_schema = get_merge_schema(schema, applied)
+    _check_patch_types(merge_schema, applied)
     start = without_managed_fields(live or {})
-    request = _Request(
-        shape,
+    request = _ApplyRequest(
+        merge_schema,
         start,
         applied,
-        applier(manager, subresource),
+        apply_manager_id(manager, subresource),
         api_version,
-        reset_fields(subresource, has_status=has_status),
+        get_reset_fields(subresource, has_status=has_status),
         now,
     )
-    managers = _managers_before(request, live)
+    managers = _load_managers(request, live)
     try:
         result, owners = _apply(request, managers, force=force)
-    except ApplyConflict as refused:
-        if manager != _KUBECTL or not _allowed_by_last_applied(request, refused.conflicts):
+    except ApplyConflictError as error:
+        if manager != _KUBECTL or not _allowed_by_last_applied(request, error.conflicts):
             raise
         result, owners = _apply(request, managers, force=True)
     if manager == _KUBECTL:
@@ -111,7 +298,7 @@ def server_side_apply(
     return _with_managed_fields(result, owners)
 
 
-def _judge(applied: dict[str, Any], api_version: str, kind: str) -> None:
+def _check_apply_patch(applied: dict[str, Any], api_version: str, kind: str) -> None:
     if applied.get("apiVersion") != api_version:
         found = applied.get("apiVersion")
         raise ApplyError(
@@ -122,81 +309,95 @@ def _judge(applied: dict[str, Any], api_version: str, kind: str) -> None:
     if applied.get("kind") != kind:
         found = applied.get("kind") or ""
         raise ApplyError(400, "BadRequest", f"invalid object type: {api_version}, Kind={found}; expected: {kind}")
-    if managed_fields_of(applied) is not None:
+    if get_managed_fields(applied) is not None:
         raise ApplyError(400, "BadRequest", "metadata.managedFields must be nil")
 
 
-def _judge_shape(shape: Shape, applied: dict[str, Any]) -> None:
-    if faults := undeclared(shape, applied):
-        listed = faults[0] if len(faults) == 1 else "errors:" + "".join(f"\n  {fault}" for fault in faults)
-        raise ApplyError(500, "", f"failed to create typed patch object ({_described(applied)}): {listed}")
+def _check_patch_types(merge_schema: MergeSchema, applied: dict[str, Any]) -> None:
+    if errors := validate_types(merge_schema, applied):
+        joined = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
+        raise ApplyError(500, "", f"failed to create typed patch object ({_describe_object(applied)}): {joined}")
 
 
-def _described(obj: dict[str, Any]) -> str:
+def _describe_object(obj: dict[str, Any]) -> str:
     metadata = obj.get("metadata")
     named = metadata if isinstance(metadata, dict) else {}
     return f"{named.get('namespace') or ''}/{named.get('name') or ''}; {obj.get('apiVersion')}, Kind={obj.get('kind')}"
 
 
-def _managers_before(request: _Request, live: dict[str, Any] | None) -> Managers:
+def _load_managers(request: _ApplyRequest, live: dict[str, Any] | None) -> Managers:
     """Return the managers of the stored object; fields nobody owns yet go to a manager of their own."""
     try:
-        managers = decode(managed_fields_of(live))
-    except ManagedFieldsError as malformed:
-        raise ApplyError(500, "", f"failed to decode managed fields: {malformed}") from malformed
+        managers = decode_managed_fields(get_managed_fields(live))
+    except ManagedFieldsError as error:
+        raise ApplyError(500, "", f"failed to decode managed fields: {error}") from error
     if managers or live is None:
         return managers
-    identity = updater_id(_BEFORE_FIRST_APPLY, request.api_version, request.identity.subresource)
+    manager_id = update_manager_id(_BEFORE_FIRST_APPLY, request.api_version, request.manager_id.subresource)
     return update_managers(
-        managers, request.shape, {}, request.live, identity=identity, excluded=request.excluded, now=request.now
+        managers,
+        request.merge_schema,
+        {},
+        request.live,
+        manager_id=manager_id,
+        excluded=request.excluded,
+        now=request.now,
     )
 
 
-def _apply(request: _Request, managers: Managers, *, force: bool) -> tuple[dict[str, Any], Managers]:
-    merged = merge(request.shape, request.live, request.applied)
-    last = managers.get(request.identity)
-    claims = recursive_difference(claimed(request.shape, request.applied), request.excluded)
-    with_claims = {**managers, request.identity: Entry(claims, request.api_version, last.time if last else "")}
-    result = merged if last is None else drop_unapplied(request.shape, merged, last.fields, with_claims)
-    changes = compare(request.shape, request.live, result).without(request.excluded)
-    conflicts = conflicts_with(with_claims, changes, but=request.identity)
+def _apply(request: _ApplyRequest, managers: Managers, *, force: bool) -> tuple[dict[str, Any], Managers]:
+    merged = merge(request.merge_schema, request.live, request.applied)
+    last = managers.get(request.manager_id)
+    applied_fields = recursive_difference(
+        collect_applied_fields(request.merge_schema, request.applied), request.excluded
+    )
+    updated_managers = {
+        **managers,
+        request.manager_id: ManagedFieldsEntry(applied_fields, request.api_version, last.time if last else ""),
+    }
+    result = merged if last is None else prune_unapplied(request.merge_schema, merged, last.fields, updated_managers)
+    changes = compare(request.merge_schema, request.live, result).without(request.excluded)
+    conflicts = find_conflicts(updated_managers, changes, exclude=request.manager_id)
     if conflicts and not force:
-        raise ApplyConflict(conflicts_from(conflicts))
-    owners = yielded(with_claims, changes, conflicts, but=request.identity)
-    return result, _own_entry(request, owners, changed=not same(request.live, result))
+        raise ApplyConflictError(list_conflicts(conflicts))
+    owners = release_fields(updated_managers, changes, conflicts, exclude=request.manager_id)
+    return result, _update_applier_entry(request, owners, changed=not json_equal(request.live, result))
 
 
-def _own_entry(request: _Request, managers: Managers, *, changed: bool) -> Managers:
-    entry = managers.get(request.identity)
+def _update_applier_entry(request: _ApplyRequest, managers: Managers, *, changed: bool) -> Managers:
+    entry = managers.get(request.manager_id)
     if entry is None:
         return managers
-    fields = ownable(entry.fields)
-    rest = {identity: other for identity, other in managers.items() if identity != request.identity}
+    fields = strip_system_fields(entry.fields)
+    rest = {manager_id: other for manager_id, other in managers.items() if manager_id != request.manager_id}
     if not fields:
         return rest
-    return {**rest, request.identity: Entry(fields, request.api_version, request.now if changed else entry.time)}
+    return {
+        **rest,
+        request.manager_id: ManagedFieldsEntry(fields, request.api_version, request.now if changed else entry.time),
+    }
 
 
-def _allowed_by_last_applied(request: _Request, conflicts: tuple[Conflict, ...]) -> bool:
+def _allowed_by_last_applied(request: _ApplyRequest, conflicts: tuple[FieldConflict, ...]) -> bool:
     """Return whether kubectl applied the conflicting fields itself, from the client, and nobody changed them since.
 
     Raises ApplyConflict with the conflicts that are left when only some of them are allowed.
     """
-    last = _last_applied(request.live)
+    last = _parse_last_applied(request.live)
     if last is None or last.get("apiVersion") != request.api_version:
         return False
-    changes = compare(request.shape, last, request.live)
-    allowed = claimed(request.shape, last)
+    changes = compare(request.merge_schema, last, request.live)
+    allowed = collect_applied_fields(request.merge_schema, last)
     for part in (changes.modified, changes.added, changes.removed):
         allowed = difference(allowed, part)
-    left = tuple(conflict for conflict in conflicts if not has_path(allowed, conflict.path))
-    if left:
-        raise ApplyConflict(left)
+    remaining = tuple(conflict for conflict in conflicts if not has_path(allowed, conflict.path))
+    if remaining:
+        raise ApplyConflictError(remaining)
     return True
 
 
-def _last_applied(live: dict[str, Any]) -> dict[str, Any] | None:
-    text = _annotations(live).get(LAST_APPLIED)
+def _parse_last_applied(live: dict[str, Any]) -> dict[str, Any] | None:
+    text = _get_annotations(live).get(LAST_APPLIED)
     if not isinstance(text, str) or not text:
         return None
     try:
@@ -206,7 +407,7 @@ def _last_applied(live: dict[str, Any]) -> dict[str, Any] | None:
     return decoded if isinstance(decoded, dict) else None
 
 
-def _annotations(obj: dict[str, Any]) -> dict[str, Any]:
+def _get_annotations(obj: dict[str, Any]) -> dict[str, Any]:
     metadata = obj.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     return annotations if isinstance(annotations, dict) else {}
@@ -214,15 +415,15 @@ def _annotations(obj: dict[str, Any]) -> dict[str, Any]:
 
 def _with_last_applied(result: dict[str, Any], applied: dict[str, Any]) -> dict[str, Any]:
     """Keep the annotation of client-side apply in step where it exists, so that one can go back to it."""
-    annotations = _annotations(result)
+    annotations = _get_annotations(result)
     if not annotations.get(LAST_APPLIED):
         return result
     metadata = {name: value for name, value in (applied.get("metadata") or {}).items() if name != "annotations"}
-    if own := {name: text for name, text in _annotations(applied).items() if name != LAST_APPLIED}:
+    if own := {name: text for name, text in _get_annotations(applied).items() if name != LAST_APPLIED}:
         metadata["annotations"] = own
     text = orjson.dumps({**applied, "metadata": metadata}, option=orjson.OPT_SORT_KEYS).decode() + "\n"
     synced = {**annotations, LAST_APPLIED: text}
-    if sum(len(name) + len(str(value)) for name, value in synced.items()) > _ANNOTATIONS_LIMIT_BYTES:
+    if sum(len(name) + len(str(value)) for name, value in synced.items()) > _MAX_ANNOTATIONS_BYTES:
         del synced[LAST_APPLIED]
     return {**result, "metadata": {**result["metadata"], "annotations": synced}}
 
@@ -230,5 +431,5 @@ def _with_last_applied(result: dict[str, Any], applied: dict[str, Any]) -> dict[
 def _with_managed_fields(result: dict[str, Any], managers: Managers) -> dict[str, Any]:
     metadata = dict(result.get("metadata") or {})
     if managers:
-        metadata["managedFields"] = encode(managers)
+        metadata["managedFields"] = encode_managed_fields(managers)
     return {**result, "metadata": metadata}

@@ -1,4 +1,8 @@
-"""Merges an applied configuration into an object.
+"""Drops what a manager applied before and applies no longer.
+
+Owns the decision what goes: only fields this manager applied last time, does not apply now, and nobody else owns.
+
+Merges an applied configuration into an object.
 
 Owns the merge by shape: members and named items one by one, units as a whole; order of lists included. Results share
 what did not change. Removing what is no longer applied is in `removal`.
@@ -9,84 +13,180 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from standalone.fields.element import item_element
-from standalone.fields.shape import DEDUCED, Shape
+from standalone.fields.fieldset import (
+    MEMBER,
+    SELF,
+    FieldSet,
+    collect_applied_fields,
+    contains,
+    difference,
+    intersection,
+    is_atomic,
+    is_member,
+    item_element,
+    union,
+)
+from standalone.fields.managed_fields import Managers
+from standalone.fields.merge_schema import DEDUCED, MergeSchema
 from standalone.schema.node import ListType
 
 
-def merge(shape: Shape, live: Any, applied: Any) -> Any:
+def prune_unapplied(
+    merge_schema: MergeSchema, merged: dict[str, Any], last: FieldSet, managers: Managers
+) -> dict[str, Any]:
+    """Return `merged` without the fields of `last` that none of `managers`, the applier's new claims included, owns."""
+    owned: FieldSet = {}
+    for entry in managers.values():
+        owned = union(owned, entry.fields)
+    if contains(owned, last):
+        return merged
+    last_named = with_named_fields(merge_schema, last)
+    all_fields = with_named_fields(merge_schema, collect_applied_fields(merge_schema, merged))
+    stripped = remove_fields(merge_schema, merged, last_named)
+    retained = union(
+        with_named_fields(merge_schema, collect_applied_fields(merge_schema, stripped)),
+        with_named_fields(merge_schema, owned),
+    )
+    pruned = remove_fields(merge_schema, merged, difference(all_fields, retained))
+    removed = difference(all_fields, with_named_fields(merge_schema, collect_applied_fields(merge_schema, pruned)))
+    result = remove_fields(merge_schema, merged, intersection(removed, last_named))
+    return result if isinstance(result, dict) else {}
+
+
+def with_named_fields(merge_schema: MergeSchema, fields: FieldSet) -> FieldSet:
+    """Add the fields named in the schema that have members below them but are none themselves."""
+    result: FieldSet = {}
+    for element, subtree in fields.items():
+        if element == SELF or not subtree:
+            result[element] = subtree
+            continue
+        child = _get_child_schema(merge_schema, element)
+        descendants = with_named_fields(child, subtree)
+        if element.startswith("f:") and element[2:] in merge_schema.fields and SELF not in descendants:
+            descendants = {SELF: MEMBER, **descendants}
+        result[element] = descendants
+    return result
+
+
+def _get_child_schema(merge_schema: MergeSchema, element: str) -> MergeSchema:
+    if element.startswith("f:"):
+        return merge_schema.member(element[2:]) or DEDUCED
+    return merge_schema.item
+
+
+def remove_fields(merge_schema: MergeSchema, value: Any, fields: FieldSet) -> Any:
+    """Return `value` without `fields`; containers that become empty become null, as nothing is left to own them."""
+    if not fields:
+        return value
+    if is_atomic(merge_schema, value):
+        return None if isinstance(value, dict | list) else value
+    if isinstance(value, dict):
+        return _remove_members(merge_schema, value, fields)
+    return _remove_items(merge_schema, value, fields)
+
+
+def _remove_members(merge_schema: MergeSchema, value: dict[str, Any], fields: FieldSet) -> dict[str, Any] | None:
+    result = {}
+    for name, member in value.items():
+        subtree = fields.get("f:" + name)
+        if subtree is None:
+            result[name] = member
+        elif not is_member(subtree):
+            result[name] = remove_fields(merge_schema.member(name) or DEDUCED, member, subtree)
+    return result or None
+
+
+def _remove_items(merge_schema: MergeSchema, value: list[Any], fields: FieldSet) -> list[Any] | None:
+    result = []
+    for item in value:
+        element = item_element(merge_schema, item)
+        subtree = None if element is None else fields.get(element)
+        if subtree is None:
+            result.append(item)
+        elif not is_member(subtree):
+            result.append(remove_fields(merge_schema.item, item, subtree))
+    return result or None
+
+
+def merge(merge_schema: MergeSchema, live: Any, applied: Any) -> Any:
     """Return `live` with `applied` over it; `live` itself when that changes nothing."""
-    if _is_map(shape, live, applied):
-        return _merge_maps(shape, live or {}, applied or {})
-    if _is_list(shape, live, applied):
-        return _merge_lists(shape, live or [], applied or [])
+    if _is_map(merge_schema, live, applied):
+        return _merge_maps(merge_schema, live or {}, applied or {})
+    if _is_list(merge_schema, live, applied):
+        return _merge_lists(merge_schema, live or [], applied or [])
     return live if type(live) is type(applied) and live == applied and not live else applied
 
 
-def _is_map(shape: Shape, live: Any, applied: Any) -> bool:
+def _is_map(merge_schema: MergeSchema, live: Any, applied: Any) -> bool:
     """Return whether both sides merge member by member; null is an empty map, but two empty sides are a unit."""
-    if shape.atomic_map or not shape.takes_map or not (live or applied):
+    if merge_schema.atomic_map or not merge_schema.allows_map or not (live or applied):
         return False
     return isinstance(applied, dict | None) and isinstance(live, dict | None)
 
 
-def _is_list(shape: Shape, live: Any, applied: Any) -> bool:
-    if shape.list_type is ListType.ATOMIC or not (live or applied):
+def _is_list(merge_schema: MergeSchema, live: Any, applied: Any) -> bool:
+    if merge_schema.list_type is ListType.ATOMIC or not (live or applied):
         return False
     return isinstance(applied, list | None) and isinstance(live, list | None)
 
 
-def _merge_maps(shape: Shape, live: dict[str, Any], applied: dict[str, Any]) -> dict[str, Any]:
+def _merge_maps(merge_schema: MergeSchema, live: dict[str, Any], applied: dict[str, Any]) -> dict[str, Any]:
     result: dict[str, Any] | None = None
-    for name, wanted in applied.items():
+    for name, desired in applied.items():
         if name in live:
             found = live[name]
-            merged = merge(shape.member(name) or DEDUCED, found, wanted)
+            merged = merge(merge_schema.member(name) or DEDUCED, found, desired)
             if merged is found:
                 continue
         else:
-            merged = wanted
+            merged = desired
         result = dict(live) if result is None else result
         result[name] = merged
     return live if result is None else result
 
 
-def _merge_lists(shape: Shape, live: list[Any], applied: list[Any]) -> list[Any]:
+def _merge_lists(merge_schema: MergeSchema, live: list[Any], applied: list[Any]) -> list[Any]:
     """Items of `applied` keep their order, items only in `live` stay where they stood relative to shared ones."""
-    wanted = {element: item for item in applied if (element := item_element(shape, item)) is not None}
+    desired = {element: item for item in applied if (element := item_element(merge_schema, item)) is not None}
     present: dict[str, Any] = {}
     order: list[tuple[str, Any]] = []
     for item in live:
-        element = item_element(shape, item)
+        element = item_element(merge_schema, item)
         if element is None:
             continue
         order.append((element, item))
         # Duplicates, which only old data can hold, are replaced rather than merged.
         present[element] = None if element in present else item
-    result = [_merged_item(shape, element, item, wanted, present) for element, item in _merged_order(order, wanted)]
-    unchanged = len(result) == len(live) and all(mine is theirs for mine, theirs in zip(result, live, strict=True))
+    result = [
+        _merge_item(merge_schema, element, item, desired, present) for element, item in _merge_order(order, desired)
+    ]
+    unchanged = len(result) == len(live) and all(
+        left_value is right_value for left_value, right_value in zip(result, live, strict=True)
+    )
     return live if unchanged else result
 
 
-def _merged_item(shape: Shape, element: str, item: Any, wanted: dict[str, Any], present: dict[str, Any]) -> Any:
-    if element not in wanted:
+def _merge_item(
+    merge_schema: MergeSchema, element: str, item: Any, desired: dict[str, Any], present: dict[str, Any]
+) -> Any:
+    if element not in desired:
         return item
     found = present.get(element)
-    return wanted[element] if found is None else merge(shape.item, found, wanted[element])
+    return desired[element] if found is None else merge(merge_schema.item, found, desired[element])
 
 
-def _merged_order(order: list[tuple[str, Any]], wanted: dict[str, Any]) -> Iterator[tuple[str, Any]]:
+def _merge_order(order: list[tuple[str, Any]], desired: dict[str, Any]) -> Iterator[tuple[str, Any]]:
     """Yield every element once, in the order of the merged list, with the live item of those that are not wanted."""
     live_elements = {element for element, _ in order}
-    shared = iter([element for element in wanted if element in live_elements])
+    shared = iter([element for element in desired if element in live_elements])
     next_shared = next(shared, None)
-    applied = list(wanted)
+    applied = list(desired)
     done: set[str] = set()
     left, right = 0, 0
     while left < len(order) or right < len(applied):
         if left < len(order):
             element, item = order[left]
-            if element not in wanted:
+            if element not in desired:
                 yield element, item
                 left += 1
                 continue

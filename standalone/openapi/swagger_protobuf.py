@@ -38,115 +38,140 @@ _METHODS = {"get": 2, "put": 3, "post": 4, "delete": 5, "patch": 8}
 
 def v2_protobuf(document: Json) -> bytes:
     """Encode the document that `v2_document` makes; answered under CONTENT_TYPE."""
-    info = _text(1, document["info"]["title"]) + _text(2, document["info"]["version"])
-    paths = b"".join(_message(2, _named(path, _path_item(item))) for path, item in document["paths"].items())
-    definitions = b"".join(
-        _message(1, _named(name, _schema(schema))) for name, schema in document["definitions"].items()
+    info = _encode_text(1, document["info"]["title"]) + _encode_text(2, document["info"]["version"])
+    paths = b"".join(
+        _encode_message(2, _encode_named(path, _encode_path_item(item))) for path, item in document["paths"].items()
     )
-    return _text(1, document["swagger"]) + _message(2, info) + _message(8, paths) + _message(9, definitions)
+    definitions = b"".join(
+        _encode_message(1, _encode_named(name, _encode_schema(schema)))
+        for name, schema in document["definitions"].items()
+    )
+    return (
+        _encode_text(1, document["swagger"])
+        + _encode_message(2, info)
+        + _encode_message(8, paths)
+        + _encode_message(9, definitions)
+    )
 
 
-def _schema(schema: Json) -> bytes:
-    parts = [_text(number, schema[key]) for key, number in _SCHEMA_TEXTS.items() if key in schema]
-    parts += [_double(number, schema[key]) for key, number in _SCHEMA_NUMBERS.items() if key in schema]
-    parts += [_integer(number, int(schema[key])) for key, number in _SCHEMA_COUNTS.items() if key in schema]
-    parts += [_text(19, name) for name in schema.get("required", ())]
-    parts += [_message(20, _any(value)) for value in schema.get("enum", ())]
+def _encode_schema(schema: Json) -> bytes:
+    parts = [_encode_text(number, schema[key]) for key, number in _SCHEMA_TEXTS.items() if key in schema]
+    parts += [_encode_double(number, schema[key]) for key, number in _SCHEMA_NUMBERS.items() if key in schema]
+    parts += [_encode_integer(number, int(schema[key])) for key, number in _SCHEMA_COUNTS.items() if key in schema]
+    parts += [_encode_text(19, name) for name in schema.get("required", ())]
+    parts += [_encode_message(20, _encode_any(value)) for value in schema.get("enum", ())]
     additional = schema.get("additionalProperties")
     if isinstance(additional, Mapping):
-        parts.append(_message(21, _message(1, _schema(additional))))
+        parts.append(_encode_message(21, _encode_message(1, _encode_schema(additional))))
     elif additional is not None:
-        parts.append(_message(21, _integer(2, int(additional))))
+        parts.append(_encode_message(21, _encode_integer(2, int(additional))))
     if "type" in schema:
-        parts.append(_message(22, _text(1, schema["type"])))
+        parts.append(_encode_message(22, _encode_text(1, schema["type"])))
     if "items" in schema:
-        parts.append(_message(23, _message(1, _schema(schema["items"]))))
-    parts += [_message(24, _schema(each)) for each in schema.get("allOf", ())]
+        parts.append(_encode_message(23, _encode_message(1, _encode_schema(schema["items"]))))
+    parts += [_encode_message(24, _encode_schema(item)) for item in schema.get("allOf", ())]
     if "properties" in schema:
-        properties = (_message(1, _named(name, _schema(each))) for name, each in schema["properties"].items())
-        parts.append(_message(25, b"".join(properties)))
+        properties = (
+            _encode_message(1, _encode_named(name, _encode_schema(item))) for name, item in schema["properties"].items()
+        )
+        parts.append(_encode_message(25, b"".join(properties)))
     if "example" in schema:
-        parts.append(_message(30, _any(schema["example"])))
-    parts.append(_extensions(31, schema))
+        parts.append(_encode_message(30, _encode_any(schema["example"])))
+    parts.append(_encode_extensions(31, schema))
     return b"".join(parts)
 
 
-def _path_item(item: Json) -> bytes:
-    operations = (_message(number, _operation(item[method])) for method, number in _METHODS.items() if method in item)
-    return b"".join(operations) + b"".join(_message(9, _parameter(each)) for each in item["parameters"])
-
-
-def _operation(operation: Json) -> bytes:
-    parts = [
-        *(_text(1, tag) for tag in operation["tags"]),
-        _text(3, operation["description"]),
-        _text(5, operation["operationId"]),
-        *(_text(6, each) for each in operation["produces"]),
-        *(_text(7, each) for each in operation["consumes"]),
-        *(_message(8, _parameter(each)) for each in operation["parameters"]),
-        _message(9, b"".join(_message(1, _response(code, each)) for code, each in operation["responses"].items())),
-        *(_text(10, each) for each in operation["schemes"]),
-        _extensions(13, operation),
-    ]
-    return b"".join(parts)
-
-
-def _parameter(parameter: Json) -> bytes:
-    """A ParametersItem: the body has a form of its own, query and path parameters differ in their field numbers."""
-    place = parameter["in"]
-    if place == "body":
-        body = _text(2, parameter["name"]) + _text(3, place) + _integer(4, int(parameter["required"]))
-        return _message(1, _message(1, body + _message(5, _schema(parameter["schema"]))))
-    shift, unique, choice = (1, 20, 3) if place == "query" else (0, 19, 4)
-    parts = [
-        _integer(1, int(parameter.get("required", False))),
-        _text(2, place),
-        _text(3, parameter.get("description", "")),
-        _text(4, parameter["name"]),
-        _text(5 + shift, parameter["type"]),
-        _integer(unique, int(parameter.get("uniqueItems", False))),
-    ]
-    return _message(1, _message(2, _message(choice, b"".join(parts))))
-
-
-def _response(code: str, response: Json) -> bytes:
-    content = _text(1, response["description"])
-    if "schema" in response:
-        content += _message(2, _message(1, _schema(response["schema"])))
-    return _named(code, _message(1, content))
-
-
-def _extensions(number: int, holder: Json) -> bytes:
-    return b"".join(
-        _message(number, _named(name, _any(value))) for name, value in holder.items() if name.startswith("x-")
+def _encode_path_item(item: Json) -> bytes:
+    operations = (
+        _encode_message(number, _encode_operation(item[method]))
+        for method, number in _METHODS.items()
+        if method in item
+    )
+    return b"".join(operations) + b"".join(
+        _encode_message(9, _encode_parameter(parameter)) for parameter in item["parameters"]
     )
 
 
-def _any(value: Any) -> bytes:
-    return _text(2, orjson.dumps(value).decode())
+def _encode_operation(operation: Json) -> bytes:
+    parts = [
+        *(_encode_text(1, tag) for tag in operation["tags"]),
+        _encode_text(3, operation["description"]),
+        _encode_text(5, operation["operationId"]),
+        *(_encode_text(6, item) for item in operation["produces"]),
+        *(_encode_text(7, item) for item in operation["consumes"]),
+        *(_encode_message(8, _encode_parameter(item)) for item in operation["parameters"]),
+        _encode_message(
+            9,
+            b"".join(_encode_message(1, _encode_response(code, item)) for code, item in operation["responses"].items()),
+        ),
+        *(_encode_text(10, item) for item in operation["schemes"]),
+        _encode_extensions(13, operation),
+    ]
+    return b"".join(parts)
 
 
-def _named(name: str, value: bytes) -> bytes:
-    return _text(1, name) + _message(2, value)
+def _encode_parameter(parameter: Json) -> bytes:
+    """A ParametersItem: the body has a form of its own, query and path parameters differ in their field numbers."""
+    location = parameter["in"]
+    if location == "body":
+        body = (
+            _encode_text(2, parameter["name"])
+            + _encode_text(3, location)
+            + _encode_integer(4, int(parameter["required"]))
+        )
+        return _encode_message(1, _encode_message(1, body + _encode_message(5, _encode_schema(parameter["schema"]))))
+    shift, unique, choice = (1, 20, 3) if location == "query" else (0, 19, 4)
+    parts = [
+        _encode_integer(1, int(parameter.get("required", False))),
+        _encode_text(2, location),
+        _encode_text(3, parameter.get("description", "")),
+        _encode_text(4, parameter["name"]),
+        _encode_text(5 + shift, parameter["type"]),
+        _encode_integer(unique, int(parameter.get("uniqueItems", False))),
+    ]
+    return _encode_message(1, _encode_message(2, _encode_message(choice, b"".join(parts))))
 
 
-def _text(number: int, value: str) -> bytes:
-    return _message(number, value.encode()) if value else b""
+def _encode_response(code: str, response: Json) -> bytes:
+    content = _encode_text(1, response["description"])
+    if "schema" in response:
+        content += _encode_message(2, _encode_message(1, _encode_schema(response["schema"])))
+    return _encode_named(code, _encode_message(1, content))
 
 
-def _message(number: int, content: bytes) -> bytes:
-    return _varint(number << 3 | _LENGTH) + _varint(len(content)) + content
+def _encode_extensions(number: int, parent: Json) -> bytes:
+    return b"".join(
+        _encode_message(number, _encode_named(name, _encode_any(value)))
+        for name, value in parent.items()
+        if name.startswith("x-")
+    )
 
 
-def _integer(number: int, value: int) -> bytes:
-    return _varint(number << 3 | _VARINT) + _varint(value & (1 << 64) - 1) if value else b""
+def _encode_any(value: Any) -> bytes:
+    return _encode_text(2, orjson.dumps(value).decode())
 
 
-def _double(number: int, value: float) -> bytes:
-    return _varint(number << 3 | _FIXED64) + struct.pack("<d", value)
+def _encode_named(name: str, value: bytes) -> bytes:
+    return _encode_text(1, name) + _encode_message(2, value)
 
 
-def _varint(value: int) -> bytes:
+def _encode_text(number: int, value: str) -> bytes:
+    return _encode_message(number, value.encode()) if value else b""
+
+
+def _encode_message(number: int, content: bytes) -> bytes:
+    return _encode_varint(number << 3 | _LENGTH) + _encode_varint(len(content)) + content
+
+
+def _encode_integer(number: int, value: int) -> bytes:
+    return _encode_varint(number << 3 | _VARINT) + _encode_varint(value & (1 << 64) - 1) if value else b""
+
+
+def _encode_double(number: int, value: float) -> bytes:
+    return _encode_varint(number << 3 | _FIXED64) + struct.pack("<d", value)
+
+
+def _encode_varint(value: int) -> bytes:
     digits: list[int] = []
     while value > 0x7F:
         digits.append(value & 0x7F | 0x80)

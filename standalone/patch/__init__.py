@@ -4,7 +4,7 @@ Owns turning a document and a patch into a new document. Results share unchanged
 from, so a small patch of a large object stays cheap; nothing given is ever changed.
 """
 
-from standalone.patch.error import PatchError
+from standalone.patch.errors import PatchError
 from standalone.patch.json_patch import json_patch
 from standalone.patch.merge_patch import merge_patch
 from standalone.patch.strategic import strategic_merge_patch

@@ -12,11 +12,11 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.patch.error import inapplicable, malformed, too_large
-from standalone.schema.equality import same
+from standalone.patch.errors import inapplicable, malformed, too_large
+from standalone.schema.equality import json_equal
 
-OPERATIONS_LIMIT: Final = 10_000
-COPIED_LIMIT_BYTES: Final = 3 * 1024 * 1024
+MAX_OPERATIONS: Final = 10_000
+MAX_COPIED_BYTES: Final = 3 * 1024 * 1024
 _OPERATIONS: Final = ("add", "remove", "replace", "move", "copy", "test")
 _WITH_VALUE: Final = ("add", "replace", "test")
 _WITH_FROM: Final = ("move", "copy")
@@ -31,7 +31,7 @@ def json_patch(document: dict[str, Any], operations: Any) -> dict[str, Any]:
     test that fails. Either all operations take effect or none.
     """
     steps = _parse(operations)
-    editor = _Editor(document)
+    editor = _Patcher(document)
     for step in steps:
         editor.run(step)
     if not isinstance(editor.root, dict):
@@ -42,14 +42,14 @@ def json_patch(document: dict[str, Any], operations: Any) -> dict[str, Any]:
 def _parse(operations: Any) -> list[Mapping[str, Any]]:
     if not isinstance(operations, list):
         raise malformed("error decoding patch: a JSON patch must be a list of operations")
-    if len(operations) > OPERATIONS_LIMIT:
-        raise too_large(f"The allowed maximum operations in a JSON patch is {OPERATIONS_LIMIT}, got {len(operations)}")
+    if len(operations) > MAX_OPERATIONS:
+        raise too_large(f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(operations)}")
     for index, operation in enumerate(operations):
-        _judge_operation(index, operation)
+        _validate_operation(index, operation)
     return operations
 
 
-def _judge_operation(index: int, operation: Any) -> None:
+def _validate_operation(index: int, operation: Any) -> None:
     where = f"error decoding patch: operation {index}"
     if not isinstance(operation, dict):
         raise malformed(f"{where} must be an object")
@@ -66,12 +66,12 @@ def _judge_operation(index: int, operation: Any) -> None:
         raise malformed(f"{where} ({name}) needs a value")
 
 
-class _Editor:
+class _Patcher:
     """Applies operations to a copy that is made only along the edited paths."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         self.root: Any = document
-        self._owned: dict[int, Container] = {}
+        self._copies: dict[int, Container] = {}
         self._copied_bytes = 0
 
     def run(self, step: Mapping[str, Any]) -> None:
@@ -90,66 +90,66 @@ class _Editor:
             self._replace(path, step["value"])
 
     def _test(self, path: str, expected: Any) -> None:
-        found = self._value_at(path, "test")
-        if not (same(found, expected) or _equal_numbers(found, expected)):
+        found = self._resolve(path, "test")
+        if not (json_equal(found, expected) or _equal_numbers(found, expected)):
             raise inapplicable(f"testing value {path} failed: test failed")
 
     def _copy(self, path: str) -> Any:
-        value = self._value_at(path, "copy")
+        value = self._resolve(path, "copy")
         self._copied_bytes += len(orjson.dumps(value))
-        if self._copied_bytes > COPIED_LIMIT_BYTES:
+        if self._copied_bytes > MAX_COPIED_BYTES:
             raise inapplicable(
                 f"Unable to complete the copy, the accumulated size increase of copy is {self._copied_bytes}, "
-                f"exceeding the limit {COPIED_LIMIT_BYTES}"
+                f"exceeding the limit {MAX_COPIED_BYTES}"
             )
         return copy.deepcopy(value)
 
-    def _value_at(self, path: str, operation: str) -> Any:
+    def _resolve(self, path: str, operation: str) -> Any:
         value = self.root
-        for key in _keys(path):
-            value = _member(value, key, path, operation)
+        for key in _split_pointer(path):
+            value = _get_child(value, key, path, operation)
         return value
 
-    def _parent_of(self, path: str, operation: str) -> tuple[Container, str]:
+    def _resolve_parent(self, path: str, operation: str) -> tuple[Container, str]:
         """Return the container that holds the last key of `path`, made ours to change, and that key."""
-        keys = _keys(path)
-        self.root = container = self._own(self.root, path, operation)
+        keys = _split_pointer(path)
+        self.root = container = self._copy_on_write(self.root, path, operation)
         for key in keys[:-1]:
-            child = self._own(_member(container, key, path, operation), path, operation)
+            child = self._copy_on_write(_get_child(container, key, path, operation), path, operation)
             if isinstance(container, dict):
                 container[key] = child
             else:
-                container[_index(key, len(container), path, operation)] = child
+                container[_parse_index(key, len(container), path, operation)] = child
             container = child
         return container, keys[-1]
 
-    def _own(self, value: Any, path: str, operation: str) -> Container:
-        if id(value) in self._owned:
-            return self._owned[id(value)]
+    def _copy_on_write(self, value: Any, path: str, operation: str) -> Container:
+        if id(value) in self._copies:
+            return self._copies[id(value)]
         if not isinstance(value, dict | list):
-            raise _missing(path, operation)
+            raise _missing_path_error(path, operation)
         own = value.copy()
-        self._owned[id(own)] = own
+        self._copies[id(own)] = own
         return own
 
     def _add(self, path: str, value: Any, operation: str) -> None:
         if not path:
             self.root = value
             return
-        container, key = self._parent_of(path, operation)
+        container, key = self._resolve_parent(path, operation)
         if isinstance(container, dict):
             container[key] = value
         elif key == "-":
             container.append(value)
         else:
-            container.insert(_index(key, len(container) + 1, path, operation), value)
+            container.insert(_parse_index(key, len(container) + 1, path, operation), value)
 
     def _remove(self, path: str, operation: str) -> Any:
         if not path:
-            raise _missing(path, operation)
-        container, key = self._parent_of(path, operation)
+            raise _missing_path_error(path, operation)
+        container, key = self._resolve_parent(path, operation)
         if isinstance(container, list):
-            return container.pop(_index(key, len(container), path, operation))
+            return container.pop(_parse_index(key, len(container), path, operation))
         if key not in container:
             raise inapplicable(
                 f"error in {operation} for path: '{path}': Unable to remove nonexistent key: {key}: missing value"
@@ -160,28 +160,28 @@ class _Editor:
         if not path:
             self.root = value
             return
-        container, key = self._parent_of(path, "replace")
+        container, key = self._resolve_parent(path, "replace")
         if isinstance(container, dict):
             container[key] = value
         else:
-            container[_index(key, len(container), path, "replace")] = value
+            container[_parse_index(key, len(container), path, "replace")] = value
 
 
-def _keys(path: str) -> list[str]:
+def _split_pointer(path: str) -> list[str]:
     return [key.replace("~1", "/").replace("~0", "~") for key in path.split("/")[1:]]
 
 
-def _member(container: Any, key: str, path: str, operation: str) -> Any:
+def _get_child(container: Any, key: str, path: str, operation: str) -> Any:
     if isinstance(container, dict):
         if key not in container and operation != "test":
-            raise _missing(path, operation)
+            raise _missing_path_error(path, operation)
         return container.get(key)
     if isinstance(container, list):
-        return container[_index(key, len(container), path, operation)]
-    raise _missing(path, operation)
+        return container[_parse_index(key, len(container), path, operation)]
+    raise _missing_path_error(path, operation)
 
 
-def _index(key: str, size: int, path: str, operation: str) -> int:
+def _parse_index(key: str, size: int, path: str, operation: str) -> int:
     digits = key.removeprefix("-")
     if not (digits.isascii() and digits.isdigit()):
         raise inapplicable(f"error in {operation} for path: '{path}': value was not a proper array index: '{key}'")
@@ -193,7 +193,7 @@ def _index(key: str, size: int, path: str, operation: str) -> int:
     return index % size
 
 
-def _missing(path: str, operation: str) -> Exception:
+def _missing_path_error(path: str, operation: str) -> Exception:
     return inapplicable(f'{operation} operation does not apply: doc is missing path: "{path}": missing value')
 
 

@@ -1,4 +1,13 @@
-"""Strategic merge patch: a merge patch that merges the lists it knows keys for, and takes directives.
+"""Which lists of built-in kinds strategic merge patch merges, and by which key.
+
+Owns the tables that Kubernetes' types carry as `patchStrategy` and `patchMergeKey`. Never patches.
+
+Lists of a strategic merge patch: merged by key or by value, and put in order.
+
+Owns the directives inside lists and the order of merged lists: items of the patch in the patch's order, all others
+where they stood relative to them. Never merges maps: it is given the function that does.
+
+Strategic merge patch: a merge patch that merges the lists it knows keys for, and takes directives.
 
 Owns the merge of maps and its directives (`$patch`, `$retainKeys`, `$setElementOrder/…`, `$deleteFromPrimitiveList/…`).
 Lists are merged in `strategic_list`. Only built-in kinds take this format.
@@ -6,19 +15,166 @@ Lists are merged in `strategic_list`. Only built-in kinds take this format.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Final
 
-from standalone.patch.error import malformed, unsupported
-from standalone.patch.mergekey import MergeFields, merge_fields
-from standalone.patch.strategic_list import in_order, merge_items, removed_values
+from standalone.patch.errors import inapplicable, malformed, unsupported
 from standalone.resource import Resource
 
+
+@dataclass(frozen=True, slots=True)
+class ListStrategy:
+    """A list that is merged: by `key` for maps, by value when `key` is empty."""
+
+    key: str
+    items: PatchMeta
+
+
+@dataclass(frozen=True, slots=True)
+class PatchMeta:
+    """The merged lists of one map, and the maps in it that have such lists."""
+
+    lists: Mapping[str, ListStrategy] = field(default_factory=dict)
+    maps: Mapping[str, PatchMeta] = field(default_factory=dict)
+
+    def child(self, name: str) -> PatchMeta:
+        return self.maps.get(name, NO_MERGED_LISTS)
+
+
+NO_MERGED_LISTS: Final = PatchMeta()
+
+
+def _merge_by(key: str, items: PatchMeta = NO_MERGED_LISTS) -> ListStrategy:
+    return ListStrategy(key, items)
+
+
+_METADATA: Final = PatchMeta({"ownerReferences": _merge_by("uid"), "finalizers": _merge_by("")})
+_CONDITIONS: Final = PatchMeta({"conditions": _merge_by("type")})
+_KINDS: Final[Mapping[tuple[str, str], PatchMeta]] = {
+    ("", "Namespace"): PatchMeta(maps={"status": _CONDITIONS}),
+    ("", "Service"): PatchMeta(maps={"spec": PatchMeta({"ports": _merge_by("port")}), "status": _CONDITIONS}),
+    ("", "ServiceAccount"): PatchMeta({"secrets": _merge_by("name")}),
+    ("apiregistration.k8s.io", "APIService"): PatchMeta(maps={"status": _CONDITIONS}),
+    ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration"): PatchMeta(
+        {"webhooks": _merge_by("name", PatchMeta({"matchConditions": _merge_by("name")}))}
+    ),
+}
+
+
+def get_patch_meta(resource: Resource) -> PatchMeta:
+    """Return the merged lists of a kind, those of its metadata included."""
+    own = _KINDS.get((resource.group, resource.kind), NO_MERGED_LISTS)
+    return PatchMeta(own.lists, {**own.maps, "metadata": _METADATA})
+
+
 _DIRECTIVE: Final = "$patch"
+
+JsonObject = dict[str, Any]
+MergeMaps = Callable[[JsonObject, JsonObject, PatchMeta], JsonObject]
+
+
+def merge_items(original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps) -> list[Any]:
+    """Return the merged list. Raises PatchError 422 for an item without its key or of another type."""
+    if not original and not patch:
+        return original
+    kinds = {dict if isinstance(item, dict) else list if isinstance(item, list) else None for item in original + patch}
+    if list in kinds:
+        raise inapplicable("lists of lists are not supported")
+    if len(kinds) > 1:
+        raise inapplicable("list element types are not identical")
+    if kinds == {None}:
+        return order_items(_deduplicate(original + patch), patch, original, "")
+    return _merge_maps_by_key(original, patch, strategy, merge_maps)
+
+
+def _merge_maps_by_key(
+    original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps
+) -> list[Any]:
+    key = strategy.key
+    if not key:
+        raise inapplicable("cannot merge lists without merge key")
+    retained, patch_items = _apply_list_directives(original, patch, key)
+    merged = list(retained)
+    for item in patch_items:
+        value = _get_merge_key(item, key)
+        position = next((index for index, existing in enumerate(merged) if existing.get(key) == value), None)
+        if position is None:
+            merged.append(item)
+        else:
+            merged[position] = merge_maps(merged[position], item, strategy.items)
+    return order_items(merged, patch_items, retained, key)
+
+
+def _apply_list_directives(original: list[Any], patch: list[Any], key: str) -> tuple[list[Any], list[Any]]:
+    """Carry out `$patch: delete` and `$patch: replace` items; return what is left of both lists."""
+    retained = original
+    patch_items = [item for item in patch if _DIRECTIVE not in item]
+    replaces = False
+    for item in patch:
+        directive = item.get(_DIRECTIVE)
+        if directive == "delete":
+            value = _get_merge_key(item, key)
+            retained = [existing for existing in retained if existing.get(key) != value]
+        elif directive == "replace":
+            replaces = True
+        elif _DIRECTIVE in item:
+            raise malformed(f"unknown patch type: {directive}; a list item takes `$patch: replace` or `$patch: delete`")
+    return (patch_items, []) if replaces else (retained, patch_items)
+
+
+def _get_merge_key(item: JsonObject, key: str) -> Any:
+    if key not in item:
+        raise inapplicable(f"map: {item} does not contain declared merge key: {key}")
+    return item[key]
+
+
+def order_items(merged: list[Any], order: Sequence[Any], server_order: Sequence[Any], key: str) -> list[Any]:
+    """Sort the items named in `order` by it, the others by `server_order`, and weave the two together.
+
+    An item not in `order` comes before the first ordered item that stood after it on the server.
+    """
+    positions = {_item_key(item, key): position for position, item in reversed(list(enumerate(order)))}
+    server_positions = {_item_key(item, key): position for position, item in reversed(list(enumerate(server_order)))}
+    ordered = [item for item in merged if _item_key(item, key) in positions]
+    ordered.sort(key=lambda item: positions[_item_key(item, key)])
+    others = [item for item in merged if _item_key(item, key) not in positions]
+    others.sort(key=lambda item: server_positions.get(_item_key(item, key), -1))
+    return _interleave(others, ordered, [server_positions.get(_item_key(item, key)) for item in others + ordered])
+
+
+def _interleave(others: list[Any], ordered: list[Any], server_positions: list[int | None]) -> list[Any]:
+    result: list[Any] = []
+    left, right = 0, 0
+    while left < len(others) and right < len(ordered):
+        left_position, right_position = server_positions[left], server_positions[len(others) + right]
+        if left_position is not None and right_position is not None and left_position < right_position:
+            result.append(others[left])
+            left += 1
+        else:
+            result.append(ordered[right])
+            right += 1
+    return result + others[left:] + ordered[right:]
+
+
+def remove_values(current: list[Any], values: list[Any]) -> list[Any]:
+    """Return `current` without the given scalars."""
+    unwanted = {_item_key(value, "") for value in values}
+    return [item for item in current if _item_key(item, "") not in unwanted]
+
+
+def _deduplicate(items: list[Any]) -> list[Any]:
+    return list({_item_key(item, ""): item for item in items}.values())
+
+
+def _item_key(item: Any, key: str) -> Any:
+    value = item.get(key) if isinstance(item, dict) else item
+    return (type(value).__name__, str(value))
+
+
 _RETAIN_KEYS: Final = "$retainKeys"
 _SET_ORDER: Final = "$setElementOrder/"
 _DELETE_VALUES: Final = "$deleteFromPrimitiveList/"
-
-JsonObject = dict[str, Any]
 
 
 def strategic_merge_patch(document: JsonObject, patch: Any, resource: Resource) -> JsonObject:
@@ -34,13 +190,13 @@ def strategic_merge_patch(document: JsonObject, patch: Any, resource: Resource) 
         )
     if not isinstance(patch, dict):
         raise malformed("error decoding patch: a strategic merge patch must be an object")
-    return _merge_maps(document, patch, merge_fields(resource))
+    return _merge_maps(document, patch, get_patch_meta(resource))
 
 
-def _merge_maps(original: JsonObject, patch: JsonObject, fields: MergeFields) -> JsonObject:
+def _merge_maps(original: JsonObject, patch: JsonObject, fields: PatchMeta) -> JsonObject:
     if _DIRECTIVE in patch:
-        return _directed(patch)
-    result = _retained(original, patch)
+        return _apply_map_directive(patch)
+    result = _apply_retain_keys(original, patch)
     ordered = {name.removeprefix(_SET_ORDER): order for name, order in patch.items() if name.startswith(_SET_ORDER)}
     for name, order in ordered.items():
         _set_list_in_order(result, name, patch.get(name), order, fields)
@@ -52,7 +208,7 @@ def _merge_maps(original: JsonObject, patch: JsonObject, fields: MergeFields) ->
     return result
 
 
-def _directed(patch: JsonObject) -> JsonObject:
+def _apply_map_directive(patch: JsonObject) -> JsonObject:
     directive = patch[_DIRECTIVE]
     if directive == "replace":
         return {name: value for name, value in patch.items() if name != _DIRECTIVE}
@@ -61,7 +217,7 @@ def _directed(patch: JsonObject) -> JsonObject:
     raise malformed(f"unknown patch type: {directive}; a map takes `$patch: replace` or `$patch: delete`")
 
 
-def _retained(original: JsonObject, patch: JsonObject) -> JsonObject:
+def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
     if _RETAIN_KEYS not in patch:
         return dict(original)
     retained = patch[_RETAIN_KEYS]
@@ -73,12 +229,12 @@ def _retained(original: JsonObject, patch: JsonObject) -> JsonObject:
     return {name: value for name, value in original.items() if name in retained}
 
 
-def _set_member(result: JsonObject, name: str, value: Any, fields: MergeFields) -> None:
+def _set_member(result: JsonObject, name: str, value: Any, fields: PatchMeta) -> None:
     current = result.get(name)
     if value is None:
         result.pop(name, None)
     elif isinstance(value, dict) and isinstance(current, dict):
-        result[name] = _merge_maps(current, value, fields.below(name))
+        result[name] = _merge_maps(current, value, fields.child(name))
     elif isinstance(value, list) and isinstance(current, list) and name in fields.lists:
         result[name] = merge_items(current, value, fields.lists[name], _merge_maps)
     else:
@@ -92,41 +248,41 @@ def _replace_member(result: JsonObject, name: str, value: Any, *, replaces_list:
     elif isinstance(value, dict) and _DIRECTIVE in value:
         result.pop(name, None)
     else:
-        result[name] = plain(value)
+        result[name] = strip_directives(value)
 
 
-def plain(value: Any) -> Any:
+def strip_directives(value: Any) -> Any:
     """Return a patch's value where there is nothing to merge it with: without directives and null members."""
     if isinstance(value, dict):
         return {
-            name: plain(member)
+            name: strip_directives(member)
             for name, member in value.items()
             if member is not None
             and not name.startswith("$")
             and not (isinstance(member, dict) and _DIRECTIVE in member)
         }
     if isinstance(value, list):
-        return [plain(item) for item in value if not (isinstance(item, dict) and _DIRECTIVE in item)]
+        return [strip_directives(item) for item in value if not (isinstance(item, dict) and _DIRECTIVE in item)]
     return value
 
 
-def _set_list_in_order(result: JsonObject, name: str, wanted: Any, order: Any, fields: MergeFields) -> None:
-    if not isinstance(order, list) or not isinstance(wanted, list | None):
+def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: Any, fields: PatchMeta) -> None:
+    if not isinstance(order, list) or not isinstance(patch_items, list | None):
         raise malformed("invalid patch format of setElementOrder list")
     current = result.get(name)
     if not isinstance(current, list | None):
         raise malformed(f"expected a list in {name}, but found something else")
-    if current is None and wanted is None:
+    if current is None and patch_items is None:
         return
-    merged_list = fields.lists.get(name)
-    key = merged_list.key if merged_list is not None else ""
-    if wanted is None or current is None:
-        merged = current if wanted is None else plain(wanted)
-    elif merged_list is None:
-        merged = wanted
+    strategy = fields.lists.get(name)
+    key = strategy.key if strategy is not None else ""
+    if patch_items is None or current is None:
+        merged = current if patch_items is None else strip_directives(patch_items)
+    elif strategy is None:
+        merged = patch_items
     else:
-        merged = merge_items(current, wanted, merged_list, _merge_maps)
-    result[name] = in_order(merged or [], order, current or [], key)
+        merged = merge_items(current, patch_items, strategy, _merge_maps)
+    result[name] = order_items(merged or [], order, current or [], key)
 
 
 def _delete_values(result: JsonObject, name: str, values: Any) -> None:
@@ -134,4 +290,4 @@ def _delete_values(result: JsonObject, name: str, values: Any) -> None:
         raise malformed("invalid patch format of primitive list")
     current = result.get(name)
     if isinstance(current, list):
-        result[name] = removed_values(current, values)
+        result[name] = remove_values(current, values)

@@ -17,12 +17,12 @@ _DAY_S = 24 * _HOUR_S
 _YEAR_S = 365 * _DAY_S
 
 
-def age(timestamp: Any, now: datetime) -> str:
+def format_age(timestamp: Any, now: datetime) -> str:
     """The time from an RFC 3339 `timestamp` to `now`; `<unknown>` when it is absent, `<invalid>` when it is no time."""
     if timestamp in (None, ""):
         return UNKNOWN
-    moment = parse_time(timestamp)
-    return INVALID if moment is None else duration(int((now - moment).total_seconds()))
+    instant = parse_time(timestamp)
+    return INVALID if instant is None else format_duration(int((now - instant).total_seconds()))
 
 
 def parse_time(timestamp: Any) -> datetime | None:
@@ -30,35 +30,35 @@ def parse_time(timestamp: Any) -> datetime | None:
     if not isinstance(timestamp, str):
         return None
     try:
-        moment = datetime.fromisoformat(timestamp)
+        instant = datetime.fromisoformat(timestamp)
     except ValueError:
         return None
-    return moment if moment.tzinfo is not None else moment.replace(tzinfo=UTC)
+    return instant if instant.tzinfo is not None else instant.replace(tzinfo=UTC)
 
 
-def duration(seconds: int) -> str:
+def format_duration(seconds: int) -> str:
     """A length of time: exact while it is short, rounded down to one unit as it grows. A little skew counts as zero."""
     if seconds < -1:
         return INVALID
     if seconds < 2 * _MINUTE_S:
         return f"{max(seconds, 0)}s"
     if seconds < 10 * _MINUTE_S:
-        return _two(seconds, _MINUTE_S, "m", 1, "s")
+        return _format_two_units(seconds, _MINUTE_S, "m", 1, "s")
     if seconds < 3 * _HOUR_S:
         return f"{seconds // _MINUTE_S}m"
     if seconds < 8 * _HOUR_S:
-        return _two(seconds, _HOUR_S, "h", _MINUTE_S, "m")
+        return _format_two_units(seconds, _HOUR_S, "h", _MINUTE_S, "m")
     if seconds < 2 * _DAY_S:
         return f"{seconds // _HOUR_S}h"
     if seconds < 8 * _DAY_S:
-        return _two(seconds, _DAY_S, "d", _HOUR_S, "h")
+        return _format_two_units(seconds, _DAY_S, "d", _HOUR_S, "h")
     if seconds < 2 * _YEAR_S:
         return f"{seconds // _DAY_S}d"
     if seconds < 8 * _YEAR_S:
-        return _two(seconds, _YEAR_S, "y", _DAY_S, "d")
+        return _format_two_units(seconds, _YEAR_S, "y", _DAY_S, "d")
     return f"{seconds // _YEAR_S}y"
 
 
-def _two(seconds: int, large_s: int, large: str, small_s: int, small: str) -> str:
-    whole, rest = divmod(seconds, large_s)
-    return f"{whole}{large}{rest // small_s}{small}" if rest >= small_s else f"{whole}{large}"
+def _format_two_units(seconds: int, large_s: int, large: str, small_s: int, small: str) -> str:
+    count, rest = divmod(seconds, large_s)
+    return f"{count}{large}{rest // small_s}{small}" if rest >= small_s else f"{count}{large}"

@@ -80,31 +80,31 @@ def _compile(body: str, text: str) -> JsonPath:
 def _next_step(body: str, position: int, text: str) -> tuple[Step, str | None, int]:
     """The step at `position`, its field name when it is a plain field, and where the next one starts."""
     if match := _RECURSIVE.match(body, position):
-        return _recursive(_unescape(match[1]) if match[1] else None), None, match.end()
+        return _compile_recursive(_unescape(match[1]) if match[1] else None), None, match.end()
     if match := _FIELD.match(body, position):
         name = _unescape(match[1])
-        return (_wildcard, None, match.end()) if name == "*" else (_keys([(name,)]), name, match.end())
+        return (_wildcard, None, match.end()) if name == "*" else (_compile_keys([(name,)]), name, match.end())
     if match := _FILTER.match(body, position):
-        return _filter(match, text), None, match.end()
+        return _compile_filter(match, text), None, match.end()
     if match := _BRACKET.match(body, position):
-        step, only_name = _bracket(match[1].strip(), text)
+        step, only_name = _compile_bracket(match[1].strip(), text)
         return step, only_name, match.end()
     raise JsonPathError(f"JSONPath {text!r}: cannot read {body[position:]!r}")
 
 
-def _bracket(content: str, text: str) -> tuple[Step, str | None]:
+def _compile_bracket(content: str, text: str) -> tuple[Step, str | None]:
     if content == "*":
         return _wildcard, None
     if _KEYS.fullmatch(content):
         # A dot in a quoted key separates as everywhere in a path, unless it is escaped.
         keys = [tuple(_unescape(part) for part in _KEY_PART.findall(match[1])) for match in _KEY.finditer(content)]
-        return _keys(keys), keys[0][0] if len(keys) == 1 and len(keys[0]) == 1 else None
+        return _compile_keys(keys), keys[0][0] if len(keys) == 1 and len(keys[0]) == 1 else None
     if match := _SLICE.fullmatch(content):
         start, stop, stride = (int(part) if part else None for part in match.groups())
-        return _slice(slice(start, stop, stride or None)), None
+        return _compile_slice(slice(start, stop, stride or None)), None
     parts = [part.strip() for part in content.split(",")]
     if all(_INDEX.fullmatch(part) for part in parts):
-        return _index(tuple(int(part) for part in parts)), None
+        return _compile_index(tuple(int(part) for part in parts)), None
     raise JsonPathError(
         f"JSONPath {text!r}: cannot read [{content}]; allowed are names in quotes, numbers, slices and *"
     )
@@ -119,7 +119,7 @@ def _walk(document: Any, fields: tuple[str, ...]) -> list[Any]:
     return [node]
 
 
-def _keys(keys: Sequence[tuple[str, ...]]) -> Step:
+def _compile_keys(keys: Sequence[tuple[str, ...]]) -> Step:
     def step(node: Any) -> Iterator[Any]:
         for fields in keys:
             yield from _walk(node, fields)
@@ -134,15 +134,15 @@ def _wildcard(node: Any) -> Iterator[Any]:
         yield from node
 
 
-def _index(positions: tuple[int, ...]) -> Step:
+def _compile_index(positions: tuple[int, ...]) -> Step:
     def step(node: Any) -> Iterator[Any]:
         if _is_list(node):
-            yield from (node[each] for each in positions if -len(node) <= each < len(node))
+            yield from (node[item] for item in positions if -len(node) <= item < len(node))
 
     return step
 
 
-def _slice(part: slice) -> Step:
+def _compile_slice(part: slice) -> Step:
     def step(node: Any) -> Iterator[Any]:
         if _is_list(node):
             yield from node[part]
@@ -150,7 +150,7 @@ def _slice(part: slice) -> Step:
     return step
 
 
-def _recursive(name: str | None) -> Step:
+def _compile_recursive(name: str | None) -> Step:
     def step(node: Any) -> Iterator[Any]:
         if name is None:
             yield node
@@ -162,16 +162,16 @@ def _recursive(name: str | None) -> Step:
     return step
 
 
-def _filter(match: re.Match[str], text: str) -> Step:
-    left = _operand(match["left"].strip(), text)
+def _compile_filter(match: re.Match[str], text: str) -> Step:
+    left = _compile_operand(match["left"].strip(), text)
     if match["operator"] is None:
-        return lambda node: (item for item in _items(node) if left(item))
-    right = _operand(match["right"].strip(), text)
+        return lambda node: (item for item in _as_list(node) if left(item))
+    right = _compile_operand(match["right"].strip(), text)
     compare = _COMPARISONS[match["operator"]]
-    return lambda node: (item for item in _items(node) if _holds(compare, left(item), right(item)))
+    return lambda node: (item for item in _as_list(node) if _compare_operands(compare, left(item), right(item)))
 
 
-def _operand(source: str, text: str) -> Callable[[Any], list[Any]]:
+def _compile_operand(source: str, text: str) -> Callable[[Any], list[Any]]:
     """A side of a filter: a path from the item (`@.x`) or a literal; either gives a list of values."""
     if source.startswith("@"):
         return _compile(source[1:] or ".", text).find
@@ -189,7 +189,7 @@ def _operand(source: str, text: str) -> Callable[[Any], list[Any]]:
     return lambda _item: [literal]
 
 
-def _holds(compare: Callable[[Any, Any], bool], left: list[Any], right: list[Any]) -> bool:
+def _compare_operands(compare: Callable[[Any, Any], bool], left: list[Any], right: list[Any]) -> bool:
     """Values of different types are unlike and have no order."""
     if not left or not right:
         return False
@@ -206,7 +206,7 @@ def _type_of(value: Any) -> type:
     return float if isinstance(value, int) and not isinstance(value, bool) else type(value)
 
 
-def _items(node: Any) -> Sequence[Any]:
+def _as_list(node: Any) -> Sequence[Any]:
     return node if _is_list(node) else ()
 
 

@@ -1,12 +1,22 @@
 """The protocol buffer wire format: a message as a sequence of numbered fields.
 
 Owns varints, lengths and field keys. Never knows what a field means.
+
+Message descriptions, and the one walk that turns wire fields into a JSON-shaped object by them.
+
+Owns what JSON form each protobuf type takes. Fields that a description does not name are skipped, as Kubernetes does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import base64
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from enum import IntEnum
+from typing import Any
+
+import orjson
 
 
 class WireType(IntEnum):
@@ -22,45 +32,167 @@ _MAX_VARINT_BYTES = 10
 _FIXED_BYTES = {WireType.FIXED64: 8, WireType.FIXED32: 4}
 
 
-def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
+def iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
     """The fields of a message in order: number, and a raw varint as int or anything else as bytes.
 
     Raises ValueError when the message ends inside a field or uses a wire type that nobody sends.
     """
-    position, end = 0, len(message)
+    position, end = 0, len(data)
     while position < end:
-        key, position = _varint(message, position)
+        key, position = _read_varint(data, position)
         number, wire_type = key >> 3, key & 7
         if number == 0:
             raise ValueError(f"field number 0 at byte {position}")
         if wire_type == WireType.VARINT:
-            value, position = _varint(message, position)
+            value, position = _read_varint(data, position)
             yield number, value
             continue
         if wire_type == WireType.LENGTH:
-            size, position = _varint(message, position)
+            size, position = _read_varint(data, position)
         elif wire_type in _FIXED_BYTES:
             size = _FIXED_BYTES[WireType(wire_type)]
         else:
             raise ValueError(f"field {number}: wire type {wire_type} is not supported")
         if position + size > end:
             raise ValueError(f"field {number}: {size} bytes announced, {end - position} left")
-        yield number, message[position : position + size]
+        yield number, data[position : position + size]
         position += size
 
 
-def signed(value: int) -> int:
+def to_int64(value: int) -> int:
     """A varint as the two's complement 64-bit number that int32 and int64 fields hold."""
     return value - (1 << 64) if value >= 1 << 63 else value
 
 
-def _varint(message: bytes, position: int) -> tuple[int, int]:
+def _read_varint(data: bytes, position: int) -> tuple[int, int]:
     value = 0
     for count in range(_MAX_VARINT_BYTES):
-        if position + count >= len(message):
+        if position + count >= len(data):
             raise ValueError("the message ends inside a number")
-        byte = message[position + count]
+        byte = data[position + count]
         value |= (byte & 0x7F) << (7 * count)
         if byte < 0x80:
             return value & ((1 << 64) - 1), position + count + 1
     raise ValueError(f"the number at byte {position} is longer than {_MAX_VARINT_BYTES} bytes")
+
+
+Converter = Callable[[int | bytes], Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Field:
+    """One field: its JSON name, how its value is converted, and how often it may come.
+
+    `optional` marks what the client can leave unset: when it comes, even a zero or an empty message says something.
+    All other singular fields are always sent, so there a zero means unset.
+    """
+
+    name: str
+    convert: Converter
+    optional: bool = False
+    repeated: bool = False
+    is_map: bool = False
+
+
+MessageDescriptor = Mapping[int, Field]
+
+
+def decode_message(descriptor: MessageDescriptor, body: bytes) -> dict[str, Any]:
+    """The JSON-shaped object of a message; raises ValueError that names the field path at fault."""
+    result: dict[str, Any] = {}
+    for number, raw in iter_fields(body):
+        field = descriptor.get(number)
+        if field is None:
+            continue
+        try:
+            value = field.convert(raw)
+        except ValueError as error:
+            raise ValueError(f"{field.name}: {error}") from None
+        if field.is_map:
+            result.setdefault(field.name, {}).update([value])
+        elif field.repeated:
+            result.setdefault(field.name, []).append(value)
+        elif field.optional or value not in ("", 0, None, {}):
+            result[field.name] = value
+    return result
+
+
+def message(descriptor: MessageDescriptor) -> Converter:
+    """The conversion of a nested message."""
+    return lambda raw: decode_message(descriptor, _require_bytes(raw))
+
+
+def string(raw: int | bytes) -> str:
+    try:
+        return _require_bytes(raw).decode()
+    except UnicodeDecodeError:
+        raise ValueError("expected UTF-8 text") from None
+
+
+def base64_bytes(raw: int | bytes) -> str:
+    """`bytes` fields are base64 in JSON."""
+    return base64.b64encode(_require_bytes(raw)).decode()
+
+
+def integer(raw: int | bytes) -> int:
+    if isinstance(raw, bytes):
+        raise ValueError(f"expected a number, found {len(raw)} bytes")
+    return to_int64(raw)
+
+
+def boolean(raw: int | bytes) -> bool:
+    return integer(raw) != 0
+
+
+def map_entry(value: Converter) -> Callable[[int | bytes], tuple[str, Any]]:
+    """A map comes as repeated pairs of key (1) and value (2); an absent part is the empty one."""
+
+    def convert(raw: int | bytes) -> tuple[str, Any]:
+        parts = dict(iter_fields(_require_bytes(raw)))
+        return string(parts.get(1, b"")), value(parts.get(2, b""))
+
+    return convert
+
+
+def seconds_time(raw: int | bytes) -> str | None:
+    """`Time`: RFC 3339 with whole seconds; an empty message is the zero time, which JSON writes as null."""
+    instant = _decode_timestamp(raw)
+    return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S}Z"
+
+
+def micro_time(raw: int | bytes) -> str | None:
+    """`MicroTime`: RFC 3339 with six decimals."""
+    instant = _decode_timestamp(raw)
+    return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S.%f}Z"
+
+
+def int_or_string(raw: int | bytes) -> int | str:
+    """`IntOrString`: type (1) says which of intVal (2) and strVal (3) counts."""
+    parts = dict(iter_fields(_require_bytes(raw)))
+    return string(parts.get(3, b"")) if parts.get(1, 0) == 1 else integer(parts.get(2, 0))
+
+
+def json_object(raw: int | bytes) -> Any:
+    """`FieldsV1`: JSON text inside a message."""
+    text = dict(iter_fields(_require_bytes(raw))).get(1, b"")
+    try:
+        return orjson.loads(_require_bytes(text)) if text else None
+    except orjson.JSONDecodeError as error:
+        raise ValueError(f"expected JSON, {error}") from None
+
+
+def _decode_timestamp(raw: int | bytes) -> datetime | None:
+    parts = dict(iter_fields(_require_bytes(raw)))
+    if not parts:
+        return None
+    seconds, nanos = integer(parts.get(1, 0)), integer(parts.get(2, 0))
+    try:
+        return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=seconds, microseconds=nanos // 1000)
+    except OverflowError:
+        raise ValueError(f"{seconds} s is outside the years 1 to 9999") from None
+
+
+def _require_bytes(raw: int | bytes) -> bytes:
+    if isinstance(raw, int):
+        raise ValueError(f"expected bytes, found the number {raw}")
+    return raw

@@ -1,4 +1,12 @@
-"""The structural schema of one custom resource version: what the API server does with objects of that version.
+"""Builds nodes from an `openAPIV3Schema` that `structure` found to be structural.
+
+Owns reading the keywords and deriving, once, what the passes over objects need to know. Never judges the schema.
+
+Judges the defaults of a schema by the schema itself: a default must be what an object may hold there.
+
+Owns the faults of defaults. Applying them is in `default`.
+
+The structural schema of one custom resource version: what the API server does with objects of that version.
 
 Owns the order of the passes (prune, default, validate) and is the one entry to this package. Never does I/O; a schema
 is parsed and compiled once for each CustomResourceDefinition version and shared by all requests.
@@ -6,24 +14,168 @@ is parsed and compiled once for each CustomResourceDefinition version and shared
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+import copy
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import orjson
 
-from standalone.schema.cel.apart import faults_of
-from standalone.schema.cel.rules import RuleNode, compile_rules
-from standalone.schema.check import check
-from standalone.schema.default import apply_defaults
-from standalone.schema.defaultcheck import default_faults, default_rule_faults
-from standalone.schema.embedded import check_embedded
-from standalone.schema.fault import BLOCKING, NO_FIELD, Fault, FaultKind, SchemaError
-from standalone.schema.node import ABSENT, Node
-from standalone.schema.parse import parse_node
-from standalone.schema.prune import prune_object
-from standalone.schema.structure import schema_faults
-from standalone.schema.uniqueness import check_uniqueness
+from standalone.schema.cel.compiler import RuleNode, compile_rules
+from standalone.schema.cel.sandbox import validate_rules
+from standalone.schema.equality import json_equal
+from standalone.schema.errors import BLOCKING_ERROR_TYPES, NO_FIELD, FieldError, FieldErrorType, SchemaError, invalid
+from standalone.schema.formats import Pattern, known_format
+from standalone.schema.node import ABSENT, ListType, SchemaNode, ValidationRule, ValueConstraints
+from standalone.schema.normalize import apply_defaults, prune_object, prune_value
+from standalone.schema.object_validation import check_embedded, check_uniqueness, check_value, validate_value
+from standalone.schema.schema_validation import validate_schema
+
+_UNCONSTRAINED_TYPES: Final = {"string": str, "boolean": bool}
+"""Types every Python value of which is acceptable; integers are not here because of their 64-bit bound."""
+_INT_OR_STRING: Final = ("integer", "string")
+
+
+def parse_node(schema: Mapping[str, Any]) -> SchemaNode:
+    """Return the node of one schema position with everything below it."""
+    int_or_string = bool(schema.get("x-kubernetes-int-or-string"))
+    types = _INT_OR_STRING if int_or_string else ((schema["type"],) if schema.get("type") else ())
+    additional = schema.get("additionalProperties")
+    node = SchemaNode(
+        types=types,
+        nullable=bool(schema.get("nullable")),
+        format=known_format(schema.get("format") or "", types),
+        properties={name: parse_node(child) for name, child in (schema.get("properties") or {}).items()},
+        required=tuple(schema.get("required") or ()),
+        additional=parse_node(additional) if isinstance(additional, Mapping) else None,
+        additional_declared=additional is not None,
+        additional_forbidden=additional is False,
+        items=_parse_optional(schema.get("items")),
+        enum=tuple(schema.get("enum") or ()),
+        limits=_parse_limits(schema),
+        all_of=_parse_each(schema.get("allOf")),
+        any_of=_parse_each(schema.get("anyOf")),
+        one_of=_parse_each(schema.get("oneOf")),
+        not_=_parse_optional(schema.get("not")),
+        default=schema["default"] if schema.get("default") is not None else ABSENT,
+        preserve_unknown=bool(schema.get("x-kubernetes-preserve-unknown-fields")),
+        embedded=bool(schema.get("x-kubernetes-embedded-resource")),
+        int_or_string=int_or_string,
+        list_type=ListType(schema.get("x-kubernetes-list-type") or "atomic"),
+        list_map_keys=tuple(schema.get("x-kubernetes-list-map-keys") or ()),
+        atomic_map=schema.get("x-kubernetes-map-type") == "atomic",
+        rules=tuple(_parse_rule(rule) for rule in schema.get("x-kubernetes-validations") or ()),
+    )
+    return _with_derived_flags(node)
+
+
+def _parse_optional(schema: Mapping[str, Any] | None) -> SchemaNode | None:
+    return None if schema is None else parse_node(schema)
+
+
+def _parse_each(schemas: Sequence[Mapping[str, Any]] | None) -> tuple[SchemaNode, ...]:
+    return tuple(parse_node(schema) for schema in schemas or ())
+
+
+def _with_derived_flags(node: SchemaNode) -> SchemaNode:
+    """Add what the passes over objects ask of everything below a node."""
+    children = [child for child in (*node.properties.values(), node.additional, node.items) if child is not None]
+    junctors = node.all_of or node.any_of or node.one_of or node.not_
+    unconditional = not (node.limits or node.rules or node.format or node.enum or junctors) and len(node.types) == 1
+    return replace(
+        node,
+        unconstrained_type=_UNCONSTRAINED_TYPES.get(node.types[0]) if unconditional else None,
+        has_nested_defaults=any(child.has_nested_defaults or child.default is not ABSENT for child in children),
+        has_keyed_lists=node.list_type is not ListType.ATOMIC or any(child.has_keyed_lists for child in children),
+        has_nested_resources=any(child.has_nested_resources or child.embedded for child in children),
+        has_nested_rules=any(child.has_nested_rules or child.rules for child in children),
+    )
+
+
+def _parse_limits(schema: Mapping[str, Any]) -> ValueConstraints | None:
+    pattern = schema.get("pattern")
+    limits = ValueConstraints(
+        maximum=schema.get("maximum"),
+        exclusive_maximum=bool(schema.get("exclusiveMaximum")),
+        minimum=schema.get("minimum"),
+        exclusive_minimum=bool(schema.get("exclusiveMinimum")),
+        multiple_of=schema.get("multipleOf"),
+        max_length=schema.get("maxLength"),
+        min_length=schema.get("minLength"),
+        pattern=Pattern(pattern) if pattern else None,
+        max_items=schema.get("maxItems"),
+        min_items=schema.get("minItems"),
+        unique_items=bool(schema.get("uniqueItems")),
+        max_properties=schema.get("maxProperties"),
+        min_properties=schema.get("minProperties"),
+    )
+    return None if limits == ValueConstraints() else limits
+
+
+def _parse_rule(rule: Mapping[str, Any]) -> ValidationRule:
+    return ValidationRule(
+        rule=rule["rule"],
+        message=rule.get("message") or "",
+        message_expression=rule.get("messageExpression") or "",
+        reason=rule.get("reason") or "",
+        field_path=rule.get("fieldPath") or "",
+        optional_old_self=rule.get("optionalOldSelf"),
+    )
+
+
+def validate_defaults(root: SchemaNode, path: str) -> list[FieldError]:
+    """Return what every default of a schema at `path` violates, rules aside."""
+    return [
+        error
+        for node, current_path in _walk_nodes(root, path)
+        if node.default is not ABSENT
+        for error in _validate_default(node, f"{current_path}.default")
+    ]
+
+
+def validate_default_rules(node: SchemaNode, rules: RuleNode, path: str) -> list[FieldError]:
+    """Return the rules that defaults violate."""
+    errors = []
+    if node.default is not ABSENT:
+        found = validate_rules(rules, node.default, ABSENT)
+        errors += [replace(error, field=_join_path(f"{path}.default", error.field)) for error in found]
+    for name, child_node in rules.properties.items():
+        errors += validate_default_rules(node.properties[name], child_node, f"{path}.properties[{name}]")
+    if node.items is not None and rules.items is not None:
+        errors += validate_default_rules(node.items, rules.items, f"{path}.items")
+    if node.additional is not None and rules.additional is not None:
+        errors += validate_default_rules(node.additional, rules.additional, f"{path}.additionalProperties")
+    return errors
+
+
+def _walk_nodes(node: SchemaNode, path: str) -> Iterator[tuple[SchemaNode, str]]:
+    yield node, path
+    for name, child in node.properties.items():
+        yield from _walk_nodes(child, f"{path}.properties[{name}]")
+    if node.items is not None:
+        yield from _walk_nodes(node.items, f"{path}.items")
+    if node.additional is not None:
+        yield from _walk_nodes(node.additional, f"{path}.additionalProperties")
+
+
+def _validate_default(node: SchemaNode, path: str) -> list[FieldError]:
+    default = node.default
+    if not json_equal(_prune_copy(node, default), default):
+        return [invalid(path, default, "must not have unknown fields")]
+    errors = validate_value(node, default, None)
+    check_uniqueness(node, default, ABSENT, None, errors)
+    return [replace(error, field=_join_path(path, error.field)) for error in errors]
+
+
+def _prune_copy(node: SchemaNode, default: Any) -> Any:
+    pruned = copy.deepcopy(default)
+    prune_value(node, pruned)
+    return pruned
+
+
+def _join_path(path: str, field: str) -> str:
+    return path if field == NO_FIELD else f"{path}.{field}"
+
 
 _SKIPPED_DETAIL = (
     "some validation rules were not checked because the object was invalid; "
@@ -35,7 +187,7 @@ _SKIPPED_DETAIL = (
 class StructuralSchema:
     """A parsed `openAPIV3Schema`; immutable and safe to share; equal only to itself."""
 
-    root: Node
+    root: SchemaNode
     rules: RuleNode | None = None
 
     @classmethod
@@ -45,30 +197,30 @@ class StructuralSchema:
         Raises SchemaError that lists every fault when the schema is not structural. What was parsed lately is not parsed again.
         """
         content = orjson.dumps(openapi)
-        found = _parsed.get(content)
+        found = _schema_cache.get(content)
         if found is None:
             found = cls._parse(openapi, field)
-            for oldest in tuple(_parsed)[: 1 - _PARSED]:  # a copy: other threads parse, too
-                _parsed.pop(oldest, None)
-            _parsed[content] = found
+            for oldest in tuple(_schema_cache)[: 1 - _MAX_CACHED_SCHEMAS]:  # a copy: other threads parse, too
+                _schema_cache.pop(oldest, None)
+            _schema_cache[content] = found
         return found
 
     @classmethod
     def _parse(cls, openapi: Mapping[str, Any], field: str) -> StructuralSchema:
-        if faults := schema_faults(openapi, field):
-            raise SchemaError(faults)
+        if errors := validate_schema(openapi, field):
+            raise SchemaError(errors)
         root = parse_node(openapi)
-        if faults := default_faults(root, field):
-            raise SchemaError(faults)
+        if errors := validate_defaults(root, field):
+            raise SchemaError(errors)
         rules = compile_rules(root, field)
-        if rules is not None and (faults := default_rule_faults(root, rules, field)):
-            raise SchemaError(faults)
+        if rules is not None and (errors := validate_default_rules(root, rules, field)):
+            raise SchemaError(errors)
         return cls(root, rules)
 
     @property
-    def may_take_long(self) -> bool:
+    def is_expensive(self) -> bool:
         """Whether `validate` may have to wait for rules that are evaluated apart."""
-        return self.rules is not None and self.rules.may_take_long
+        return self.rules is not None and self.rules.is_expensive
 
     def default(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> None:
         """Fill in defaults in place, and drop nulls where the schema does not admit them.
@@ -84,45 +236,45 @@ class StructuralSchema:
         """
         return prune_object(self.root, obj, ABSENT if old is None else old)
 
-    def validate(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[Fault]:
+    def validate(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[FieldError]:
         """Return every fault of an object that is pruned and defaulted; empty when it is valid.
 
         With `old` the object is judged as an update: what did not change is not judged again (ratcheting), and rules
         see `oldSelf`. Neither object is changed.
         """
         previous = ABSENT if old is None else old
-        faults: list[Fault] = []
-        check(self.root, obj, previous, None, faults)
-        check_embedded(self.root, obj, previous, None, faults)
-        faults.extend(self._uniqueness_faults(obj, old))
+        errors: list[FieldError] = []
+        check_value(self.root, obj, previous, None, errors)
+        check_embedded(self.root, obj, previous, None, errors)
+        errors.extend(self._validate_uniqueness(obj, old))
         if self.rules is not None:
-            faults.extend(_rules_skipped(faults) or faults_of(self.rules, obj, previous))
-        return _distinct(faults)
+            errors.extend(_report_skipped_rules(errors) or validate_rules(self.rules, obj, previous))
+        return _deduplicate(errors)
 
-    def _uniqueness_faults(self, obj: dict[str, Any], old: dict[str, Any] | None) -> list[Fault]:
+    def _validate_uniqueness(self, obj: dict[str, Any], old: dict[str, Any] | None) -> list[FieldError]:
         """Duplicates count as an update's fault only when the stored object had none."""
-        faults: list[Fault] = []
-        check_uniqueness(self.root, obj, ABSENT if old is None else old, None, faults)
-        if faults and old is not None:
-            earlier: list[Fault] = []
-            check_uniqueness(self.root, old, ABSENT, None, earlier)
-            return [] if earlier else faults
-        return faults
+        errors: list[FieldError] = []
+        check_uniqueness(self.root, obj, ABSENT if old is None else old, None, errors)
+        if errors and old is not None:
+            previous: list[FieldError] = []
+            check_uniqueness(self.root, old, ABSENT, None, previous)
+            return [] if previous else errors
+        return errors
 
 
-_PARSED: Final = 64
-_parsed: Final[dict[bytes, StructuralSchema]] = {}
+_MAX_CACHED_SCHEMAS: Final = 64
+_schema_cache: Final[dict[bytes, StructuralSchema]] = {}
 """Who judges a definition parses its schema; who serves it then finds it here."""
 
 
-def _distinct(faults: list[Fault]) -> list[Fault]:
-    if len(faults) < 2:
-        return faults
-    return list({(fault.kind, fault.message): fault for fault in faults}.values())
+def _deduplicate(errors: list[FieldError]) -> list[FieldError]:
+    if len(errors) < 2:
+        return errors
+    return list({(error.kind, error.message): error for error in errors}.values())
 
 
-def _rules_skipped(faults: list[Fault]) -> list[Fault]:
+def _report_skipped_rules(errors: list[FieldError]) -> list[FieldError]:
     """Rules cannot trust the shape of an object with such faults; one more fault says that they were not asked."""
-    if any(fault.kind in BLOCKING for fault in faults):
-        return [Fault(FaultKind.INVALID, NO_FIELD, None, _SKIPPED_DETAIL)]
+    if any(error.kind in BLOCKING_ERROR_TYPES for error in errors):
+        return [FieldError(FieldErrorType.INVALID, NO_FIELD, None, _SKIPPED_DETAIL)]
     return []

@@ -2,26 +2,36 @@
 
 Owns every SQL statement. One transaction per batch, durable when `commit` returns (WAL, synchronous=FULL).
 Never decides what to write and never keeps objects in memory.
+
+The thread that makes changes durable: everything that queued up while it was busy goes into one transaction.
+
+Owns the database while it runs. Never assigns versions and never changes what readers see: it reports each batch
+back to the event loop.
 """
 
 from __future__ import annotations
 
+import asyncio
 import os
 import sqlite3
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from queue import Empty, SimpleQueue
+from threading import Thread
 
-from standalone.store.failure import DataDirUnusableError, DataDirVersionError, remedy_of
-from standalone.store.permissions import restrict_to_owner
+import structlog
+
+from standalone.store.data_dir import restrict_to_owner
+from standalone.store.errors import CommitError, DataDirUnusableError, DataDirVersionError, get_error_hint
 from standalone.store.record import Event, EventType, Key, Record, decode
 
 FORMAT_VERSION = 1
 FILE_NAME = "objects.sqlite"
 LOCK_TIMEOUT_S = 1.0  # this process alone uses the file; only a person with sqlite3 can be in the way
-JOURNAL_LIMIT_BYTES = 16 * 1024 * 1024  # what a large transaction leaves of its journal
+MAX_JOURNAL_BYTES = 16 * 1024 * 1024  # what a large transaction leaves of its journal
 APPLICATION_ID = 0x646E7361  # "dnsa": tells our files from any other SQLite file
 
 _SCHEMA = """
@@ -43,12 +53,12 @@ CREATE TABLE meta (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
 _ROW_COUNTS = (256, 64, 16, 4, 1)
 
 
-def _rows(statement: str, row: str, count: int, tail: str = "") -> str:
+def _build_insert(statement: str, row: str, count: int, tail: str = "") -> str:
     return f"{statement} VALUES {','.join([row] * count)}{tail}"
 
 
 _UPSERT = {
-    count: _rows(
+    count: _build_insert(
         "INSERT INTO objects (resource_group, plural, namespace, name, version)",
         "(?,?,?,?,?)",
         count,
@@ -62,7 +72,7 @@ _REMOVE = {
     for count in _ROW_COUNTS
 }
 _APPEND = {
-    count: _rows(
+    count: _build_insert(
         "INSERT INTO events (resource_group, plural, namespace, name, version, body, type, previous_version)",
         "(?,?,?,?,?,?,?,?)",
         count,
@@ -72,14 +82,14 @@ _APPEND = {
 
 
 @dataclass(frozen=True, slots=True)
-class Loaded:
+class StoredState:
     """What a store file holds: the last version ever committed, the present objects in no order, and the history.
 
     The history is complete above `horizon`.
     """
 
     version: int
-    horizon: int
+    compacted_version: int
     objects: list[Record]
     events: list[Event]
 
@@ -90,41 +100,41 @@ class Database:
     def __init__(self, connection: sqlite3.Connection, path: Path) -> None:
         self._connection = connection
         self._path = path
-        self._identity = _identity(path)
+        self._file_id = _get_file_id(path)
 
     @classmethod
     def open(cls, directory: Path) -> Database:
         """Open or create the file. Raises DataDirUnusableError or DataDirVersionError."""
         path = directory / FILE_NAME
-        _refuse_remains(path)
+        _check_not_damaged(path)
         try:
             if not path.exists():
-                _create(path)
+                _create_database(path)
             # SQLite creates its journals beside the symlink target, with the mode of the database file.
             restrict_to_owner(*(Path(f"{path.resolve()}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")))
             connection = sqlite3.connect(path, timeout=LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
             try:
-                _prepare(connection, path)
+                _configure_connection(connection, path)
             except BaseException:
                 connection.close()
                 raise
         except (sqlite3.Error, OSError, ValueError) as error:
-            raise _unusable(path, error) from error
+            raise _build_unusable_error(path, error) from error
         return cls(connection, path)
 
     def close(self) -> None:
         self._connection.close()
 
-    def load(self) -> Loaded:
+    def load(self) -> StoredState:
         """Everything that is stored. The history and the present share their records. Raises DataDirUnusableError."""
         try:
             return self._load()
         except (sqlite3.Error, ValueError, LookupError, TypeError, AttributeError) as error:
-            raise _unusable(self._path, error) from error
+            raise _build_unusable_error(self._path, error) from error
 
-    def _load(self) -> Loaded:
+    def _load(self) -> StoredState:
         current = {version for (version,) in self._connection.execute("SELECT version FROM objects")}
-        horizon = self._number("horizon")
+        compacted_version = self._read_meta("horizon")
         records: dict[int, Record] = {}
         events: list[Event] = []
         rows = self._connection.execute(
@@ -133,18 +143,20 @@ class Database:
         )
         for group, plural, namespace, name, version, body, event_type, previous_version in rows:
             record = records[version] = decode(Key(group, plural, namespace, name), version, body)
-            if version > horizon:
+            if version > compacted_version:
                 events.append(Event(EventType(event_type), record, records.get(previous_version)))
         if missing := current - records.keys():
             raise ValueError(f"{len(missing)} objects have lost what is in them")
-        return Loaded(self._number("version"), horizon, [records[version] for version in current], events)
+        return StoredState(
+            self._read_meta("version"), compacted_version, [records[version] for version in current], events
+        )
 
     def commit(self, events: Sequence[Event]) -> None:
         """Make all changes durable in one transaction, or none: then sqlite3.Error is raised.
 
         A file that was removed or replaced keeps nothing of what is written to it. No two changes of one batch concern the same key.
         """
-        if _identity(self._path) != self._identity:
+        if _get_file_id(self._path) != self._file_id:
             raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; bring it back or start anew")
         written = [event.record for event in events if event.type is not EventType.DELETED]
         removed = [event.record.key for event in events if event.type is EventType.DELETED]
@@ -156,17 +168,17 @@ class Database:
                 "UPDATE meta SET value = ? WHERE name = 'version'", (max(event.record.version for event in events),)
             )
 
-    def compact(self, horizon: int) -> None:
+    def compact(self, compacted_version: int) -> None:
         """Forget events up to `horizon`, but keep current objects and states that a later event names as previous.
 
         Raises sqlite3.Error when nothing could be forgotten.
         """
         with self._transaction() as connection:
-            connection.execute("UPDATE meta SET value = ? WHERE name = 'horizon'", (horizon,))
+            connection.execute("UPDATE meta SET value = ? WHERE name = 'horizon'", (compacted_version,))
             connection.execute(
                 "DELETE FROM events WHERE version <= ? AND version NOT IN (SELECT version FROM objects) AND version NOT IN "
                 "(SELECT previous_version FROM events WHERE version > ? AND previous_version IS NOT NULL)",
-                (horizon, horizon),
+                (compacted_version, compacted_version),
             )
 
     @contextmanager
@@ -190,11 +202,11 @@ class Database:
                 self._connection.execute(statements[count], values)
                 start += count
 
-    def _number(self, name: str) -> int:
-        return _number(self._connection, name)
+    def _read_meta(self, name: str) -> int:
+        return _read_meta(self._connection, name)
 
 
-def _identity(path: Path) -> tuple[int, int] | None:
+def _get_file_id(path: Path) -> tuple[int, int] | None:
     """Which file is at the path; None when there is none."""
     try:
         found = path.stat()
@@ -214,7 +226,7 @@ def _event_row(event: Event) -> tuple[object, ...]:
     )
 
 
-def _refuse_remains(path: Path) -> None:
+def _check_not_damaged(path: Path) -> None:
     """Refuse what is left of a store: a file without content, or a journal without its file, is not an empty store."""
     journal = path.with_name(f"{path.name}-wal")
     if path.is_symlink() and not path.exists():
@@ -222,12 +234,16 @@ def _refuse_remains(path: Path) -> None:
             f"{path} leads to {path.readlink()}, where nothing is; bring that back or remove the link"
         )
     if path.exists() and not path.stat().st_size:
-        raise DataDirUnusableError(f"{path} has lost its content: a store is never 0 bytes long; {_move_away(path)}")
+        raise DataDirUnusableError(
+            f"{path} has lost its content: a store is never 0 bytes long; {_recovery_hint(path)}"
+        )
     if not path.exists() and journal.exists() and journal.stat().st_size:
-        raise DataDirUnusableError(f"{path} is missing, but its journal {journal.name} is there; {_move_away(path)}")
+        raise DataDirUnusableError(
+            f"{path} is missing, but its journal {journal.name} is there; {_recovery_hint(path)}"
+        )
 
 
-def _create(path: Path) -> None:
+def _create_database(path: Path) -> None:
     """Make an empty store; the file gets its name when it is complete, so that a crash leaves none or all of it.
 
     It begins at the microseconds since 1970, and nobody writes as fast as those pass: a client which knew an earlier store in
@@ -235,8 +251,8 @@ def _create(path: Path) -> None:
     """
     first = max(1, time.time_ns() // 1_000)
     new = path.with_name(f"{path.name}.new")
-    for remains in (new, new.with_name(f"{new.name}-journal")):
-        remains.unlink(missing_ok=True)
+    for stale_file in (new, new.with_name(f"{new.name}-journal")):
+        stale_file.unlink(missing_ok=True)
     new.touch(mode=0o600, exist_ok=False)
     connection = sqlite3.connect(new, isolation_level=None)
     try:
@@ -255,19 +271,19 @@ def _create(path: Path) -> None:
         os.close(directory)
 
 
-def _prepare(connection: sqlite3.Connection, path: Path) -> None:
+def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:
     """Set the connection up, and check that the file is ours and of our format."""
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
-    connection.execute(f"PRAGMA journal_size_limit = {JOURNAL_LIMIT_BYTES}")
+    connection.execute(f"PRAGMA journal_size_limit = {MAX_JOURNAL_BYTES}")
     connection.execute("PRAGMA secure_delete = FAST")  # else compaction writes every forgotten page once more
     (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (tables,) = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
     if not application_id and not tables:
-        raise DataDirUnusableError(f"{path} has lost its content: a store has tables; {_move_away(path)}")
+        raise DataDirUnusableError(f"{path} has lost its content: a store has tables; {_recovery_hint(path)}")
     if application_id != APPLICATION_ID:
         raise DataDirUnusableError(f"{path} is an SQLite file of another program; choose another --data-dir")
-    found = _number(connection, "format")
+    found = _read_meta(connection, "format")
     if found != FORMAT_VERSION:
         raise DataDirVersionError(
             f"data directory {path.parent} has format {found}, this program reads format {FORMAT_VERSION}; "
@@ -275,24 +291,114 @@ def _prepare(connection: sqlite3.Connection, path: Path) -> None:
         )
 
 
-def _number(connection: sqlite3.Connection, name: str) -> int:
+def _read_meta(connection: sqlite3.Connection, name: str) -> int:
     row = connection.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
     if row is None:
         raise ValueError(f"its {name} is not noted")
     return int(row[0])
 
 
-def _unusable(path: Path, error: Exception) -> DataDirUnusableError:
+def _build_unusable_error(path: Path, error: Exception) -> DataDirUnusableError:
     """Tell a file that cannot be used now from one that is damaged, which no permission mends."""
-    remedy = remedy_of(error) or (
+    hint = get_error_hint(error) or (
         "make it readable and writable or choose another --data-dir"
         if isinstance(error, sqlite3.OperationalError | OSError)
-        else _move_away(path)
+        else _recovery_hint(path)
     )
-    return DataDirUnusableError(f"{path} cannot be opened as a store: {error}; {remedy}")
+    return DataDirUnusableError(f"{path} cannot be opened as a store: {error}; {hint}")
 
 
-def _move_away(path: Path) -> str:
+def _recovery_hint(path: Path) -> str:
     """What to do about a file that is no store any more. Its journal would be read into whatever takes its place."""
     names = f"{path.name}, {path.name}-wal and {path.name}-shm"
     return f"move {names} away, then put an undamaged copy in its place or apply the manifests again"
+
+
+log = structlog.get_logger()
+
+CommitCallback = Callable[[Sequence[Event], CommitError | None], None]
+
+MAX_BATCH = 1_000
+
+
+class Committer:
+    """Group commit. `settled` is called on the event loop, once per batch, in the order of submission."""
+
+    def __init__(self, database: Database, loop: asyncio.AbstractEventLoop, on_commit: CommitCallback) -> None:
+        self._database = database
+        self._loop = loop
+        self._on_commit = on_commit
+        self._queue: SimpleQueue[Event | int | None] = SimpleQueue()
+        self._failing = False
+        self._thread = Thread(target=self._run, name="store-committer", daemon=True)
+        self._thread.start()
+
+    def submit(self, event: Event) -> None:
+        """Queue a change; changes become durable in this order."""
+        self._queue.put(event)
+
+    def compact(self, compacted_version: int) -> None:
+        """Queue the removal of events up to `horizon`, after everything submitted so far."""
+        self._queue.put(compacted_version)
+
+    async def close(self) -> None:
+        """Commit what is queued and end the thread; the outcomes have been reported when this returns."""
+        self._queue.put(None)
+        await asyncio.to_thread(self._thread.join)
+        await asyncio.sleep(0)  # the last outcome was handed to the loop before the thread ended
+
+    def _run(self) -> None:
+        while True:
+            batch, compact_to = self._next_batch()
+            if batch:
+                self._commit(batch)
+            if isinstance(compact_to, int):
+                self._compact(compact_to)
+            elif not batch:
+                return
+
+    def _next_batch(self) -> tuple[list[Event], int | None]:
+        """Wait for work; return the changes that queued up and, when one ended the batch, a horizon to compact to."""
+        batch: list[Event] = []
+        item = self._queue.get()
+        while isinstance(item, Event):
+            batch.append(item)
+            if len(batch) == MAX_BATCH:
+                return batch, None
+            try:
+                item = self._queue.get_nowait()
+            except Empty:
+                return batch, None
+        if item is None and batch:
+            self._queue.put(None)
+        return batch, item
+
+    def _commit(self, batch: list[Event]) -> None:
+        failure = None
+        try:
+            self._database.commit(batch)
+        except Exception as error:  # noqa: BLE001 - the thread's edge: these writers are told, and the next may work
+            failure = CommitError.from_exception(error)
+            self._record_failure(failure, error)
+        else:
+            self._record_success()
+        self._loop.call_soon_threadsafe(self._on_commit, batch, failure)
+
+    def _record_failure(self, failure: CommitError, error: Exception) -> None:
+        """Log the first of a row only: clients try again and again."""
+        if not isinstance(error, sqlite3.Error):
+            log.error("commit failed", exc_info=error)
+        elif not self._failing:
+            log.error("commits fail; nothing is changed until they work again", error=str(failure))
+        self._failing = True
+
+    def _record_success(self) -> None:
+        if self._failing:
+            log.warning("commits work again")
+        self._failing = False
+
+    def _compact(self, compacted_version: int) -> None:
+        try:
+            self._database.compact(compacted_version)
+        except sqlite3.Error as error:
+            log.warning("compaction failed; the history on disk stays longer", error=str(error))

@@ -69,7 +69,7 @@ class Event:
         return len(self.record.body)
 
 
-def record_of(key: Key, version: int, obj: Mapping[str, Any], body: bytes) -> Record:
+def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) -> Record:
     """Read the facts a record carries out of a decoded object whose encoding is `body`."""
     metadata: Mapping[str, Any] = obj.get("metadata") or {}
     owners = metadata.get("ownerReferences") or ()
@@ -93,9 +93,9 @@ def encode_at(key: Key, version: int, obj: dict[str, Any]) -> Record:
     """
     obj["metadata"]["resourceVersion"] = str(version)
     body = bytes(memoryview(orjson.dumps(obj)))  # an exact copy: the encoder's own result keeps its spare room
-    return record_of(key, version, obj, body)
+    return build_record(key, version, obj, body)
 
 
 def decode(key: Key, version: int, body: bytes) -> Record:
     """Rebuild a record from what the disk holds."""
-    return record_of(key, version, orjson.loads(body), body)
+    return build_record(key, version, orjson.loads(body), body)

@@ -1,4 +1,12 @@
-"""The store: reads from memory, writes in one order, events to whoever listens.
+"""One asynchronous lock per key, kept only while somebody holds it or waits.
+
+Owns nothing else.
+
+The records of one kind in memory, by namespace and name.
+
+Owns lookup and listing order. Never knows versions or events.
+
+The store: reads from memory, writes in one order, events to whoever listens.
 
 Owns the order of changes, the locks that make read-modify-write correct, and the invariant that nothing is visible
 before it is durable. Used from one event loop only. Never judges an object.
@@ -7,24 +15,109 @@ before it is durable. Used from one event loop only. Never judges an object.
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_left, bisect_right, insort
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import structlog
 
-from standalone.store.committer import Committer
-from standalone.store.database import Database, Loaded
-from standalone.store.directory import DataDir
-from standalone.store.failure import CommitError, ObjectTooLargeError
-from standalone.store.limits import DEFAULT_LIMITS, Limits
-from standalone.store.lock import KeyLocks
+from standalone.store.data_dir import DataDir
+from standalone.store.database import Committer, Database, StoredState
+from standalone.store.errors import CommitError, ObjectTooLargeError
+from standalone.store.history import DEFAULT_LIMITS, EventHistory, StoreLimits, Subscription
 from standalone.store.record import Event, EventType, Key, Record, encode_at
-from standalone.store.subscription import Subscription
-from standalone.store.table import Table
-from standalone.store.window import Window
+
+
+class KeyLocks:
+    """Locks that come into being on first use and vanish with their last user."""
+
+    def __init__(self) -> None:
+        self._locks: dict[Key, tuple[asyncio.Lock, int]] = {}
+
+    @asynccontextmanager
+    async def acquire(self, key: Key) -> AsyncIterator[None]:
+        """Hold the key's lock for the duration of the block."""
+        lock, users = self._locks.get(key, (None, 0))
+        lock = lock or asyncio.Lock()
+        self._locks[key] = (lock, users + 1)
+        try:
+            async with lock:
+                yield
+        finally:
+            _, users = self._locks[key]
+            if users == 1:
+                del self._locks[key]
+            else:
+                self._locks[key] = (lock, users - 1)
+
+
+@dataclass(slots=True)
+class _Namespace:
+    """The records of one namespace by name."""
+
+    records: dict[str, Record] = field(default_factory=dict)
+    order: list[str] | None = None
+    """The sorted names, from the first listing on."""
+
+    def put(self, record: Record) -> None:
+        name = record.key.name
+        if self.order is not None and name not in self.records:
+            insort(self.order, name)
+        self.records[name] = record
+
+    def remove(self, name: str) -> None:
+        del self.records[name]
+        if self.order is not None:
+            del self.order[bisect_left(self.order, name)]
+
+    def list(self, after: str = "") -> list[Record]:
+        if self.order is None:
+            self.order = sorted(self.records)
+        names = self.order[bisect_right(self.order, after) :] if after else self.order
+        return [self.records[name] for name in names]
+
+
+class ResourceTable:
+    """A mapping from key to record that lists one namespace without walking the others."""
+
+    def __init__(self) -> None:
+        self._namespaces: dict[str, _Namespace] = {}
+
+    def __len__(self) -> int:
+        return sum(len(item.records) for item in self._namespaces.values())
+
+    def get(self, key: Key) -> Record | None:
+        namespace = self._namespaces.get(key.namespace)
+        return namespace.records.get(key.name) if namespace is not None else None
+
+    def has(self, namespace: str) -> bool:
+        """Whether the namespace holds any record."""
+        return namespace in self._namespaces
+
+    def put(self, record: Record) -> None:
+        self._namespaces.setdefault(record.key.namespace, _Namespace()).put(record)
+
+    def remove(self, key: Key) -> None:
+        namespace = self._namespaces[key.namespace]
+        namespace.remove(key.name)
+        if not namespace.records:
+            del self._namespaces[key.namespace]
+
+    def list(self, namespace: str, after: tuple[str, str] = ("", "")) -> list[Record]:
+        """One namespace or, for "", all of them, beyond the namespace and name `after`; sorted by namespace, then name."""
+        first, name = after
+        names = [namespace] if namespace in self._namespaces else [] if namespace else sorted(self._namespaces)
+        return [
+            record
+            for item in names
+            if item >= first
+            for record in self._namespaces[item].list(name if item == first else "")
+        ]
+
 
 log = structlog.get_logger()
 
@@ -34,35 +127,35 @@ Listener = Callable[[Event], None]
 class Store:
     """All objects of the API. Make one with `open`, end it with `close`."""
 
-    def __init__(self, directory: DataDir, database: Database, loaded: Loaded, limits: Limits) -> None:
+    def __init__(self, directory: DataDir, database: Database, loaded: StoredState, limits: StoreLimits) -> None:
         self.version = loaded.version
         """The version of the last change that readers can see."""
         self.writes: Counter[tuple[str, str]] = Counter()
         """Committed changes by (group, plural) since the start."""
         self._directory = directory
         self._database = database
-        self._window = Window(loaded.horizon, limits)
+        self._history = EventHistory(loaded.compacted_version, limits)
         self._limits = limits
-        self._tables: defaultdict[tuple[str, str], Table] = defaultdict(Table)
-        self._owned: defaultdict[str, set[Key]] = defaultdict(set)
+        self._tables: defaultdict[tuple[str, str], ResourceTable] = defaultdict(ResourceTable)
+        self._dependents: defaultdict[str, set[Key]] = defaultdict(set)
         self._locks = KeyLocks()
         self._listeners: list[Listener] = []
         self._subscriptions: defaultdict[tuple[str, str], list[Subscription]] = defaultdict(list)
-        self._waiting: dict[int, asyncio.Future[Record]] = {}
+        self._pending_commits: dict[int, asyncio.Future[Record]] = {}
         self._next_version = self.version + 1
         self._events_since_compaction = 0
         self._bytes_since_compaction = 0
         for record in loaded.objects:
             self._index(record)
         for event in loaded.events:
-            self._window.append(event)
-        self._committer = Committer(database, asyncio.get_running_loop(), self._settled)
+            self._history.append(event)
+        self._committer = Committer(database, asyncio.get_running_loop(), self._on_commit)
 
     @classmethod
     async def open(
         cls,
         path: Path,
-        limits: Limits = DEFAULT_LIMITS,
+        limits: StoreLimits = DEFAULT_LIMITS,
     ) -> Store:
         """Take the data directory and load every object. Raises a DataDirError with what to do about it."""
         with ExitStack() as on_failure:
@@ -98,28 +191,32 @@ class Store:
         self, group: str, plural: str, namespace: str, version: int, after: tuple[str, str] = ("", "")
     ) -> list[Record]:
         """The records as they were at `version`. Raises VersionTooOldError when the history does not reach back."""
-        then: dict[Key, Record | None] = {}
-        for event in self._window.back_to(version):
+        previous_records: dict[Key, Record | None] = {}
+        for event in self._history.reversed_since(version):
             key = event.record.key
             if (key.group, key.plural) == (group, plural) and key[2:] > after and namespace in ("", key.namespace):
-                then[key] = event.previous
-        records = [record for record in self.records(group, plural, namespace, after) if record.key not in then]
-        records += [record for _, record in sorted(then.items(), key=lambda entry: entry[0]) if record is not None]
+                previous_records[key] = event.previous
+        records = [
+            record for record in self.records(group, plural, namespace, after) if record.key not in previous_records
+        ]
+        records += [
+            record for _, record in sorted(previous_records.items(), key=lambda entry: entry[0]) if record is not None
+        ]
         records.sort(key=lambda record: record.key)  # two sorted runs, which are merged
         return records
 
-    def in_namespace(self, namespace: str) -> Iterator[Record]:
+    def list_namespace(self, namespace: str) -> Iterator[Record]:
         """Every record of one namespace, whatever its kind."""
         for table in self._tables.values():
             yield from table.list(namespace)
 
-    def is_empty(self, namespace: str) -> bool:
+    def is_namespace_empty(self, namespace: str) -> bool:
         """Whether nothing of any kind is in the namespace."""
         return not any(table.has(namespace) for table in self._tables.values())
 
-    def owned_by(self, uid: str) -> list[Record]:
+    def list_dependents(self, uid: str) -> list[Record]:
         """The records whose ownerReferences name `uid`."""
-        found = (self.get(key) for key in sorted(self._owned.get(uid, ())))
+        found = (self.get(key) for key in sorted(self._dependents.get(uid, ())))
         return [record for record in found if record is not None]
 
     def all(self) -> Iterator[Record]:
@@ -135,7 +232,7 @@ class Store:
     @asynccontextmanager
     async def locked(self, key: Key) -> AsyncIterator[Record | None]:
         """Hold the key from read to commit; yields what is stored now."""
-        async with self._locks.hold(key):
+        async with self._locks.acquire(key):
             yield self.get(key)
 
     async def put(self, key: Key, obj: dict[str, Any]) -> Record:
@@ -155,17 +252,17 @@ class Store:
         record = encode_at(key, self._next_version, last_state)
         return await self._submit(Event(EventType.DELETED, record, self.get(key)))
 
-    async def settled(self) -> None:
+    async def flush(self) -> None:
         """Wait until every change submitted before this call is visible or has failed."""
-        waiting = list(self._waiting.values())
-        if waiting:
-            await asyncio.wait(waiting)
+        pending = list(self._pending_commits.values())
+        if pending:
+            await asyncio.wait(pending)
 
     async def _submit(self, event: Event) -> Record:
         version = self._next_version
         self._next_version += 1
         future: asyncio.Future[Record] = asyncio.get_running_loop().create_future()
-        self._waiting[version] = future
+        self._pending_commits[version] = future
         self._committer.submit(event)
         try:
             return await asyncio.shield(future)
@@ -175,7 +272,7 @@ class Store:
 
     # Events
 
-    def listen(self, listener: Listener) -> None:
+    def add_listener(self, listener: Listener) -> None:
         """Call `listener` with every event of every kind, in order, at the moment it becomes visible. It must not block."""
         self._listeners.append(listener)
 
@@ -186,26 +283,26 @@ class Store:
 
         Raises VersionTooOldError.
         """
-        missed = [
+        backlog = [
             event
-            for event in self._window.since(after_version)
+            for event in self._history.since(after_version)
             if (event.record.key.group, event.record.key.plural) == (group, plural)
             and (not namespace or event.record.key.namespace == namespace)
         ]
         subscription = Subscription(namespace)
         self._subscriptions[group, plural].append(subscription)
-        return missed, subscription
+        return backlog, subscription
 
     def unsubscribe(self, group: str, plural: str, subscription: Subscription) -> None:
         subscription.close()
         self._subscriptions[group, plural].remove(subscription)
 
-    def _settled(self, batch: Sequence[Event], failure: CommitError | None) -> None:
+    def _on_commit(self, batch: Sequence[Event], failure: CommitError | None) -> None:
         """Make a durable batch visible in order, or fail all of it; then let its writers go on."""
         for event in batch:
             if failure is None:
                 self._apply(event)
-            waiter = self._waiting.pop(event.record.version)
+            waiter = self._pending_commits.pop(event.record.version)
             if waiter.cancelled():
                 continue
             if failure is None:
@@ -222,7 +319,7 @@ class Store:
         ):
             return
         self._events_since_compaction = self._bytes_since_compaction = 0
-        self._committer.compact(self._window.horizon)
+        self._committer.compact(self._history.compacted_version)
 
     def _apply(self, event: Event) -> None:
         key = event.record.key
@@ -234,12 +331,12 @@ class Store:
         self.writes[key.group, key.plural] += 1
         self._events_since_compaction += 1
         self._bytes_since_compaction += event.size_bytes
-        self._window.append(event)
-        self._announce(event)
+        self._history.append(event)
+        self._notify_listeners(event)
         for subscription in self._subscriptions.get((key.group, key.plural), ()):
             subscription.offer(event)
 
-    def _announce(self, event: Event) -> None:
+    def _notify_listeners(self, event: Event) -> None:
         for listener in self._listeners:
             try:
                 listener(event)
@@ -249,12 +346,12 @@ class Store:
     def _index(self, record: Record) -> None:
         self._tables[record.key.group, record.key.plural].put(record)
         for uid in record.owner_uids:
-            self._owned[uid].add(record.key)
+            self._dependents[uid].add(record.key)
 
     def _unindex(self, record: Record) -> None:
         self._tables[record.key.group, record.key.plural].remove(record.key)
         for uid in record.owner_uids:
-            owned = self._owned[uid]
+            owned = self._dependents[uid]
             owned.discard(record.key)
             if not owned:
-                del self._owned[uid]
+                del self._dependents[uid]

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from controllers.apps.registry import AppsConfig
-from controllers.ledger.registration import EnabledProvider
+from controllers.providers.shared.registration import EnabledProvider
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
 SERVER_SERVICE: Final = "dns-api-server"

@@ -1,4 +1,6 @@
-"""What an installation puts into the API before anything runs: definitions, Providers, its namespace, its name server's endpoint.
+"""The small zone that `--demo` seeds.
+
+What an installation puts into the API before anything runs: definitions, Providers, its namespace, its name server's endpoint.
 
 Owns the order: objects of a kind are applied once its definition is established. Applying again changes nothing.
 """
@@ -9,14 +11,51 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
-from controllers.api.group import ENDPOINT_SLICES, NAMESPACES
+from controllers.api.group import API_VERSION, ENDPOINT_SLICES, NAMESPACES
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
+from zonemodel.hosted_zone import GROUP as HOSTED
 
-DEFINITIONS: Final = ResourceRef(
+DEMO_NAMESPACE: Final = "default"
+DEMO_DOMAIN: Final = "demo.test"
+DEMO_PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}
+
+
+def demo_manifests() -> list[dict[str, Any]]:
+    """Return a ZoneClass, a Zone and three RecordSets under the reserved top-level domain of RFC 6761."""
+    zone_class = {
+        "provider": DEMO_PROVIDER,
+        "controllerName": f"{HOSTED}/controller",
+        "parameters": {"nameServers": [{"name": f"ns1.{DEMO_DOMAIN}", "addresses": ["127.0.0.1", "::1"]}]},
+    }
+    zone = {"domainName": DEMO_DOMAIN, "zoneClassRef": {"name": "demo"}, "provider": DEMO_PROVIDER}
+    return [
+        _build_manifest("ZoneClass", "demo", zone_class),
+        _build_manifest("Zone", "demo", zone),
+        _build_record_set("demo-www", "A", "www", {"a": {"addresses": ["192.0.2.10", "192.0.2.11"]}}),
+        _build_record_set("demo-apps", "AAAA", "*.apps", {"aaaa": {"addresses": ["2001:db8::10"]}}),
+        _build_record_set("demo-text", "TXT", "@", {"txt": {"values": ["served by dns-api"]}}),
+    ]
+
+
+def _build_record_set(name: str, rtype: str, owner: str, body: dict[str, Any]) -> dict[str, Any]:
+    spec = {"zoneRef": {"name": "demo"}, "provider": DEMO_PROVIDER, "type": rtype, "name": owner, "ttl": 60, **body}
+    return _build_manifest("RecordSet", name, spec)
+
+
+def _build_manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
+    return {
+        "apiVersion": API_VERSION,
+        "kind": kind,
+        "metadata": {"namespace": DEMO_NAMESPACE, "name": name},
+        "spec": spec,
+    }
+
+
+CRDS: Final = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
 )
 ESTABLISHED_POLL_S: Final = 0.02
@@ -28,18 +67,18 @@ async def install(client: Client) -> None:
     discovery = Discovery(client)
     rest = []
     for manifest in manifests():
-        if manifest["kind"] == DEFINITIONS.kind:
-            await client.apply(DEFINITIONS, dict(manifest), manager=FIELD_MANAGER, force=True)
+        if manifest["kind"] == CRDS.kind:
+            await client.apply(CRDS, dict(manifest), manager=FIELD_MANAGER, force=True)
         else:
             rest.append(manifest)
-    await _until_established(client)
+    await _wait_until_established(client)
     await _ensure_namespace(client)
     for manifest in rest:
-        ref = await discovery.resource_of(manifest["apiVersion"], manifest["kind"])
+        ref = await discovery.resolve_kind(manifest["apiVersion"], manifest["kind"])
         await client.apply(ref, dict(manifest), manager=FIELD_MANAGER, force=True)
 
 
-async def announce_server(client: Client, address: str, port: int) -> None:
+async def publish_server_endpoint(client: Client, address: str, port: int) -> None:
     """Publish this process's name server as the ready endpoint of the server Service, as a cluster would."""
     family = "IPv6" if ":" in address else "IPv4"
     endpoint = {
@@ -72,12 +111,12 @@ async def _ensure_namespace(client: Client) -> None:
     await client.apply(NAMESPACES, namespace, manager=FIELD_MANAGER, force=True)
 
 
-async def _until_established(client: Client) -> None:
+async def _wait_until_established(client: Client) -> None:
     async with asyncio.timeout(ESTABLISHED_TIMEOUT_S):
-        while not all(map(_is_established, (await client.list(DEFINITIONS)).items)):  # noqa: ASYNC110 - only the API knows
+        while not all(map(_is_established, (await client.list(CRDS)).items)):  # noqa: ASYNC110 - only the API knows
             await asyncio.sleep(ESTABLISHED_POLL_S)
 
 
 def _is_established(definition: Mapping[str, Any]) -> bool:
     conditions = definition.get("status", {}).get("conditions") or ()  # null at first, as kube-apiserver says it
-    return any(each["type"] == "Established" and each["status"] == "True" for each in conditions)
+    return any(item["type"] == "Established" and item["status"] == "True" for item in conditions)

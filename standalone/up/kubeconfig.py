@@ -8,9 +8,9 @@ from typing import Any, Final
 
 import yaml
 
-from standalone.store.permissions import write_private
+from standalone.store.data_dir import write_private
 
-NAME: Final = "dns-api"
+KUBECONFIG_CONTEXT: Final = "dns-api"
 
 
 def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token: str | None = None) -> None:
@@ -21,9 +21,11 @@ def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token
     content = {
         "apiVersion": "v1",
         "kind": "Config",
-        "clusters": [{"name": NAME, "cluster": cluster}],
-        "users": [{"name": NAME, "user": {"token": token} if token is not None else {}}],
-        "contexts": [{"name": NAME, "context": {"cluster": NAME, "user": NAME}}],
-        "current-context": NAME,
+        "clusters": [{"name": KUBECONFIG_CONTEXT, "cluster": cluster}],
+        "users": [{"name": KUBECONFIG_CONTEXT, "user": {"token": token} if token is not None else {}}],
+        "contexts": [
+            {"name": KUBECONFIG_CONTEXT, "context": {"cluster": KUBECONFIG_CONTEXT, "user": KUBECONFIG_CONTEXT}}
+        ],
+        "current-context": KUBECONFIG_CONTEXT,
     }
     write_private(path, yaml.safe_dump(content, sort_keys=False).encode())

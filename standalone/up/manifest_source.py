@@ -19,14 +19,14 @@ from kube.discovery import Discovery
 from kube.errors import KubeError
 from standalone.up.config import FIELD_MANAGER
 
-POLL_S: Final = 1.0
+POLL_INTERVAL_S: Final = 1.0
 SUFFIXES: Final = (".yaml", ".yml", ".json")
-FIRST: Final = ("CustomResourceDefinition", "Namespace", "Provider", "ZoneClass", "Zone")
+APPLY_ORDER: Final = ("CustomResourceDefinition", "Namespace", "Provider", "ZoneClass", "Zone")
 DEFAULT_NAMESPACE: Final = "default"
 
 
 @dataclass(frozen=True, slots=True)
-class Document:
+class ManifestDocument:
     """One manifest and where it stands."""
 
     path: Path
@@ -34,23 +34,23 @@ class Document:
     content: dict[str, Any]
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         return f"{self.path} (document {self.number})"
 
 
 @dataclass(frozen=True, slots=True)
-class Problem:
+class ApplyFailure:
     """A manifest that could not be applied, and why."""
 
-    place: str
+    location: str
     message: str
 
     def __str__(self) -> str:
-        return f"{self.place}: {self.message}"
+        return f"{self.location}: {self.message}"
 
 
-Stamp = tuple[int, int]
-Report = Callable[[int, Sequence[Problem]], None]
+FileVersion = tuple[int, int]
+ResultCallback = Callable[[int, Sequence[ApplyFailure]], None]
 
 
 class ManifestSource:
@@ -60,66 +60,68 @@ class ManifestSource:
         self._client = client
         self._discovery = Discovery(client)
         self._paths = paths
-        self._seen: dict[Path, Stamp] = {}
+        self._seen: dict[Path, FileVersion] = {}
 
-    async def apply_all(self) -> tuple[list[Document], list[Problem]]:
+    async def apply_all(self) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
         """Apply every manifest; returns those that were applied and the problems with the others."""
-        self._seen = self._stamps()
-        return await self._apply(list(self._seen))
+        self._seen = self._stat_files()
+        return await self._apply_files(list(self._seen))
 
-    async def follow(self, report: Report) -> None:
+    async def watch(self, report: ResultCallback) -> None:
         """Apply each file that changed or appeared since `apply_all`, until cancelled; `report` gets what came of it."""
         while True:
-            await asyncio.sleep(POLL_S)
-            now = await asyncio.to_thread(self._stamps)
-            changed = [path for path, stamp in now.items() if self._seen.get(path) != stamp]
-            self._seen = now
+            await asyncio.sleep(POLL_INTERVAL_S)
+            current = await asyncio.to_thread(self._stat_files)
+            changed = [path for path, version in current.items() if self._seen.get(path) != version]
+            self._seen = current
             if changed:
-                applied, problems = await self._apply(changed)
+                applied, problems = await self._apply_files(changed)
                 report(len(applied), problems)
 
-    def _stamps(self) -> dict[Path, Stamp]:
-        stamps = {}
-        for path in files_below(self._paths):
+    def _stat_files(self) -> dict[Path, FileVersion]:
+        versions = {}
+        for path in list_manifest_files(self._paths):
             try:
                 found = path.stat()
             except FileNotFoundError:
                 continue
-            stamps[path] = (found.st_mtime_ns, found.st_size)
-        return stamps
+            versions[path] = (found.st_mtime_ns, found.st_size)
+        return versions
 
-    async def _apply(self, paths: Sequence[Path]) -> tuple[list[Document], list[Problem]]:
-        documents: list[Document] = []
-        problems: list[Problem] = []
+    async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
+        documents: list[ManifestDocument] = []
+        problems: list[ApplyFailure] = []
         for path in paths:
             try:
-                documents += await asyncio.to_thread(read, path)
+                documents += await asyncio.to_thread(read_manifests, path)
             except ManifestError as error:
-                problems.append(Problem(str(path), str(error)))
-        applied, refused = await self.submit_all(documents)
-        return applied, problems + refused
+                problems.append(ApplyFailure(str(path), str(error)))
+        applied, rejected = await self.apply_documents(documents)
+        return applied, problems + rejected
 
-    async def submit_all(self, documents: Iterable[Document]) -> tuple[list[Document], list[Problem]]:
+    async def apply_documents(
+        self, documents: Iterable[ManifestDocument]
+    ) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
         """Apply manifests, those that others need first; returns what was applied and the problems with the others."""
-        applied: list[Document] = []
-        problems: list[Problem] = []
-        for document in sorted(documents, key=_rank):
-            problem = await self._submit(document)
+        applied: list[ManifestDocument] = []
+        problems: list[ApplyFailure] = []
+        for document in sorted(documents, key=_apply_priority):
+            problem = await self._apply_document(document)
             if problem is None:
                 applied.append(document)
             else:
                 problems.append(problem)
         return applied, problems
 
-    async def _submit(self, document: Document) -> Problem | None:
+    async def _apply_document(self, document: ManifestDocument) -> ApplyFailure | None:
         content = document.content
         try:
-            ref = await self._discovery.resource_of(content["apiVersion"], content["kind"])
+            ref = await self._discovery.resolve_kind(content["apiVersion"], content["kind"])
             if ref.namespaced:
                 content["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
             await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
         except KubeError as error:
-            return Problem(document.place, error.message)
+            return ApplyFailure(document.location, error.message)
         return None
 
 
@@ -127,7 +129,7 @@ class ManifestError(ValueError):
     """A file that holds no manifests; the message says what is wrong where."""
 
 
-def files_below(paths: Sequence[Path]) -> list[Path]:
+def list_manifest_files(paths: Sequence[Path]) -> list[Path]:
     """Return the manifest files that paths name: a file itself, a folder's YAML and JSON files, sorted, not deeper."""
     found: list[Path] = []
     for path in paths:
@@ -138,7 +140,7 @@ def files_below(paths: Sequence[Path]) -> list[Path]:
     return found
 
 
-def read(path: Path) -> list[Document]:
+def read_manifests(path: Path) -> list[ManifestDocument]:
     """Return the manifests of a file, those of a List one by one. Raises ManifestError."""
     try:
         text = path.read_text(encoding="utf-8")
@@ -154,19 +156,19 @@ def read(path: Path) -> list[Document]:
     except yaml.YAMLError as error:
         raise ManifestError(f"is not YAML: {error}") from error
     return [
-        Document(path, number, manifest)
+        ManifestDocument(path, number, manifest)
         for number, content in enumerate(contents, 1)
         if content is not None
-        for manifest in _manifests(content, number)
+        for manifest in _expand_document(content, number)
     ]
 
 
-def _manifests(content: Any, number: int) -> Iterator[dict[str, Any]]:
+def _expand_document(content: Any, number: int) -> Iterator[dict[str, Any]]:
     if not isinstance(content, dict):
         raise ManifestError(f"document {number} is a {type(content).__name__}, a manifest is a mapping")
     if content.get("kind") == "List" and isinstance(content.get("items"), list):
         for item in content["items"]:
-            yield from _manifests(item, number)
+            yield from _expand_document(item, number)
         return
     for field in ("apiVersion", "kind"):
         if not isinstance(content.get(field), str):
@@ -177,6 +179,6 @@ def _manifests(content: Any, number: int) -> Iterator[dict[str, Any]]:
     yield content
 
 
-def _rank(document: Document) -> int:
+def _apply_priority(document: ManifestDocument) -> int:
     kind = document.content["kind"]
-    return FIRST.index(kind) if kind in FIRST else len(FIRST)
+    return APPLY_ORDER.index(kind) if kind in APPLY_ORDER else len(APPLY_ORDER)

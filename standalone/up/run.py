@@ -1,4 +1,6 @@
-"""Starts and stops the parts of `dns-api up` in their order.
+"""Waits until what `dns-api up` tells people to try really works. Patience has an end: a claim may never be Programmed.
+
+Starts and stops the parts of `dns-api up` in their order.
 
 Owns that order and what is printed. Start: API server, definitions, admission, manager, name server, manifests. Stop: the reverse, the name
 server answering to the last.
@@ -8,33 +10,63 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import AsyncIterator, Coroutine, Iterable
+from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
+from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.manager import Manager, ManagerConfig
 from kube.client import Client
+from kube.errors import NotFound
+from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
 from server.config import Address, ServerConfig
 from server.transfer.config import TransferConfig
 from standalone.apiserver.server import ApiServer
-from standalone.store.permissions import restrict_to_owner
-from standalone.up.announcement import Announcement, example
+from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
-from standalone.up.demo import demo_manifests
-from standalone.up.install import announce_server, install
+from standalone.up.console import SampleQuery, UpConsole, find_sample_query
+from standalone.up.install import demo_manifests, install, publish_server_endpoint
 from standalone.up.kubeconfig import write_kubeconfig
-from standalone.up.manifest_source import Document, ManifestSource
-from standalone.up.readiness import until_served
+from standalone.up.manifest_source import ManifestDocument, ManifestSource
+
+READY_TIMEOUT_S: Final = 5.0
+READY_POLL_INTERVAL_S: Final = 0.05
+
+
+async def wait_until_programmed(client: Client, sample: SampleQuery) -> None:
+    """Wait until the example and its Zone are Programmed, or patience ends."""
+    try:
+        async with asyncio.timeout(READY_TIMEOUT_S):
+            for ref, key in ((RECORD_SETS, sample.record_set), (ZONES, sample.zone)):
+                while not await _is_programmed(client, ref, key):  # noqa: ASYNC110 - only the API knows
+                    await asyncio.sleep(READY_POLL_INTERVAL_S)
+    except TimeoutError:
+        return
+
+
+async def _is_programmed(client: Client, ref: ResourceRef, key: ObjectKey) -> bool:
+    try:
+        claim = await client.get(ref, name=key.name, namespace=key.namespace)
+    except NotFound:
+        return False
+    conditions: list[Mapping[str, Any]] = claim.get("status", {}).get("conditions", [])
+    return any(
+        item["type"] == "Programmed"
+        and item["status"] == "True"
+        and item.get("observedGeneration") == claim["metadata"]["generation"]
+        for item in conditions
+    )
+
 
 WEBHOOK_NAME: Final = "validate.dns.appthrust.io"
-LEASE_S: Final = 900.0
+LEASE_DURATION_S: Final = 900.0
 """Nobody else competes for the Lease of a data directory, and each renewal is a write to its disk."""
 
 
-async def up(config: UpConfig, announcement: Announcement) -> None:
+async def up(config: UpConfig, console: UpConsole) -> None:
     """Run until SIGINT or SIGTERM.
 
     Raises DataDirError or ListenError, with a message that says what to do, when a part cannot start; a first start then leaves no
@@ -44,39 +76,39 @@ async def up(config: UpConfig, announcement: Announcement) -> None:
     loop = asyncio.get_running_loop()
     for signum in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(signum, stop.set)
-    async with running(config, announcement):
+    async with run_components(config, console):
         await stop.wait()
-        announcement.stopping()
+        console.print_stopping()
 
 
 @asynccontextmanager
-async def running(config: UpConfig, announcement: Announcement) -> AsyncIterator[NameServer]:
+async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[NameServer]:
     """Have everything run for as long as the context is entered."""
     async with AsyncExitStack() as stack:
-        announcement.starting(f"API server on {config.data_dir}")
+        console.print_starting(f"API server on {config.data_dir}")
         api = await stack.enter_async_context(ApiServer(config.data_dir, *config.api))
-        known = config.kubeconfig.exists()
+        had_kubeconfig = config.kubeconfig.exists()
         write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.security.ca_pem, token=api.security.token)
-        unless_started = stack.enter_context(ExitStack())
-        if not known:
-            unless_started.callback(config.kubeconfig.unlink, missing_ok=True)
+        on_failure = stack.enter_context(ExitStack())
+        if not had_kubeconfig:
+            on_failure.callback(config.kubeconfig.unlink, missing_ok=True)
         client = await stack.enter_async_context(Client(api.access()))
         await install(client)
-        announcement.starting("manager")
+        console.print_starting("manager")
         await _start_manager(stack, client, api, config)
-        announcement.starting("name server")
+        console.print_starting("name server")
         name_server = await _start_name_server(stack, client, config)
         source = ManifestSource(client, config.manifests)
         applied, problems = await source.apply_all()
         if config.demo:
-            more, further = await source.submit_all(_demo())
-            applied, problems = applied + more, problems + further
-        shown = example(applied)
-        if shown is not None:
-            await until_served(client, shown)
-        announcement.started(api.url, name_server.addresses, config.kubeconfig, applied, problems, shown)
-        await stack.enter_async_context(_in_background(source.follow(announcement.applied_again)))
-        unless_started.pop_all()
+            demo_applied, demo_problems = await source.apply_documents(_build_demo_documents())
+            applied, problems = applied + demo_applied, problems + demo_problems
+        sample = find_sample_query(applied)
+        if sample is not None:
+            await wait_until_programmed(client, sample)
+        console.print_ready(api.url, name_server.addresses, config.kubeconfig, applied, problems, sample)
+        await stack.enter_async_context(_run_in_background(source.watch(console.print_reapplied)))
+        on_failure.pop_all()
         yield name_server
 
 
@@ -84,7 +116,7 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
     """Run the manager and let its admission judge every write from the moment its caches are complete."""
     # The data directory's lock keeps other processes out, so the name may stay: after a crash the Lease is ours at once.
     manager_config = ManagerConfig(
-        SERVER_NAME, SYSTEM_NAMESPACE, config.providers, apps=config.apps, lease_duration_s=LEASE_S
+        SERVER_NAME, SYSTEM_NAMESPACE, config.providers, apps=config.apps, lease_duration_s=LEASE_DURATION_S
     )
     manager = Manager(client, manager_config)
     serve_conversions(api, manager.conversion_apis)
@@ -93,15 +125,15 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
         api.register_admission(
             ref.group, ref.version, ref.plural, hook.subresource, hook.operations, hook.handler, name=WEBHOOK_NAME
         )
-    await stack.enter_async_context(_in_background(manager.run()))
+    await stack.enter_async_context(_run_in_background(manager.run()))
     await manager.synced.wait()
 
 
 def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> None:
     """Answer questions to the conversion APIs in this process, as an API server would have the manager's webhook server do."""
-    for each in conversions:
-        ref = each.conversion.resource
-        api.register_answered(ref.group, ref.version, ref.plural, ref.kind, each.schema(), each.answer)
+    for item in conversions:
+        ref = item.conversion.resource
+        api.register_virtual_resource(ref.group, ref.version, ref.plural, ref.kind, item.schema(), item.handle)
 
 
 async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpConfig) -> NameServer:
@@ -122,16 +154,16 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     await name_server.start()
     stack.push_async_callback(name_server.stop)
     address = name_server.addresses[0]
-    await announce_server(client, address.host, address.port)
+    await publish_server_endpoint(client, address.host, address.port)
     return name_server
 
 
-def _demo() -> list[Document]:
-    return [Document(Path("--demo"), number, manifest) for number, manifest in enumerate(demo_manifests(), 1)]
+def _build_demo_documents() -> list[ManifestDocument]:
+    return [ManifestDocument(Path("--demo"), number, manifest) for number, manifest in enumerate(demo_manifests(), 1)]
 
 
 @asynccontextmanager
-async def _in_background(work: Coroutine[Any, Any, None]) -> AsyncIterator[None]:
+async def _run_in_background(work: Coroutine[Any, Any, None]) -> AsyncIterator[None]:
     """Run `work` until the context is left; should it fail before, whoever stands in the context is cancelled."""
     async with asyncio.TaskGroup() as tasks:
         task = tasks.create_task(work)

@@ -10,31 +10,31 @@ from typing import Any
 
 from kube.client import Client
 from kube.config import connect
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
 EVENTS = ResourceRef("", "v1", "events", "Event")
 
 
 @dataclass(frozen=True, slots=True)
-class Api:
+class ApiClient:
     """One API server, one request at a time."""
 
     kubeconfig: Path
 
     def apply(self, ref: ResourceRef, manifest: dict[str, Any], *, manager: str = "test") -> None:
-        self._do(lambda client: client.apply(ref, manifest, manager=manager, force=True))
+        self._request(lambda client: client.apply(ref, manifest, manager=manager, force=True))
 
     def create(self, ref: ResourceRef, manifest: dict[str, Any]) -> None:
-        self._do(lambda client: client.create(ref, manifest))
+        self._request(lambda client: client.create(ref, manifest))
 
     def patch(self, ref: ResourceRef, namespace: str, name: str, patch: dict[str, Any]) -> None:
-        self._do(lambda client: client.patch_merge(ref, patch, namespace=namespace, name=name))
+        self._request(lambda client: client.patch_merge(ref, patch, namespace=namespace, name=name))
 
     def delete(self, ref: ResourceRef, namespace: str, name: str) -> None:
-        self._do(lambda client: client.delete(ref, namespace=namespace, name=name))
+        self._request(lambda client: client.delete(ref, namespace=namespace, name=name))
 
-    def _do(self, request: Callable[[Client], Awaitable[object]]) -> None:
+    def _request(self, request: Callable[[Client], Awaitable[object]]) -> None:
         async def send() -> None:
             async with connect(self.kubeconfig) as client:
                 await request(client)

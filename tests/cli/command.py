@@ -18,7 +18,7 @@ from typing import IO, Any
 import yaml
 from typer.testing import CliRunner
 
-from cli.main import build
+from cli.main import build_app
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 60.0
@@ -40,13 +40,13 @@ class Cli:
     environment: Mapping[str, str]
     namespace: str | None = None
 
-    def within(self, namespace: str) -> Cli:
+    def in_namespace(self, namespace: str) -> Cli:
         return replace(self, namespace=namespace)
 
     def run(self, *words: str, stdin: str | None = None) -> Result:
         """Run a command in this process."""
         arguments = self._arguments(words)
-        result = CliRunner().invoke(build(words[0]), arguments, input=stdin, env=dict(self.environment))
+        result = CliRunner().invoke(build_app(words[0]), arguments, input=stdin, env=dict(self.environment))
         if result.exception is not None and not isinstance(result.exception, SystemExit):
             raise result.exception
         return Result(result.exit_code, result.stdout, result.stderr)
@@ -69,9 +69,9 @@ class Cli:
         return yaml.safe_load(self.ok("get", *words, "-o", "yaml"))
 
     @contextmanager
-    def started(self, *words: str) -> Iterator[Process]:
+    def spawn(self, *words: str) -> Iterator[Process]:
         """Run a command as a process of its own."""
-        with started(*self._arguments(words), environment=self.environment) as process:
+        with spawn(*self._arguments(words), environment=self.environment) as process:
             yield process
 
     def _arguments(self, words: tuple[str, ...]) -> list[str]:
@@ -83,8 +83,8 @@ class Process:
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
-        self.stdout = Lines(process.stdout)
-        self.stderr = Lines(process.stderr)
+        self.stdout = LineReader(process.stdout)
+        self.stderr = LineReader(process.stderr)
 
     @property
     def pid(self) -> int:
@@ -97,7 +97,7 @@ class Process:
     def send_signal(self, number: int) -> None:
         self._process.send_signal(number)
 
-    def ended(self) -> int:
+    def wait(self) -> int:
         """Wait for the end and return the exit code."""
         code = self._process.wait(TIMEOUT_S)
         self.stdout.close()
@@ -112,10 +112,10 @@ class Process:
                 self._process.wait(TIMEOUT_S)
             except subprocess.TimeoutExpired:
                 self._process.kill()
-        self.ended()
+        self.wait()
 
 
-class Lines:
+class LineReader:
     """The lines of a pipe."""
 
     def __init__(self, pipe: IO[str] | None) -> None:
@@ -126,7 +126,7 @@ class Lines:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def until(self, text: str) -> str:
+    def read_until(self, text: str) -> str:
         """Return the next line that holds `text`; fails when none comes."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:
@@ -140,7 +140,7 @@ class Lines:
             if text in line:
                 return line
 
-    def rest(self) -> str:
+    def read_all(self) -> str:
         """Return everything that was printed, once the process has ended."""
         self.close()
         while not self._lines.empty():
@@ -158,13 +158,13 @@ class Lines:
         self._lines.put(None)
 
 
-def interruptible() -> None:
+def restore_sigint() -> None:
     """Have Ctrl-C mean something, even where a shell started the tests in the background: then nobody heeds SIGINT."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
 @contextmanager
-def started(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
+def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
     """Run a command as a process of its own, which ends with the context."""
     own = {name: value for name, value in os.environ.items() if name not in ("KUBECONFIG", "HOME")}
     process = Process(
@@ -175,7 +175,7 @@ def started(*words: str, environment: Mapping[str, str], folder: Path = ROOT) ->
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-            preexec_fn=interruptible,
+            preexec_fn=restore_sigint,
         )
     )
     try:
@@ -184,8 +184,8 @@ def started(*words: str, environment: Mapping[str, str], folder: Path = ROOT) ->
         process.stop()
 
 
-def finished(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Result:
+def run_process(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Result:
     """Run a command as a process of its own to its end."""
-    with started(*words, environment=environment, folder=folder) as process:
-        code = process.ended()
-        return Result(code, process.stdout.rest(), process.stderr.rest())
+    with spawn(*words, environment=environment, folder=folder) as process:
+        code = process.wait()
+        return Result(code, process.stdout.read_all(), process.stderr.read_all())

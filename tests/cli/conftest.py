@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.api import Api
-from tests.cli.command import Cli, Process, started
-from tests.cli.manifest import text, zone, zone_class
+from tests.cli.api import ApiClient
+from tests.cli.command import Cli, Process, spawn
+from tests.cli.manifest import to_yaml, zone, zone_class
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,19 +34,19 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
     data_dir = tmp_path_factory.mktemp("up") / "data"
     words = ["up", "--data-dir", str(data_dir), "--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
-    with started(*words, environment={"HOME": str(home)}) as process:
-        address = re.search(r"DNS +([\d.]+):(\d+)", process.stdout.until("  DNS "))
+    with spawn(*words, environment={"HOME": str(home)}) as process:
+        address = re.search(r"DNS +([\d.]+):(\d+)", process.stdout.read_until("  DNS "))
         assert address is not None
-        process.stdout.until("Stop with Ctrl-C")
+        process.stdout.read_until("Stop with Ctrl-C")
         yield Up(process, data_dir / "kubeconfig", (address[1], int(address[2])))
         process.stop()
-        assert "Traceback" not in process.stderr.rest()
+        assert "Traceback" not in process.stderr.read_all()
 
 
 @pytest.fixture
-def api(up: Up) -> Api:
+def api(up: Up) -> ApiClient:
     """The running API, for what only another client can do."""
-    return Api(up.kubeconfig)
+    return ApiClient(up.kubeconfig)
 
 
 @pytest.fixture
@@ -59,14 +59,16 @@ def everywhere(up: Up, home: Path) -> Cli:
 def namespace(everywhere: Cli) -> str:
     """A fresh namespace."""
     name = f"test-{secrets.token_hex(4)}"
-    everywhere.ok("apply", "-f", "-", stdin=text({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
+    everywhere.ok(
+        "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    )
     return name
 
 
 @pytest.fixture
 def cli(everywhere: Cli, namespace: str) -> Cli:
     """The command in the fresh namespace."""
-    return everywhere.within(namespace)
+    return everywhere.in_namespace(namespace)
 
 
 @pytest.fixture
@@ -78,6 +80,6 @@ def domain(namespace: str) -> str:
 @pytest.fixture
 def served_zone(cli: Cli, domain: str) -> str:
     """The domain, with its ZoneClass `class` and Zone `zone` Programmed."""
-    cli.ok("apply", "-f", "-", stdin=text(zone_class(), zone(domain)))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class(), zone(domain)))
     cli.ok("wait", "zone/zone")
     return domain

@@ -49,5 +49,5 @@ def config_map(name: str, data: dict[str, Any] | None = None, **metadata: Any) -
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}, "data": data or {}}
 
 
-def text(*manifests: dict[str, Any]) -> str:
+def to_yaml(*manifests: dict[str, Any]) -> str:
     return yaml.safe_dump_all(manifests, sort_keys=False)

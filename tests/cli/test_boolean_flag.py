@@ -7,11 +7,11 @@ import typer.main
 from typer.core import TyperCommand, TyperOption
 from typer.testing import CliRunner
 
-from cli.main import build
+from cli.main import build_app
 
 
 def manager() -> TyperCommand:
-    command = typer.main.get_command(build("manager"))
+    command = typer.main.get_command(build_app("manager"))
     found = command.commands["manager"]  # type: ignore[attr-defined] # the group of typer that has commands is not public
     assert isinstance(found, TyperCommand)
     return found
@@ -68,6 +68,6 @@ def test_an_explicit_value_wins_over_the_environment(monkeypatch: pytest.MonkeyP
     ],
 )
 def test_any_other_value_is_refused(word: str, told: str) -> None:
-    result = CliRunner().invoke(build("manager"), ["manager", word])
+    result = CliRunner().invoke(build_app("manager"), ["manager", word])
     assert result.exit_code == 2
     assert told in " ".join(result.output.split())

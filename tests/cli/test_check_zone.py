@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from cli.main import build
+from cli.main import build_app
 
 GOOD = """\
 $ORIGIN shop.test.
@@ -27,7 +27,7 @@ def file(tmp_path: Path) -> Path:
 
 
 def check(*words: str) -> tuple[int, list[str]]:
-    result = CliRunner().invoke(build("check-zone"), ["check-zone", *words])
+    result = CliRunner().invoke(build_app("check-zone"), ["check-zone", *words])
     return result.exit_code, result.stdout.splitlines()
 
 

@@ -6,7 +6,7 @@ import pytest
 import typer
 from typer.main import get_command
 
-from cli.main import COMMANDS, build, main
+from cli.main import COMMANDS, build_app, main
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -21,7 +21,7 @@ def test_no_option_is_told_in_python(name: str, capsys: pytest.CaptureFixture[st
 
 
 def _commands_below(name: str) -> list[str]:
-    group = get_command(build(name))
+    group = get_command(build_app(name))
     command = group.get_command(typer.Context(group), name)  # type: ignore[attr-defined]  # no public name has the type of a group
     return [*getattr(command, "commands", ())]
 

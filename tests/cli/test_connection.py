@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 import yaml
 
-from cli.api.kubeconfig import find_files, read
+from cli.api.kubeconfig import find_files, read_context
 from kube.errors import ConfigError
-from tests.cli.command import ROOT, Cli, finished
+from tests.cli.command import ROOT, Cli, run_process
 from tests.cli.conftest import Up
 
 LEFT_OUT = {
@@ -65,7 +65,7 @@ def test_the_first_configuration_there_is_counts(tmp_path: Path) -> None:
     for environment in (environ, pod):
         found = find_files(None, environment, folder)
         assert found is not None
-        assert (found.paths, found.of_up) == ((of_up,), True)
+        assert (found.paths, found.is_standalone) == ((of_up,), True)
     named = kubeconfig(tmp_path / "named")
     listed = {**pod, "KUBECONFIG": f"{tmp_path / 'absent'}:{named}"}
     assert find_files(None, listed, folder).paths == (named,)  # type: ignore[union-attr]  # it is there
@@ -91,7 +91,7 @@ def test_a_file_that_was_named_must_exist(tmp_path: Path) -> None:
 async def test_a_plain_file_is_read_here(tmp_path: Path) -> None:
     files = find_files(kubeconfig(tmp_path / "k", users=[{"name": "u", "user": {"token": "t"}}]), {}, tmp_path)
     assert files is not None
-    view = read(files, None)
+    view = read_context(files, None)
     assert (view.server, view.namespace) == ("http://127.0.0.1:1", "team")
     assert view.access is not None
     assert await view.access.authorization() == "Bearer t"
@@ -103,7 +103,7 @@ async def test_a_plain_file_is_read_here(tmp_path: Path) -> None:
 def test_credentials_that_are_not_plain_are_left_to_the_library(tmp_path: Path, user: dict[str, Any]) -> None:
     files = find_files(kubeconfig(tmp_path / "k", users=[{"name": "u", "user": user}]), {}, tmp_path)
     assert files is not None
-    assert read(files, None).access is None
+    assert read_context(files, None).access is None
 
 
 def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
@@ -114,10 +114,10 @@ def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
     )
     files = find_files(None, {"KUBECONFIG": f"{one}:{two}"}, tmp_path)
     assert files is not None
-    assert read(files, None).server == "http://one"
-    assert (read(files, "there").server, read(files, "there").namespace) == ("http://d", "default")
+    assert read_context(files, None).server == "http://one"
+    assert (read_context(files, "there").server, read_context(files, "there").namespace) == ("http://d", "default")
     with pytest.raises(ConfigError, match="contexts: found no 'nowhere', there are: here, there"):
-        read(files, "nowhere")
+        read_context(files, "nowhere")
 
 
 @pytest.mark.parametrize(
@@ -174,7 +174,7 @@ def test_an_api_that_does_not_answer_is_told_once(
 
 def test_the_api_of_an_up_that_has_ended_is_told(tmp_path: Path, home: Path, unused_url: str) -> None:
     kubeconfig(tmp_path / ".dns-api/kubeconfig", unused_url)
-    result = finished("get", "zones", environment={"HOME": str(home)}, folder=tmp_path)
+    result = run_process("get", "zones", environment={"HOME": str(home)}, folder=tmp_path)
     assert result.code == 1
     assert f"no answer from the API {unused_url} (.dns-api/kubeconfig of `dns-api up`)" in result.stderr
     assert "start it with `dns-api up`" in result.stderr
@@ -184,7 +184,7 @@ def test_the_api_of_an_up_that_has_ended_is_told(tmp_path: Path, home: Path, unu
 def test_an_up_in_this_folder_is_found(up: Up, tmp_path: Path, home: Path) -> None:
     (tmp_path / ".dns-api").mkdir()
     (tmp_path / ".dns-api/kubeconfig").write_bytes(up.kubeconfig.read_bytes())
-    result = finished("get", "ns", "default", environment={"HOME": str(home)}, folder=tmp_path)
+    result = run_process("get", "ns", "default", environment={"HOME": str(home)}, folder=tmp_path)
     assert (result.code, result.stderr) == (0, "")
     assert "default" in result.stdout
 
@@ -196,7 +196,7 @@ def test_the_namespace_of_the_context_counts(up: Up, cli: Cli, namespace: str, t
     path.write_text(yaml.safe_dump(content), encoding="utf-8")
     within = Cli({"KUBECONFIG": str(path)})
     assert within.run("get", "zones").stderr == f"no zones found in namespace {namespace}\n"
-    assert within.within("other").run("get", "zones").stderr == "no zones found in namespace other\n"
+    assert within.in_namespace("other").run("get", "zones").stderr == "no zones found in namespace other\n"
 
 
 def test_a_configuration_for_the_library_works_too(up: Up, tmp_path: Path) -> None:

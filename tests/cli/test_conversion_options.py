@@ -6,13 +6,13 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from cli.run.provider_options import Providers, with_manager_options, with_up_options
+from cli.run.manager_options import ProviderFactory, with_manager_options, with_up_options
 
 
 def served(*words: str, up: bool = False, environment: dict[str, str] | None = None) -> set[str]:
     """Return the groups of the conversion APIs that a command would serve."""
 
-    def command(providers: Providers) -> None:
+    def command(providers: ProviderFactory) -> None:
         """Run."""
         for each in providers("system"):
             if each.endpoint is not None:

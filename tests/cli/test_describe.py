@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from tests.cli.api import EVENTS, Api
+from tests.cli.api import EVENTS, ApiClient
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, text, zone
+from tests.cli.manifest import config_map, record_set, to_yaml, zone
 
 
 def section(description: str, title: str) -> list[str]:
@@ -18,8 +18,8 @@ def section(description: str, title: str) -> list[str]:
 
 
 def test_a_zone_is_described(cli: Cli, namespace: str, served_zone: str) -> None:
-    with cli.started("events", "-w", "--for", "zone/zone") as process:
-        process.stdout.until("Programmed")
+    with cli.spawn("events", "-w", "--for", "zone/zone") as process:
+        process.stdout.read_until("Programmed")
     described = cli.ok("describe", "zone", "zone")
     assert described.startswith("zone.dns.appthrust.io/zone\n")
     identity = described.split("\n\n", 1)[0]
@@ -37,9 +37,9 @@ def test_a_zone_is_described(cli: Cli, namespace: str, served_zone: str) -> None
 
 
 def test_a_zone_tells_which_of_its_record_sets_are_not_as_declared(cli: Cli, namespace: str, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
-    cli.ok("apply", "-f", "-", stdin=text(record_set("mine", owner="www")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("mine", owner="www")))
     cli.ok("wait", "rrset/mine", "--for=condition=Accepted=False")
     count, mine = section(cli.ok("describe", "zone", "zone"), "Record sets")
     assert count == "2 record sets: 1 as declared, 1 not"
@@ -48,19 +48,19 @@ def test_a_zone_tells_which_of_its_record_sets_are_not_as_declared(cli: Cli, nam
 
 def test_the_copy_that_kubectl_keeps_is_no_annotation_to_read(cli: Cli) -> None:
     kept = {"kubectl.kubernetes.io/last-applied-configuration": "{}", "team": "a"}
-    cli.ok("apply", "-f", "-", stdin=text(config_map("x", annotations=kept)))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("x", annotations=kept)))
     assert re.search(r"Annotations +team=a\n", cli.ok("describe", "cm/x"))
 
 
 def test_what_an_object_waits_for_is_told(cli: Cli, domain: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(zone(domain, zone_class="absent")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain, zone_class="absent")))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
     (waits,) = section(cli.ok("describe", "zone/zone"), "Waits for")
     assert waits.startswith("Accepted is Unknown (ZoneClassNotResolved): ")
 
 
 def test_what_holds_a_deleted_object_is_told(cli: Cli, namespace: str, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     cli.fails("delete", "zone/zone", "--timeout=1s")
     described = cli.ok("describe", "zone/zone")
@@ -71,7 +71,7 @@ def test_what_holds_a_deleted_object_is_told(cli: Cli, namespace: str, served_zo
 
 
 def test_several_objects_and_absent_ones(cli: Cli, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("a"), record_set("b")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
     result = cli.run("describe", "rrset", "a", "nobody", "b")
     assert (result.code, result.stderr) == (1, 'error: recordsets.dns.appthrust.io "nobody" not found\n')
     assert re.findall(r"^recordset\S+$", result.stdout, re.MULTILINE) == [
@@ -88,15 +88,15 @@ def test_a_secret_stays_one(cli: Cli) -> None:
         "metadata": {"name": "login"},
         "stringData": {"password": "hunter2"},
     }
-    cli.ok("apply", "-f", "-", stdin=text(secret))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(secret))
     described = cli.ok("describe", "secret", "login")
     assert section(described, "Spec") == ["data.password   hidden"]
     assert "aHVudGVyMg" not in described
     assert "hunter2" not in described
 
 
-def test_events_are_listed_the_latest_last(cli: Cli, api: Api, namespace: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(config_map("one"), config_map("two")))
+def test_events_are_listed_the_latest_last(cli: Cli, api: ApiClient, namespace: str) -> None:
+    cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("one"), config_map("two")))
     for name, about, last in (("b", "two", "02"), ("a", "one", "03"), ("c", "one", "01")):
         api.create(EVENTS, event(namespace, name, about, f"2026-01-01T00:00:{last}Z"))
     head, *rows = cli.ok("events").splitlines()
@@ -109,7 +109,7 @@ def test_events_are_listed_the_latest_last(cli: Cli, api: Api, namespace: str) -
     assert [row.split()[-1] for row in about_one] == ["c", "a"]
 
 
-def test_events_of_all_namespaces_tell_theirs(everywhere: Cli, api: Api, namespace: str) -> None:
+def test_events_of_all_namespaces_tell_theirs(everywhere: Cli, api: ApiClient, namespace: str) -> None:
     api.create(EVENTS, event(namespace, "a", "one", "2026-01-01T00:00:00Z"))
     head, *rows = everywhere.ok("events", "-A").splitlines()
     assert head.startswith("NAMESPACE ")
@@ -117,10 +117,10 @@ def test_events_of_all_namespaces_tell_theirs(everywhere: Cli, api: Api, namespa
 
 
 def test_new_events_are_followed(cli: Cli, served_zone: str) -> None:
-    with cli.started("events", "-w") as process:
-        process.stdout.until("zone/zone")
-        cli.ok("apply", "-f", "-", stdin=text(record_set("www")))
-        assert "Normal" in process.stdout.until("recordset/www")
+    with cli.spawn("events", "-w") as process:
+        process.stdout.read_until("zone/zone")
+        cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
+        assert "Normal" in process.stdout.read_until("recordset/www")
 
 
 @pytest.mark.parametrize(

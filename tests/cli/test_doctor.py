@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from cli.doctor.installation import examine_lease
+from cli.doctor.installation import check_lease
 from kube.config import connect
-from kube.lease import LEASES
-from kube.timestamp import micro_time_text
+from kube.leader_election import LEASES
+from kube.timestamp import format_micro_time
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
-from tests.cli.manifest import text, zone, zone_class
-from tests.product.patience import until
+from tests.cli.manifest import to_yaml, zone, zone_class
+from tests.product.polling import poll_until
 
 
 def examined(cli: Cli) -> dict[str, Any]:
@@ -42,10 +42,10 @@ def test_a_sound_installation_is_found_sound(everywhere: Cli, served_zone: str) 
 def test_what_waits_is_told_with_its_reason_and_what_to_do(
     cli: Cli, everywhere: Cli, namespace: str, domain: str
 ) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(zone_class(), zone(domain, zone_class="absent")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class(), zone(domain, zone_class="absent")))
     subject = f"zones/{namespace}/zone"
     try:
-        until(lambda: "ZoneClassNotResolved" in found(examined(everywhere), "objects")[subject][1], "the reason")
+        poll_until(lambda: "ZoneClassNotResolved" in found(examined(everywhere), "objects")[subject][1], "the reason")
         reply = everywhere.run("doctor")
         assert reply.code == 1
         report = examined(everywhere)
@@ -63,14 +63,14 @@ def test_what_waits_is_told_with_its_reason_and_what_to_do(
     [(15, 50, "first leads"), (15, 70, "has not renewed"), (300, 280, "first leads"), (300, 350, "has not renewed")],
 )
 async def test_a_lease_that_has_run_out_is_told(up: Up, namespace: str, duration_s: int, age_s: int, told: str) -> None:
-    renewed = micro_time_text(datetime.now(UTC) - timedelta(seconds=age_s))
+    renewed = format_micro_time(datetime.now(UTC) - timedelta(seconds=age_s))
     spec = {"holderIdentity": "first", "leaseDurationSeconds": duration_s, "renewTime": renewed}
     metadata = {"namespace": namespace, "name": "dns-api-manager"}
     async with connect(up.kubeconfig, field_manager="test") as client:
         await client.create(
             LEASES, {"apiVersion": LEASES.api_version, "kind": LEASES.kind, "metadata": metadata, "spec": spec}
         )
-        assert told in (await examine_lease(client, namespace)).message
+        assert told in (await check_lease(client, namespace)).message
 
 
 def test_without_an_api_the_command_says_so(home: Path, up: Up) -> None:

@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from cli.doctor.finding import Finding, Result
-from cli.doctor.webhook import examine_webhook, judge_configuration
+from cli.doctor.finding import CheckResult, Finding
+from cli.doctor.installation import check_webhook, check_webhook_configuration
 from kube.client import Client
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.helm.chart import one, only, render
-from tests.helm.place import NAMESPACE
-from tests.kube.fake_api import FakeApi, refuse
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.helm.chart import find_object, only_providers, render
+from tests.helm.paths import NAMESPACE
+from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.fake_api_fixtures import api, client
 
 __all__ = ["api", "client"]
@@ -27,7 +27,7 @@ SLICES = "/apis/discovery.k8s.io/v1/endpointslices"
 SECRETS = "/api/v1/secrets"
 DEPLOYMENTS = "/apis/apps/v1/deployments"
 NOW = datetime.now(UTC)
-AUTHORITY = Authority()
+AUTHORITY = CertificateAuthority()
 Object = dict[str, Any]
 
 
@@ -37,8 +37,8 @@ def text(pem: bytes) -> str:
 
 def configuration(bundle: str | None = None) -> Object:
     """The rendered configuration as cert-manager leaves it."""
-    rendered = render(*only("hosted"), "commonLabels.copy=x")
-    found = one([*map(_copy, rendered)], "ValidatingWebhookConfiguration", "dns-api")
+    rendered = render(*only_providers("hosted"), "commonLabels.copy=x")
+    found = find_object([*map(_copy, rendered)], "ValidatingWebhookConfiguration", "dns-api")
     for each in found["webhooks"]:
         each["clientConfig"]["caBundle"] = text(AUTHORITY.pem) if bundle is None else bundle
     return found
@@ -62,7 +62,9 @@ def endpoints(*ready: bool) -> Object:
 
 
 def api_service(status: str, message: str) -> Object:
-    service = one(map(_copy, render(*only("hosted"))), "APIService", "v1alpha1.endpoint.hosted.dns.appthrust.io")
+    service = find_object(
+        map(_copy, render(*only_providers("hosted"))), "APIService", "v1alpha1.endpoint.hosted.dns.appthrust.io"
+    )
     return {**service, "status": {"conditions": [{"type": "Available", "status": status, "message": message}]}}
 
 
@@ -70,19 +72,21 @@ def serving(name: str, certificate: bytes) -> Object:
     return {"metadata": {"namespace": NAMESPACE, "name": name}, "data": {"tls.crt": text(certificate)}}
 
 
-async def examined(client: Client) -> dict[str, tuple[Result, str]]:
-    return {each.subject: (each.result, each.message) async for each in examine_webhook(client, NAMESPACE)}
+async def examined(client: Client) -> dict[str, tuple[CheckResult, str]]:
+    return {each.subject: (each.result, each.message) async for each in check_webhook(client, NAMESPACE)}
 
 
 def judged(bundle: str | None, now: datetime = NOW) -> list[Finding]:
-    return list(judge_configuration(configuration(bundle), now))
+    return list(check_webhook_configuration(configuration(bundle), now))
 
 
 async def test_a_sound_way_is_found_sound(
     api: FakeApi, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("cli.doctor.webhook.SOON", timedelta(hours=1))  # certificates of tests are for a day
-    AUTHORITY.write(ServingPair(tmp_path), 2, "dns-api-webhook-service.dns-api-system.svc")
+    monkeypatch.setattr(
+        "cli.doctor.installation.EXPIRY_WARNING", timedelta(hours=1)
+    )  # certificates of tests are for a day
+    AUTHORITY.write(KeyPairFiles(tmp_path), 2, "dns-api-webhook-service.dns-api-system.svc")
     certificate = (tmp_path / "tls.crt").read_bytes()
     end = x509.load_pem_x509_certificate(certificate).not_valid_after_utc
     api.put(CONFIGURATIONS, configuration())
@@ -91,7 +95,7 @@ async def test_a_sound_way_is_found_sound(
     api.put(API_SERVICES, api_service("True", "all checks passed"))
     api.put(API_SERVICES, {"metadata": {"name": "v1.apps"}, "spec": {"group": "apps"}})
     found = await examined(client)
-    assert {result for result, _ in found.values()} == {Result.OK}
+    assert {result for result, _ in found.values()} == {CheckResult.OK}
     assert {subject: message for subject, (_, message) in found.items()} == {
         "dns-api": f"{len(configuration()['webhooks'])} webhooks, of an authority that is trusted",
         f"{NAMESPACE}/dns-api-webhook-service": "2 managers ready to answer",
@@ -107,9 +111,9 @@ async def test_managers_that_nobody_reaches_and_questions_that_are_not_passed_on
     api.put(SLICES, endpoints(False))
     api.put(API_SERVICES, api_service("False", "failing or missing response from https://10.0.0.1:443"))
     found = await examined(client)
-    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (Result.FAILED, "no manager is ready to answer")
+    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (CheckResult.FAILED, "no manager is ready to answer")
     assert found["apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io"] == (
-        Result.FAILED,
+        CheckResult.FAILED,
         "failing or missing response from https://10.0.0.1:443",
     )
 
@@ -135,10 +139,12 @@ async def test_a_part_that_nobody_may_look_at_keeps_no_other_back(
     api.put(SECRETS, serving("dns-api-webhook-tls", b"nothing"))
     api.put(API_SERVICES, api_service("False", "no endpoints"))
     every = await examined(client)
-    assert {result for result, _ in every.values()} == {Result.FAILED}
-    api.fault(lambda request: refuse(403, "Forbidden", "no") if request.path.startswith(_hidden(path)) else None)
+    assert {result for result, _ in every.values()} == {CheckResult.FAILED}
+    api.intercept(
+        lambda request: error_response(403, "Forbidden", "no") if request.path.startswith(_hidden(path)) else None
+    )
     seen = await examined(client)
-    assert seen.pop(subject) == (Result.SKIPPED, "no")
+    assert seen.pop(subject) == (CheckResult.SKIPPED, "no")
     assert len(seen) == 3
     assert seen.items() <= every.items()
 
@@ -155,10 +161,10 @@ async def test_the_certificate_is_the_one_that_managers_mount(api: FakeApi, clie
     api.put(DEPLOYMENTS, {"metadata": {"namespace": NAMESPACE, "name": "dns-api-manager"}, "spec": spec})
     api.put(CONFIGURATIONS, configuration())
     message = "there is no such Secret, so no manager can start"
-    assert (await examined(client))[f"{NAMESPACE}/own"] == (Result.FAILED, message)
+    assert (await examined(client))[f"{NAMESPACE}/own"] == (CheckResult.FAILED, message)
     api.put(SECRETS, serving("own", b"nothing"))
     result, told = (await examined(client))[f"{NAMESPACE}/own"]
-    assert (result, "holds no certificate" in told) == (Result.FAILED, True)
+    assert (result, "holds no certificate" in told) == (CheckResult.FAILED, True)
 
 
 @pytest.mark.parametrize(
@@ -171,26 +177,26 @@ async def test_the_certificate_is_the_one_that_managers_mount(api: FakeApi, clie
 )
 def test_an_authority_that_is_none_is_told(bundle: str, told: str) -> None:
     (finding,) = judged(bundle)
-    assert finding.result is Result.FAILED
+    assert finding.result is CheckResult.FAILED
     assert told in finding.message
     assert "cainjector" in finding.remedy
 
 
 def test_an_authority_is_told_before_its_end_and_after_it() -> None:
     end = x509.load_pem_x509_certificate(AUTHORITY.pem).not_valid_after_utc
-    assert [each.result for each in judged(None, end - timedelta(days=3))] == [Result.WARNING]
+    assert [each.result for each in judged(None, end - timedelta(days=3))] == [CheckResult.WARNING]
     (after,) = judged(None, end)
-    assert (after.result, after.message) == (Result.FAILED, f"the authority has expired on {end:%Y-%m-%d}")
-    assert [each.result for each in judged(None, end - timedelta(days=8))] == [Result.OK]
+    assert (after.result, after.message) == (CheckResult.FAILED, f"the authority has expired on {end:%Y-%m-%d}")
+    assert [each.result for each in judged(None, end - timedelta(days=8))] == [CheckResult.OK]
 
 
 def test_an_old_authority_beside_a_new_one_is_no_fault() -> None:
-    both = text(AUTHORITY.pem + Authority().pem)
+    both = text(AUTHORITY.pem + CertificateAuthority().pem)
     assert [each.result for each in judged(both, NOW)] == [each.result for each in judged(None, NOW)]
 
 
 def test_a_configuration_that_asks_about_less_is_told() -> None:
     less = configuration()
     less["webhooks"] = [each for each in less["webhooks"] if not each["name"].startswith("recordsets")]
-    messages = [each.message for each in judge_configuration(less, NOW)]
+    messages = [each.message for each in check_webhook_configuration(less, NOW)]
     assert "nobody is asked about /validate/dns.appthrust.io/v1alpha1/recordsets, " in messages[-1]

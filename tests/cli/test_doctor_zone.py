@@ -13,14 +13,14 @@ import dns.message
 import dns.rrset
 import pytest
 
-from cli.doctor.finding import Finding, Result
-from cli.doctor.zone import examine_servers, judge_delegation
+from cli.doctor.finding import CheckResult, Finding
+from cli.doctor.zones import check_servers, evaluate_delegation
 from controllers.probe.address import Address
-from controllers.probe.apex import Delegation
+from controllers.probe.delegation import Delegation
 from controllers.probe.round import Server
-from kube.access import Access
 from kube.client import Client
-from tests.helm.place import NAMESPACE
+from kube.transport import ClientConfig
+from tests.helm.paths import NAMESPACE
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
 
@@ -80,22 +80,22 @@ async def test_a_server_that_answers_over_udp_alone_is_told(api: FakeApi) -> Non
             },
         )
         transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(OverUdp, sock=udp.dup())
-        async with Client(Access(api.url), field_manager="tester") as client:
-            (finding,) = [each async for each in examine_servers(client, NAMESPACE)]
+        async with Client(ClientConfig(api.url), field_manager="tester") as client:
+            (finding,) = [each async for each in check_servers(client, NAMESPACE)]
         transport.close()
-    assert finding.result is Result.FAILED
+    assert finding.result is CheckResult.FAILED
     assert finding.message.startswith("it answers over UDP, and not over TCP: ")
     assert "let TCP through" in finding.remedy
 
 
 def delegation(names: set[str], *faults: str) -> Finding:
     servers = tuple(Server(each, (Address("192.0.2.1"),)) for each in sorted(names))
-    return judge_delegation(DOMAIN, OURS, Delegation(servers, faults))
+    return evaluate_delegation(DOMAIN, OURS, Delegation(servers, faults))
 
 
 def test_a_way_that_leads_to_our_name_servers_is_well() -> None:
     found = delegation(OURS)
-    assert (found.result, found.message) == (Result.OK, "the zone above names ns1.shop.example, ns2.shop.example")
+    assert (found.result, found.message) == (CheckResult.OK, "the zone above names ns1.shop.example, ns2.shop.example")
 
 
 @pytest.mark.parametrize(
@@ -116,10 +116,10 @@ def test_a_way_that_leads_to_our_name_servers_is_well() -> None:
 )
 def test_a_way_that_does_not_is_told(names: set[str], faults: tuple[str, ...], told: str, remedy: str) -> None:
     found = delegation(names, *faults)
-    assert found.result is Result.WARNING
+    assert found.result is CheckResult.WARNING
     assert told in found.message
     assert remedy in found.remedy
 
 
 def test_where_nobody_can_be_asked_nothing_is_claimed() -> None:
-    assert delegation(set(), "no resolver tells the name servers above shop.example").result is Result.SKIPPED
+    assert delegation(set(), "no resolver tells the name servers above shop.example").result is CheckResult.SKIPPED

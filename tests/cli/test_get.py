@@ -8,14 +8,14 @@ import pytest
 import yaml
 
 from tests.cli.command import Cli
-from tests.cli.manifest import config_map, record_set, text
+from tests.cli.manifest import config_map, record_set, to_yaml
 
 
 @pytest.fixture
 def two(cli: Cli, served_zone: str) -> str:
     """The record sets `api` and `www`, Programmed; `www` has the label tier=web."""
     labels = {"tier": "web"}
-    cli.ok("apply", "-f", "-", stdin=text(record_set("api"), record_set("www", labels=labels)))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("api"), record_set("www", labels=labels)))
     cli.ok("wait", "rrset")
     return served_zone
 
@@ -70,7 +70,7 @@ def test_all_namespaces_and_wide(everywhere: Cli, namespace: str, two: str) -> N
 
 
 def test_why_a_claim_is_not_as_it_should_be_is_told(cli: Cli, two: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("mine", owner="www")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("mine", owner="www")))
     cli.ok("wait", "rrset/mine", "--for=condition=Accepted=False")
     (_, mine) = cli.ok("get", "rrset", "mine", "-o", "wide").splitlines()
     assert cells(mine)[4:6] == ["False", "RecordSetConflict"]
@@ -141,22 +141,22 @@ def test_a_name_is_looked_up_in_one_namespace(everywhere: Cli) -> None:
 
 
 def test_changes_are_printed_below_what_there_is(cli: Cli, two: str) -> None:
-    with cli.started("get", "rrset", "-w") as process:
-        process.stdout.until("www ")
-        cli.ok("apply", "-f", "-", stdin=text(record_set("zzz", owner="later")))
-        new = process.stdout.until("later")
-        programmed = process.stdout.until("True       True")
+    with cli.spawn("get", "rrset", "-w") as process:
+        process.stdout.read_until("www ")
+        cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("zzz", owner="later")))
+        new = process.stdout.read_until("later")
+        programmed = process.stdout.read_until("True       True")
         head = next(line for line in process.stdout.seen if line.startswith("NAME"))
         assert new.index("later") == programmed.index("later") == head.index("NAME", 1)
 
 
 def test_changes_of_several_kinds_are_followed_together(cli: Cli) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(config_map("first")))
-    with cli.started("get", "cm,secrets", "-w") as process:
-        process.stdout.until("configmap/first")
+    cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("first")))
+    with cli.spawn("get", "cm,secrets", "-w") as process:
+        process.stdout.read_until("configmap/first")
         for name in ("a", "b"):
-            cli.ok("apply", "-f", "-", stdin=text(config_map(name)))
-            process.stdout.until(f"configmap/{name}")
+            cli.ok("apply", "-f", "-", stdin=to_yaml(config_map(name)))
+            process.stdout.read_until(f"configmap/{name}")
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "c"}}
-        cli.ok("apply", "-f", "-", stdin=text(secret))
-        process.stdout.until("secret/c")
+        cli.ok("apply", "-f", "-", stdin=to_yaml(secret))
+        process.stdout.read_until("secret/c")

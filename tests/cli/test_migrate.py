@@ -16,9 +16,9 @@ import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
-from cli.main import build
-from cli.migrate.registry import Affix, read_value, record_set_of, txt_names
-from tests.cli.command import ROOT, started
+from cli.main import build_app
+from cli.migrate.plan import Affix, parse_txt_name, parse_txt_value, txt_names
+from tests.cli.command import ROOT, spawn
 from zonemodel.record import RecordType
 
 REGISTRY = "heritage=external-dns,external-dns/owner=prod,external-dns/resource"
@@ -45,7 +45,7 @@ a-gone TXT "{REGISTRY}=service/default/gone"
 
 
 def run(*arguments: str) -> Result:
-    return CliRunner().invoke(build("migrate"), ["migrate", "external-dns", "--zone", "example.com", *arguments])
+    return CliRunner().invoke(build_app("migrate"), ["migrate", "external-dns", "--zone", "example.com", *arguments])
 
 
 @pytest.fixture
@@ -160,14 +160,14 @@ def test_names_are_asked_for_where_no_transfer_is_allowed(authority: str) -> Non
 
 def test_a_zone_is_transferred_where_the_server_allows_it(zone_file: str) -> None:
     words = ("server", "--listen", "127.0.0.1:0", "--zonefile", zone_file, "--allow-transfer", "127.0.0.0/8")
-    with started(*words, environment={}) as process:
-        line = process.stderr.until("name server answers")
+    with spawn(*words, environment={}) as process:
+        line = process.stderr.read_until("name server answers")
         address = re.search(r"127\.0\.0\.1:\d+", line)
         assert address is not None, line
         result = run("--plan", "--server", address[0])
         assert set(record_sets(result)) == {("www", "A"), ("www", "AAAA"), ("shop", "CNAME"), ("a-team", "A")}
         refused = CliRunner().invoke(
-            build("migrate"), ["migrate", "external-dns", "--zone", "example.net", "--plan", "--server", address[0]]
+            build_app("migrate"), ["migrate", "external-dns", "--zone", "example.net", "--plan", "--server", address[0]]
         )
         assert (refused.exit_code, refused.stdout) == (1, "")
         assert "refuses to transfer example.net" in refused.stderr
@@ -189,12 +189,12 @@ def test_a_zone_is_transferred_where_the_server_allows_it(zone_file: str) -> Non
 def test_registry_names_are_read_as_external_dns_writes_them(
     txt_name: str, affix: Affix, found: tuple[str, RecordType | None] | None
 ) -> None:
-    assert record_set_of(txt_name, affix) == found
+    assert parse_txt_name(txt_name, affix) == found
     if found is not None:
         assert txt_name in txt_names(found[0], affix)
 
 
 def test_a_text_of_somebody_else_is_no_entry() -> None:
-    assert read_value("heritage=dnsweaver,owner=x") is None
-    assert read_value("v=spf1 -all") is None
-    assert read_value(f'"{REGISTRY}=crd/a/b"') == {"owner": "prod", "resource": "crd/a/b"}
+    assert parse_txt_value("heritage=dnsweaver,owner=x") is None
+    assert parse_txt_value("v=spf1 -all") is None
+    assert parse_txt_value(f'"{REGISTRY}=crd/a/b"') == {"owner": "prod", "resource": "crd/a/b"}

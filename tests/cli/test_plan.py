@@ -11,22 +11,22 @@ from typing import Any
 
 import pytest
 
-from cli.objects.submission import FIELD_MANAGER
+from cli.objects.apply import FIELD_MANAGER
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.access import Access
 from kube.client import Client
+from kube.transport import ClientConfig
 from standalone.up.install import install
 from standalone.up.kubeconfig import write_kubeconfig
-from tests.cli.api import Api
-from tests.cli.command import Cli, finished
-from tests.cli.manifest import config_map, record_set, text, zone, zone_class
+from tests.cli.api import ApiClient
+from tests.cli.command import Cli, run_process
+from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 from tests.standalone.insecure import InsecureApiServer
 
 NO_CHANGE, REFUSED, CHANGED = 0, 1, 2
 
 
 def plan(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED, words: tuple[str, ...] = ()) -> str:
-    result = cli.run("plan", "-f", "-", *words, stdin=text(*manifests))
+    result = cli.run("plan", "-f", "-", *words, stdin=to_yaml(*manifests))
     assert (result.code, result.stderr) == (code, ""), result
     return result.stdout
 
@@ -38,7 +38,7 @@ def planned(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> dict[s
 
 def apply(cli: Cli, *manifests: dict[str, Any]) -> None:
     """Apply manifests and wait until the records are in the ledger."""
-    cli.ok("apply", "-f", "-", stdin=text(*manifests))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     for each in manifests:
         if each["kind"] == "RecordSet":
             cli.ok("wait", f"rrset/{each['metadata']['name']}")
@@ -238,7 +238,7 @@ def test_what_apply_refuses_as_nobody_serves_it_is_refused(cli: Cli, namespace: 
     manifests = [{**record_set("www"), "apiVersion": "dns.appthrust.io/v1"}, sets, config_map("c")]
 
     told = plan(cli, *manifests, code=REFUSED)
-    complaint = cli.fails("apply", "-f", "-", stdin=text(*manifests))
+    complaint = cli.fails("apply", "-f", "-", stdin=to_yaml(*manifests))
 
     unserved = "the server does not serve kind 'RecordSet' in 'dns.appthrust.io/v1'; it serves it in 'dns.appthrust.io/v1alpha1'"
     assert f"standard input (document 1), RecordSet www\n    refused: {unserved}\n" in told
@@ -257,7 +257,7 @@ def test_what_apply_refuses_as_nobody_serves_it_is_refused(cli: Cli, namespace: 
 
 
 def test_fields_of_another_manager_are_refused_unless_forced(
-    cli: Cli, api: Api, namespace: str, served_zone: str
+    cli: Cli, api: ApiClient, namespace: str, served_zone: str
 ) -> None:
     api.apply(RECORD_SETS, record_set("www", namespace=namespace), manager="gitops")
     cli.ok("wait", "rrset/www")
@@ -269,7 +269,7 @@ def test_fields_of_another_manager_are_refused_unless_forced(
     assert "ttl: 60 -> 300" in forced
 
 
-def test_fields_that_another_manager_added_stay(cli: Cli, api: Api, namespace: str, served_zone: str) -> None:
+def test_fields_that_another_manager_added_stay(cli: Cli, api: ApiClient, namespace: str, served_zone: str) -> None:
     manifest = record_set("www")
     apply(cli, manifest)
     metadata = {"name": "www", "namespace": namespace, "labels": {"a": "b"}}
@@ -287,7 +287,7 @@ def test_documents_that_cannot_be_read_are_refused_and_keep_nothing_back(
     cli: Cli, tmp_path: Path, served_zone: str
 ) -> None:
     path = tmp_path / "many.yaml"
-    path.write_text(f"a: b: c\n---\n{text(record_set('www'))}---\n{text(record_set('www'))}", encoding="utf-8")
+    path.write_text(f"a: b: c\n---\n{to_yaml(record_set('www'))}---\n{to_yaml(record_set('www'))}", encoding="utf-8")
 
     result = cli.run("plan", "-f", str(path), "-f", str(tmp_path / "absent"))
 
@@ -312,7 +312,9 @@ def test_without_an_api_there_is_no_plan(home: Path, tmp_path: Path) -> None:
     path = tmp_path / "kubeconfig"
     write_kubeconfig(path, "http://127.0.0.1:1")
 
-    complaint = Cli({"KUBECONFIG": str(path), "HOME": str(home)}).fails("plan", "-f", "-", stdin=text(record_set("a")))
+    complaint = Cli({"KUBECONFIG": str(path), "HOME": str(home)}).fails(
+        "plan", "-f", "-", stdin=to_yaml(record_set("a"))
+    )
 
     assert "no answer from the API" in complaint
 
@@ -321,8 +323,8 @@ async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
     """Counted at the API, with nobody else on it."""
     manifests = [zone_class(), zone("example.test"), record_set("www"), record_set("bad", ttl=0)]
     file = tmp_path / "all.yaml"
-    file.write_text(text(*manifests, record_set("new", namespace="default")), encoding="utf-8")
-    async with InsecureApiServer(tmp_path / "data") as api, Client(Access(api.url)) as client:
+    file.write_text(to_yaml(*manifests, record_set("new", namespace="default")), encoding="utf-8")
+    async with InsecureApiServer(tmp_path / "data") as api, Client(ClientConfig(api.url)) as client:
         await install(client)
         for ref, each in zip((ZONE_CLASSES, ZONES, RECORD_SETS), manifests, strict=False):
             own = copy.deepcopy(each)
@@ -332,7 +334,7 @@ async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
         write_kubeconfig(kubeconfig, api.url)
         before = api.writes
         result = await asyncio.to_thread(
-            finished, "plan", "-f", str(file), environment={"HOME": str(home), "KUBECONFIG": str(kubeconfig)}
+            run_process, "plan", "-f", str(file), environment={"HOME": str(home), "KUBECONFIG": str(kubeconfig)}
         )
 
         assert (result.code, result.stderr) == (REFUSED, "")
@@ -348,7 +350,7 @@ def test_the_ledger_becomes_what_was_planned(cli: Cli, namespace: str, served_zo
 
     document = planned(cli, *manifests, code=REFUSED)
 
-    cli.run("apply", "-f", "-", stdin=text(*manifests))
+    cli.run("apply", "-f", "-", stdin=to_yaml(*manifests))
     (found,) = document["zones"]
     for name in {each["metadata"]["name"] for each in manifests}:
         expected = [each for each in found["recordSets"] if each["name"] == name]

@@ -7,7 +7,7 @@ from typing import Any
 
 from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
-from tests.cli.manifest import PROVIDER, manifest, record_set, text
+from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 
 REFUSED, CHANGED = 1, 2
 
@@ -18,13 +18,13 @@ def withdrawal(name: str, owner: str, address: str) -> dict[str, Any]:
 
 
 def lines(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> list[str]:
-    result = cli.run("plan", "-f", "-", stdin=text(*manifests))
+    result = cli.run("plan", "-f", "-", stdin=to_yaml(*manifests))
     assert (result.code, result.stderr) == (code, ""), result
     return result.stdout.splitlines()
 
 
 def test_what_becomes_of_withdrawals_is_told_in_their_zone(cli: Cli, namespace: str, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     old, wrong = withdrawal("old", "www", "192.0.2.7"), withdrawal("wrong", "*", "192.0.2.7")
 
@@ -51,11 +51,11 @@ def test_what_becomes_of_withdrawals_is_told_in_their_zone(cli: Cli, namespace: 
 def test_a_change_that_concerns_withdrawals_which_are_there_tells_of_them(
     cli: Cli, namespace: str, served_zone: str
 ) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
-    cli.ok("apply", "-f", "-", stdin=text(withdrawal("old", "www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(withdrawal("old", "www", "192.0.2.7")))
     cli.ok("wait", "recordwithdrawal/old", "--for", "condition=Withdrawn=False", "--timeout", "25s")
 
-    told = cli.run("plan", "-f", "-", "-o", "json", stdin=text(record_set("www", "192.0.2.8")))
+    told = cli.run("plan", "-f", "-", "-o", "json", stdin=to_yaml(record_set("www", "192.0.2.8")))
     (zone,) = json.loads(told.stdout)["zones"]
     assert zone["withdrawals"] == [
         {

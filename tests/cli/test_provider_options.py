@@ -9,35 +9,37 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from cli.run import provider_options
-from cli.run.provider_options import Providers, with_manager_options, with_up_options
-from controllers.ledger.binding import Binding
-from controllers.ledger.registration import (
+from cli.run import manager_options
+from cli.run.manager_options import ProviderFactory, with_manager_options, with_up_options
+from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.context import ProviderContext
+from controllers.providers.shared.registration import (
     AttachedProvider,
-    Choice,
     EnabledProvider,
-    Registration,
-    Setting,
-    SettingError,
+    FlagError,
+    ProviderFlag,
+    ProviderOptions,
+    ProviderRegistration,
 )
-from controllers.ledger.surroundings import Surroundings
 
-chosen: list[tuple[str, Choice]] = []
+chosen: list[tuple[str, ProviderOptions]] = []
 
 
-def registration(name: str, **changes: Any) -> Registration:
-    def configure(choice: Choice) -> EnabledProvider:
+def registration(name: str, **changes: Any) -> ProviderRegistration:
+    def configure(choice: ProviderOptions) -> EnabledProvider:
         chosen.append((name, choice))
-        if choice.settings["speed"] == 0:
-            raise SettingError("speed", "found 0, allowed is 1 or more")
+        if choice.flags["speed"] == 0:
+            raise FlagError("speed", "found 0, allowed is 1 or more")
         return EnabledProvider(_attach)
 
-    settings = (Setting("speed", 7, "How fast."), Setting("place", "here", "Where.", fixed_in_up=True))
-    plain = Registration(name, name.title(), Binding.of(f"{name}.example"), dict, configure, settings=settings)
+    settings = (ProviderFlag("speed", 7, "How fast."), ProviderFlag("place", "here", "Where.", manager_only=True))
+    plain = ProviderRegistration(
+        name, name.title(), ProviderBinding.for_provider(f"{name}.example"), dict, configure, flags=settings
+    )
     return replace(plain, **changes)
 
 
-def _attach(surroundings: Surroundings) -> AttachedProvider:
+def _attach(surroundings: ProviderContext) -> AttachedProvider:
     raise AssertionError("nobody runs them here")
 
 
@@ -45,11 +47,11 @@ def _attach(surroundings: Surroundings) -> AttachedProvider:
 def registered(monkeypatch: pytest.MonkeyPatch) -> None:
     chosen.clear()
     there = (registration("hosted", enabled=False), registration("cloud"))
-    monkeypatch.setattr(provider_options, "REGISTRATIONS", there)
+    monkeypatch.setattr(manager_options, "REGISTRATIONS", there)
 
 
 def run(*words: str, up: bool = False, environment: dict[str, str] | None = None) -> tuple[int, str]:
-    def command(providers: Providers, name: str = "x") -> None:
+    def command(providers: ProviderFactory, name: str = "x") -> None:
         """Run."""
         typer.echo(f"{name}: {len(providers('system'))} providers")
 
@@ -67,7 +69,9 @@ def test_providers_run_as_their_registrations_say() -> None:
     assert run("--name", "y") == (0, "y: 1 providers\n")
     (name, choice), *more = chosen
     assert (name, more) == ("cloud", [])
-    assert choice == Choice("system", Binding.of("cloud.example"), {"speed": 7, "place": "here"})
+    assert choice == ProviderOptions(
+        "system", ProviderBinding.for_provider("cloud.example"), {"speed": 7, "place": "here"}
+    )
 
 
 def test_switch_by_option_wins_over_the_environment() -> None:
@@ -89,8 +93,8 @@ def test_binding_and_settings_are_given(by_environment: bool) -> None:
     else:
         run(*(word for name, value in given.items() for word in (f"--{name.replace('_', '-')}", value)))
     ((_, choice),) = chosen
-    assert choice.binding == Binding("a.example/c", "b.example", "v2")
-    assert choice.settings["speed"] == 9
+    assert choice.binding == ProviderBinding("a.example/c", "b.example", "v2")
+    assert choice.flags["speed"] == 9
 
 
 def test_wrong_setting_is_told_by_its_option() -> None:
@@ -101,7 +105,7 @@ def test_wrong_setting_is_told_by_its_option() -> None:
 
 def test_missing_library_is_one_line_that_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     there = (registration("cloud", libraries=("no_such_library_anywhere",)),)
-    monkeypatch.setattr(provider_options, "REGISTRATIONS", there)
+    monkeypatch.setattr(manager_options, "REGISTRATIONS", there)
     code, told = run()
     assert (code, told.count("\n")) == (1, 1)
     assert told.startswith('error: The Cloud provider is enabled and requires the "cloud" extra')
@@ -115,7 +119,7 @@ def test_up_runs_the_hosted_provider_and_others_by_a_switch() -> None:
     chosen.clear()
     assert run("--cloud", "--no-hosted", "--cloud-speed", "3", up=True)[0] == 0
     ((name, choice),) = chosen
-    assert (name, choice.settings) == ("cloud", {"speed": 3, "place": "here"})
+    assert (name, choice.flags) == ("cloud", {"speed": 3, "place": "here"})
 
 
 def test_up_does_not_offer_what_it_decides_itself() -> None:

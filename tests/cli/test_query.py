@@ -10,12 +10,12 @@ import dns.rdatatype
 import pytest
 from typer.testing import CliRunner
 
-from cli.dns.question import QuestionError, parse_words
-from cli.main import build
-from server.config import Tls, ZoneFile
-from tests.server.beside import Beside, beside, config
+from cli.dns_client import QuestionError, parse_question
+from cli.main import build_app
+from server.config import TlsConfig, ZoneFile
+from tests.server.async_server import ANY_PORT
 from tests.server.certificate import write_certificate
-from tests.server.running import ANY_PORT
+from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
 ZONE = """\
 $ORIGIN shop.test.
@@ -30,21 +30,21 @@ long IN TXT "{long}" "{long}" "{long}" "{long}" "{long}" "{long}"
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Beside]:
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreadedServer]:
     folder = tmp_path_factory.mktemp("server")
     (folder / "shop.zone").write_text(ZONE)
-    tls = Tls((ANY_PORT,), *write_certificate(folder, 1))
-    with beside(config(zone_files=(ZoneFile(folder / "shop.zone"),), nsid=b"one", tls=tls)) as found:
+    tls = TlsConfig((ANY_PORT,), *write_certificate(folder, 1))
+    with run_in_thread(config(zone_files=(ZoneFile(folder / "shop.zone"),), nsid=b"one", tls=tls)) as found:
         yield found
 
 
 @pytest.fixture
-def at(server: Beside) -> str:
+def at(server: ThreadedServer) -> str:
     return f"@{server.server.addresses[0]}"
 
 
 def query(*words: str) -> tuple[int, str, str]:
-    result = CliRunner().invoke(build("query"), ["query", *words])
+    result = CliRunner().invoke(build_app("query"), ["query", *words])
     if result.exception is not None and not isinstance(result.exception, SystemExit):
         raise result.exception
     return result.exit_code, result.stdout, result.stderr
@@ -85,7 +85,7 @@ def test_the_manner_can_be_chosen(option: str, carrier: str, at: str) -> None:
     assert any("flags: do" in line for line in lines) is (option == "--dnssec")
 
 
-def test_tls_with_and_without_a_certificate_to_trust(server: Beside, tmp_path: Path) -> None:
+def test_tls_with_and_without_a_certificate_to_trust(server: ThreadedServer, tmp_path: Path) -> None:
     address = f"@{server.server.tls_addresses[0]}"
     assert " over TLS in " in shown("www.shop.test", address, "--tls")[-1]
     other, _ = write_certificate(tmp_path, 2)
@@ -128,17 +128,17 @@ def test_a_wrong_command_line_is_told_apart(words: list[str]) -> None:
 
 def test_two_servers_that_say_the_same(at: str, tmp_path: Path) -> None:
     (tmp_path / "shop.zone").write_text(ZONE)
-    with beside(config(zone_files=(ZoneFile(tmp_path / "shop.zone"),))) as other:
+    with run_in_thread(config(zone_files=(ZoneFile(tmp_path / "shop.zone"),))) as other:
         assert shown("www.shop.test", at, "--compare", str(other.server.addresses[0])) == [
             "1 question: 1 same, 0 different"
         ]
 
 
-def test_two_servers_that_differ_are_shown_line_by_line(server: Beside, at: str, tmp_path: Path) -> None:
+def test_two_servers_that_differ_are_shown_line_by_line(server: ThreadedServer, at: str, tmp_path: Path) -> None:
     (tmp_path / "shop.zone").write_text(ZONE.replace("192.0.2.3", "192.0.2.99").replace("$TTL 300", "$TTL 600"))
     questions = tmp_path / "questions"
     questions.write_text("# all\nwww.shop.test A\n\ngone.shop.test MX ; missing\nshop.test NS\n")
-    with beside(config(zone_files=(ZoneFile(tmp_path / "shop.zone"),))) as other:
+    with run_in_thread(config(zone_files=(ZoneFile(tmp_path / "shop.zone"),))) as other:
         theirs = str(other.server.addresses[0])
         code, out, _ = query(at, "--file", str(questions), "--compare", theirs, "--ignore-ttl")
         assert (code, out.splitlines()) == (
@@ -170,13 +170,13 @@ def test_a_file_of_questions_is_asked_line_by_line(at: str, tmp_path: Path) -> N
 
 
 def test_words_come_in_any_order() -> None:
-    question, server = parse_words(["@192.0.2.1:53", "www.example.com", "MX"])
+    question, server = parse_question(["@192.0.2.1:53", "www.example.com", "MX"])
     assert (str(question), server) == ("www.example.com. MX", "192.0.2.1:53")
-    question, _ = parse_words(["id.server", "TXT", "CH"])
+    question, _ = parse_question(["id.server", "TXT", "CH"])
     assert (question.rdclass, question.rdtype) == (dns.rdataclass.CH, dns.rdatatype.TXT)
     assert str(question) == "id.server. CH TXT"
-    assert str(parse_words(["www.example.com", "type65280"])[0]) == "www.example.com. TYPE65280"
-    assert str(parse_words(["mx", "A"])[0]) == "mx. A"
+    assert str(parse_question(["www.example.com", "type65280"])[0]) == "www.example.com. TYPE65280"
+    assert str(parse_question(["mx", "A"])[0]) == "mx. A"
 
 
 @pytest.mark.parametrize(
@@ -184,9 +184,9 @@ def test_words_come_in_any_order() -> None:
     [("192.0.2.7", "7.2.0.192.in-addr.arpa. PTR"), ("2001:db8::1", "1." + "0." * 23 + "8.b.d.0.1.0.0.2.ip6.arpa. PTR")],
 )
 def test_an_address_asks_for_its_name(word: str, question: str) -> None:
-    assert str(parse_words([word])[0]) == question
+    assert str(parse_question([word])[0]) == question
 
 
 def test_words_that_are_no_question_are_named() -> None:
     with pytest.raises(QuestionError, match=r"allowed is NAME \[CLASS\] \[TYPE\] \[@SERVER\]"):
-        parse_words(["www.example.com", "A", "www.example.org"])
+        parse_question(["www.example.com", "A", "www.example.org"])

@@ -16,17 +16,17 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import ZONES
-from controllers.providers.cloudflare.binding import ApiAddress
 from controllers.providers.cloudflare.client import CloudflareClient, _tls_context
-from controllers.providers.cloudflare.failure import CloudflareError
-from controllers.providers.cloudflare.pace import Pace, PacePolicy
+from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.errors import CloudflareError
+from controllers.providers.cloudflare.ratelimit import AccountRateLimiter, RateLimitPolicy
 from controllers.runtime import tracing
-from kube.access import Access
 from kube.client import Client
 from kube.config import connect
 from kube.errors import BadRequest, Unavailable
+from kube.transport import ClientConfig
 from tests.cli.command import Cli
-from tests.controllers.core.admission.authority import Authority, ServingPair
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 
 
 def write_kubeconfig(address: str, ca: Path) -> Path:
@@ -52,7 +52,7 @@ async def cli(address: str, ca: Path) -> None:
 
 
 async def system_trust(address: str, ca: Path) -> None:
-    async with Client(Access(f"https://{address}")) as client:
+    async with Client(ClientConfig(f"https://{address}")) as client:
         await client.list(ZONES)
 
 
@@ -62,7 +62,7 @@ async def dns_over_tls(address: str, ca: Path) -> None:
 
 async def cloudflare(address: str, ca: Path) -> None:
     _tls_context.cache_clear()
-    client = CloudflareClient("token", ApiAddress(f"https://{address}"), Pace(PacePolicy()))
+    client = CloudflareClient("token", ApiEndpoint(f"https://{address}"), AccountRateLimiter(RateLimitPolicy()))
     try:
         await client.verify_token()
     finally:
@@ -71,7 +71,7 @@ async def cloudflare(address: str, ca: Path) -> None:
 
 
 async def collector(address: str, ca: Path) -> None:
-    stop = tracing.send_spans(f"https://{address}")
+    stop = tracing.start_otlp_export(f"https://{address}")
     with tracing.span("test"):
         pass
     await asyncio.to_thread(stop)
@@ -82,9 +82,9 @@ async def collector(address: str, ca: Path) -> None:
 async def test_client_sends_a_request_only_to_a_trusted_server(
     client: Callable[[str, Path], Awaitable[None]], trusted: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    authority, pair, ca = Authority(), ServingPair(tmp_path), tmp_path / "ca.crt"
+    authority, pair, ca = CertificateAuthority(), KeyPairFiles(tmp_path), tmp_path / "ca.crt"
     authority.write(pair, 2, "127.0.0.1")
-    ca.write_bytes((authority if trusted else Authority()).pem)
+    ca.write_bytes((authority if trusted else CertificateAuthority()).pem)
     monkeypatch.setenv("SSL_CERT_FILE", str(ca))
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", str(ca))
     for name in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):

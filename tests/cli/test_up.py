@@ -22,9 +22,9 @@ import dns.rcode
 import pytest
 import yaml
 
-from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, finished, started
+from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn
 from tests.cli.conftest import Up
-from tests.cli.manifest import config_map, text
+from tests.cli.manifest import config_map, to_yaml
 
 ANY_PORTS = ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
 
@@ -46,15 +46,15 @@ def taken() -> Iterator[str]:
 
 @contextmanager
 def running(*words: str, environment: dict[str, str]) -> Iterator[Process]:
-    with started("up", *ANY_PORTS, *words, environment=environment) as process:
-        process.stdout.until("dns-api is up")
+    with spawn("up", *ANY_PORTS, *words, environment=environment) as process:
+        process.stdout.read_until("dns-api is up")
         yield process
 
 
 def test_the_demo_prints_a_query_that_is_answered(tmp_path: Path, environment: dict[str, str]) -> None:
     with running("--demo", "--data-dir", str(tmp_path / "d"), environment=environment) as process:
-        line = process.stdout.until("dig @").strip()
-        process.stdout.until("Stop with Ctrl-C.")
+        line = process.stdout.read_until("dig @").strip()
+        process.stdout.read_until("Stop with Ctrl-C.")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         cli.ok("wait", "zone,rrset")
         match = re.fullmatch(r"dig @(\S+) -p (\d+) (\S+) A", line)
@@ -67,16 +67,16 @@ def test_the_demo_prints_a_query_that_is_answered(tmp_path: Path, environment: d
             printed = subprocess.run([*shlex.split(line), "+short"], capture_output=True, text=True, check=True).stdout
             assert sorted(printed.split()) == ["192.0.2.10", "192.0.2.11"]
         process.send_signal(signal.SIGINT)
-        assert process.ended() == 0
-        assert process.stdout.rest().endswith("Stopping.")
-        assert process.stderr.rest() == ""
+        assert process.wait() == 0
+        assert process.stdout.read_all().endswith("Stopping.")
+        assert process.stderr.read_all() == ""
 
 
 def test_the_example_of_make_run_is_served(tmp_path: Path, environment: dict[str, str]) -> None:
     words = ["--data-dir", str(tmp_path / "d"), "-f", str(ROOT / "examples/hosted")]
     with running(*words, environment=environment) as process:
-        assert "15 manifests" in process.stdout.until("applied")
-        line = process.stdout.until("dig @").strip()
+        assert "15 manifests" in process.stdout.read_until("applied")
+        line = process.stdout.read_until("dig @").strip()
         assert "export KUBECONFIG=" in process.stdout.seen[-3]
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert len(cli.ok("wait", "rrset").splitlines()) == 13
@@ -87,7 +87,7 @@ def test_the_example_of_make_run_is_served(tmp_path: Path, environment: dict[str
         )
         assert answer.answer != []
         process.send_signal(signal.SIGTERM)
-        assert process.ended() == 0
+        assert process.wait() == 0
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:0", "0.0.0.0:0"])
@@ -97,7 +97,7 @@ def test_the_cli_needs_the_token_and_ca_from_the_kubeconfig(
     path = tmp_path / "d/kubeconfig"
     words = ["--data-dir", str(tmp_path / "d"), "--api", address]
     with running(*words, environment=environment) as process:
-        process.stdout.until("Stop with Ctrl-C.")
+        process.stdout.read_until("Stop with Ctrl-C.")
         cli = Cli({"KUBECONFIG": str(path)})
         assert "default" in cli.ok("get", "ns")
         content = yaml.safe_load(path.read_text(encoding="utf-8"))
@@ -130,13 +130,13 @@ def test_it_takes_all_descriptors_and_goes_on_when_nobody_reads_what_it_says(
 def test_what_was_applied_is_there_after_a_kill(tmp_path: Path, environment: dict[str, str]) -> None:
     words = ["--data-dir", str(tmp_path / "d")]
     with running("--demo", *words, environment=environment) as process:
-        process.stdout.until("Stop with Ctrl-C.")
+        process.stdout.read_until("Stop with Ctrl-C.")
         Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")}).ok("wait", "rrset")
         process.send_signal(signal.SIGKILL)
-        process.ended()
+        process.wait()
     with running(*words, environment=environment) as process:
-        host, port = re.findall(r"([\d.]+):(\d+)", process.stdout.until("  DNS "))[0]
-        process.stdout.until("Stop with Ctrl-C.")
+        host, port = re.findall(r"([\d.]+):(\d+)", process.stdout.read_until("  DNS "))[0]
+        process.stdout.read_until("Stop with Ctrl-C.")
         query = dns.message.make_query("www.demo.test", "A")
         answer = asyncio.run(dns.asyncquery.udp(query, host, port=int(port), timeout=30))
         assert len(answer.answer[0]) == 2
@@ -145,24 +145,24 @@ def test_what_was_applied_is_there_after_a_kill(tmp_path: Path, environment: dic
 def test_a_broken_manifest_is_told_and_applied_when_it_is_mended(tmp_path: Path, environment: dict[str, str]) -> None:
     manifests = tmp_path / "m"
     manifests.mkdir()
-    (manifests / "good.yaml").write_text(text(config_map("good")), encoding="utf-8")
+    (manifests / "good.yaml").write_text(to_yaml(config_map("good")), encoding="utf-8")
     broken = manifests / "broken.yaml"
     broken.write_text("a: [1, 2\n", encoding="utf-8")
     with running("--data-dir", str(tmp_path / "d"), "-f", str(manifests), environment=environment) as process:
-        told = process.stdout.until("not applied")
+        told = process.stdout.read_until("not applied")
         assert f"not applied {broken}: is not YAML: line 2" in told
-        assert "mend the file" in process.stdout.until("mend")
+        assert "mend the file" in process.stdout.read_until("mend")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert cli.ok("get", "cm", "-o", "name") == "configmap/good\n"
-        broken.write_text(text(config_map("mended")), encoding="utf-8")
-        process.stdout.until("applied     1 manifest")
+        broken.write_text(to_yaml(config_map("mended")), encoding="utf-8")
+        process.stdout.read_until("applied     1 manifest")
         assert "configmap/mended" in cli.ok("get", "cm", "-o", "name")
 
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
 def test_a_port_in_use_is_told(tmp_path: Path, environment: dict[str, str], taken: str, option: str) -> None:
     words = [*ANY_PORTS, option, taken, "--data-dir", str(tmp_path / "d")]
-    result = finished("up", *words, environment=environment)
+    result = run_process("up", *words, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: ")
     assert taken in result.stderr
@@ -175,20 +175,20 @@ def test_a_port_in_use_is_told(tmp_path: Path, environment: dict[str, str], take
 def test_keys_that_are_none_are_told(tmp_path: Path, environment: dict[str, str]) -> None:
     (tmp_path / "keys").write_text("nothing\n", encoding="utf-8")
     words = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
-    result = finished("up", *ANY_PORTS, *words, environment=environment)
+    result = run_process("up", *ANY_PORTS, *words, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has another form, allowed are ")
 
 
 def test_a_folder_in_use_is_told(up: Up, environment: dict[str, str]) -> None:
-    result = finished("up", *ANY_PORTS, "--data-dir", str(up.kubeconfig.parent), environment=environment)
+    result = run_process("up", *ANY_PORTS, "--data-dir", str(up.kubeconfig.parent), environment=environment)
     assert result.code == 1
     assert f"is in use by process {up.process.pid}; stop it or choose another --data-dir" in result.stderr
 
 
 @pytest.mark.parametrize("place", ["/proc/dns-api", "x" * 300])
 def test_a_folder_that_cannot_be_written_is_told(tmp_path: Path, environment: dict[str, str], place: str) -> None:
-    result = finished("up", *ANY_PORTS, "--data-dir", str(tmp_path / place), environment=environment)
+    result = run_process("up", *ANY_PORTS, "--data-dir", str(tmp_path / place), environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: data directory ")
     assert "choose a writable directory with --data-dir" in result.stderr

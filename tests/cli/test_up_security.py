@@ -24,9 +24,9 @@ from controllers.api.group import NAMESPACES
 from kube.config import connect
 from tests.cli.command import ROOT, TIMEOUT_S, Cli
 from tests.cli.conftest import Up
-from tests.cli.manifest import config_map, text, zone
+from tests.cli.manifest import config_map, to_yaml, zone
 from tests.product.product import Product, free_port
-from tests.standalone.rest import Rest, authenticated_session
+from tests.standalone.rest_client import RestClient, authenticated_session
 
 ZONES = "/apis/dns.appthrust.io/v1alpha1/namespaces/default/zones"
 # A Blob without a type is sent without Content-Type, so the browser makes no preflight request.
@@ -48,7 +48,7 @@ def product(tmp_path_factory: pytest.TempPathFactory, metrics_port: int) -> Iter
         yield product
     finally:
         product.stop()
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 @pytest.fixture
@@ -87,7 +87,7 @@ async def test_a_web_page_cannot_create_a_zone(product: Product, page: Page) -> 
     for scheme in ("http", "https"):
         await page.evaluate(NO_CORS_POST, [f"{scheme}://127.0.0.1:{product.api_port}{ZONES}", json.dumps(manifest)])
     async with authenticated_session(product.data_dir) as session:
-        rest = Rest(session, product.api_url)
+        rest = RestClient(session, product.api_url)
         assert (await rest.get(ZONES)).ok()["items"] == []
         (await rest.post(ZONES, manifest, dryRun="All")).ok()
     assert await asyncio.wait_for(statuses.get(), TIMEOUT_S) == 403
@@ -116,9 +116,9 @@ async def test_the_metrics_listener_is_read_only_and_rejects_other_origins(produ
 
 async def test_a_local_user_cannot_read_secrets_or_change_dns(product: Product) -> None:
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False)) as session:
-        rest = Rest(session, product.api_url)
-        (await rest.get("/api/v1/secrets")).refused(401, "Unauthorized")
-        (await rest.post(ZONES, zone("victim.test"))).refused(401, "Unauthorized")
+        rest = RestClient(session, product.api_url)
+        (await rest.get("/api/v1/secrets")).assert_error(401, "Unauthorized")
+        (await rest.post(ZONES, zone("victim.test"))).assert_error(401, "Unauthorized")
     assert accessible_to_others(product.data_dir) == []
 
 
@@ -146,7 +146,7 @@ async def test_the_kubeconfig_works_on_a_read_only_file_system(
 
 
 def test_the_documented_backup_is_private_and_restores(product: Product, tmp_path: Path) -> None:
-    Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("apply", "-f", "-", stdin=text(config_map("kept")))
+    Cli({"KUBECONFIG": str(product.kubeconfig)}).ok("apply", "-f", "-", stdin=to_yaml(config_map("kept")))
     guide = (ROOT / "docs/backup-and-upgrade.md").read_text(encoding="utf-8")
     commands = re.findall(r"^    (.*backup\.sqlite.*)$", guide, re.MULTILINE)
     (tmp_path / ".dns-api").symlink_to(product.data_dir)

@@ -8,8 +8,8 @@ from cli.main import COMMANDS
 from controllers.providers.route53.contract import provider_manifest
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
-from tests.cli.manifest import manifest, record_set, text
-from tests.controllers.probe.peer import silent_server
+from tests.cli.manifest import manifest, record_set, to_yaml
+from tests.controllers.probe.reference_servers import blackhole_server
 
 
 def address(up: Up) -> str:
@@ -33,7 +33,7 @@ def test_servers_that_answer_with_everything_are_well(cli: Cli, up: Up, served_z
     del below["txt"]
     claims = [record_set("www", "192.0.2.7"), record_set("ns.lab", "192.0.2.53")]
     claims += [manifest("RecordSet", "note", text_spec), manifest("RecordSet", "lab", below)]
-    cli.ok("apply", "-f", "-", stdin=text(*claims))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(*claims))
     cli.ok("wait", "rrset")
     output = cli.ok("verify", "zone", "--server", address(up))
     lines = rows(output)
@@ -53,9 +53,9 @@ def test_servers_that_answer_with_everything_are_well(cli: Cli, up: Up, served_z
 
 
 def test_a_server_without_an_answer_fails_and_is_told_beside_the_others(cli: Cli, up: Up, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
-    with silent_server() as silent:
+    with blackhole_server() as silent:
         result = cli.run("verify", "zone", "-s", address(up), "-s", str(silent), "--timeout", "1", "-d")
     assert result.code == 1
     lines = rows(result.stdout)
@@ -64,9 +64,9 @@ def test_a_server_without_an_answer_fails_and_is_told_beside_the_others(cli: Cli
 
 
 def test_a_server_without_a_known_address_is_told_beside_the_others(cli: Cli, up: Up, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
-    with silent_server() as resolver:
+    with blackhole_server() as resolver:
         words = ["--server", "ns1.nowhere.test", "--resolver", str(resolver), "--timeout", "1"]
         result = cli.run("verify", "zone", "-s", address(up), *words)
     assert result.code == 1
@@ -85,7 +85,7 @@ def test_what_cannot_be_asked_is_told(cli: Cli, up: Up, served_zone: str) -> Non
 
 
 def test_a_hosted_zone_is_asked_of_the_servers_of_the_cluster(cli: Cli, up: Up, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     document = json.loads(cli.ok("verify", "zone", "-o", "json"))
     assert document == {
@@ -119,7 +119,7 @@ def test_a_claim_without_values_of_its_own_is_told_and_the_others_are_verified(c
         "apply",
         "-f",
         "-",
-        stdin=text(
+        stdin=to_yaml(
             provider_manifest(),
             manifest("Zone", "alias-zone", zone_spec),
             manifest("RecordSet", "aliased", {**about, "name": "@", "options": {"alias": target}}),

@@ -10,11 +10,11 @@ import dns.asyncquery
 import dns.message
 import pytest
 
-from kube.resource import ResourceRef
-from tests.cli.api import CONFIG_MAPS, Api
+from kube.objects import ResourceRef
+from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
-from tests.cli.manifest import config_map, record_set, text, zone, zone_class
+from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 
 THINGS = ResourceRef("dns.appthrust.io", "v1alpha1", "recordsets", "RecordSet")
 
@@ -28,30 +28,30 @@ def addresses(up: Up, name: str) -> list[str]:
 
 
 def test_what_is_programmed_is_served(cli: Cli, up: Up, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7", "192.0.2.8")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7", "192.0.2.8")))
     assert cli.ok("wait", "rrset/www") == "recordset.dns.appthrust.io/www Programmed\n"
     assert addresses(up, f"www.{served_zone}") == ["192.0.2.7", "192.0.2.8"]
     for last in range(20, 30):
-        cli.ok("apply", "-f", "-", stdin=text(record_set("www", f"192.0.2.{last}")))
+        cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", f"192.0.2.{last}")))
         cli.ok("wait", "rrset/www", "--for", "Programmed", "--timeout", "20s")
         assert addresses(up, f"www.{served_zone}") == [f"192.0.2.{last}"]
 
 
 def test_it_waits_for_what_comes_later(cli: Cli, domain: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(zone(domain), record_set("www")))
-    with cli.started("wait", "zone,rrset") as process:
-        process.stderr.until("zone.dns.appthrust.io/zone: it has no condition Programmed yet; Accepted is Unknown")
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), record_set("www")))
+    with cli.spawn("wait", "zone,rrset") as process:
+        process.stderr.read_until("zone.dns.appthrust.io/zone: it has no condition Programmed yet; Accepted is Unknown")
         assert process.running
-        cli.ok("apply", "-f", "-", stdin=text(zone_class()))
-        assert process.ended() == 0
-        assert sorted(process.stdout.rest().splitlines()) == [
+        cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class()))
+        assert process.wait() == 0
+        assert sorted(process.stdout.read_all().splitlines()) == [
             "recordset.dns.appthrust.io/www Programmed",
             "zone.dns.appthrust.io/zone Programmed",
         ]
 
 
 def test_what_is_missing_is_told_when_the_time_is_up(cli: Cli, domain: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(zone(domain)))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
     complaint = cli.fails("wait", "zone/zone", "--for=Accepted", "--timeout=0.2s")
     assert "error: zone.dns.appthrust.io/zone is not Accepted" in complaint
@@ -69,15 +69,15 @@ def test_an_absent_object_is_deleted(cli: Cli) -> None:
     assert cli.ok("wait", "zone/nobody", "--for=delete") == "zone.dns.appthrust.io/nobody deleted\n"
 
 
-def test_the_end_of_an_object_is_waited_for(cli: Cli, api: Api, namespace: str) -> None:
+def test_the_end_of_an_object_is_waited_for(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
-    with cli.started("wait", "cm/held", "--for=delete") as process:
-        process.stderr.until("configmap/held: nobody has deleted it yet")
+    with cli.spawn("wait", "cm/held", "--for=delete") as process:
+        process.stderr.read_until("configmap/held: nobody has deleted it yet")
         api.delete(CONFIG_MAPS, namespace, "held")
-        process.stderr.until("configmap/held: held by finalizer example.com/hold")
+        process.stderr.read_until("configmap/held: held by finalizer example.com/hold")
         api.patch(CONFIG_MAPS, namespace, "held", {"metadata": {"finalizers": []}})
-        assert process.ended() == 0
-        assert process.stdout.rest() == "configmap/held deleted"
+        assert process.wait() == 0
+        assert process.stdout.read_all() == "configmap/held deleted"
 
 
 @pytest.mark.parametrize(
@@ -107,22 +107,22 @@ def test_a_goal_or_time_that_is_none_is_a_wrong_call(cli: Cli, words: list[str])
 
 def test_many_objects_are_waited_for_together(cli: Cli, served_zone: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(60)]
-    cli.ok("apply", "-f", "-", stdin=text(*manifests))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     assert len(cli.ok("wait", "rrset", "--timeout=30s").splitlines()) == 60
 
 
 def test_of_many_that_do_not_get_there_some_are_told(cli: Cli, domain: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(30)]
-    cli.ok("apply", "-f", "-", stdin=text(zone(domain), *manifests))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), *manifests))
     complaint = cli.fails("wait", "rrset", "--timeout=0.1s")
     assert complaint.count("is not Programmed: ") == 20
     assert complaint.endswith("error: and 10 more\n30 of 30 not Programmed\n")
 
 
 def test_an_interrupt_ends_it_without_a_trace(cli: Cli, domain: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(zone(domain)))
-    with cli.started("wait", "zone/zone") as process:
-        process.stderr.until("waiting (")
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
+    with cli.spawn("wait", "zone/zone") as process:
+        process.stderr.read_until("waiting (")
         process.send_signal(signal.SIGINT)
-        assert process.ended() != 0
-        assert "Traceback" not in process.stderr.rest()
+        assert process.wait() != 0
+        assert "Traceback" not in process.stderr.read_all()

@@ -8,7 +8,7 @@ import pytest
 
 from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
-from tests.cli.manifest import PROVIDER, manifest, record_set, text
+from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 
 WAIVE = (
     "--reason",
@@ -22,7 +22,9 @@ WAIVE = (
 
 def withdrawal(name: str, owner: str, address: str) -> str:
     spec = {"zoneRef": {"name": "zone"}, "provider": PROVIDER, "name": owner, "address": address}
-    return text(manifest("RecordWithdrawal", name, spec, labels={"dns.appthrust.io/address": address_label(address)}))
+    return to_yaml(
+        manifest("RecordWithdrawal", name, spec, labels={"dns.appthrust.io/address": address_label(address)})
+    )
 
 
 def wait(cli: Cli, name: str, goal: str) -> None:
@@ -34,7 +36,7 @@ def row(cli: Cli) -> list[str]:
 
 
 def test_an_address_is_held_until_its_record_is_gone_or_an_operator_waives(cli: Cli, served_zone: str) -> None:
-    cli.ok("apply", "-f", "-", stdin=text(record_set("www", "192.0.2.7")))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
     wait(cli, "old", "Withdrawn=False")

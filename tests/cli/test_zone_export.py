@@ -13,27 +13,26 @@ import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
-from cli.zone.claim import Target
-from cli.zone.command import zone_app
-from cli.zone.exporting import Choice, ExportRefusedError, export_zone
-from cli.zone.importing import import_zone
-from cli.zone.manifest import Manifest, ManifestError
-from cli.zone.source import ZoneQuery, gather, read_zone_objects
+from cli.zone.builder import ImportTarget
+from cli.zone.command import ZoneQuery, build_zone_app, gather, read_zone_objects
+from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
+from cli.zone.importer import import_zone
+from cli.zone.manifests import Manifest, ManifestError
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES
 from controllers.api.group import ZONES as ZONES_REF
-from controllers.api.reference import NamespacedRef, ProviderRef
+from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.manifests import definitions
-from kube.access import Access
 from kube.client import Client
 from kube.errors import NotFound
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig
 from tests.standalone.insecure import InsecureApiServer
 from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import parse_zone_text, read_zone_file
+from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
-APP = zone_app(read_zone_objects)
+APP = build_zone_app(read_zone_objects)
 ZONES = Path(__file__).parent / "zones"
 PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
 API = "dns.appthrust.io/v1alpha1"
@@ -71,7 +70,7 @@ def address(name: str, **options: Any) -> dict[str, Any]:
     return record(name, "A", {"addresses": ["192.0.2.1"]}, **options)
 
 
-def exported(*manifests: Manifest, choice: Choice = Choice()) -> dict[tuple[WireName, int], RRset]:  # noqa: B008 - a value
+def exported(*manifests: Manifest, choice: ExportOptions = ExportOptions()) -> dict[tuple[WireName, int], RRset]:  # noqa: B008 - a value
     return sets_of(export_zone(manifests, choice, 1_900_000_000).zone)
 
 
@@ -84,8 +83,8 @@ def soa_numbers(sets: Mapping[tuple[WireName, int], RRset], domain: str = "examp
     return [int.from_bytes(rdata[at : at + 4], "big") for at in range(len(rdata) - 20, len(rdata), 4)]
 
 
-def refusal(*manifests: Manifest, choice: Choice = Choice()) -> str:  # noqa: B008 - a value
-    with pytest.raises(ExportRefusedError) as caught:
+def refusal(*manifests: Manifest, choice: ExportOptions = ExportOptions()) -> str:  # noqa: B008 - a value
+    with pytest.raises(ZoneExportError) as caught:
         export_zone(manifests, choice, 0)
     return str(caught.value)
 
@@ -103,12 +102,12 @@ def comparable(data: ZoneData) -> dict[tuple[WireName, int], tuple[int, frozense
 
 def assert_round_trip(path: Path) -> None:
     original = read_zone_file(path, None)
-    target = Target("z", None, NamespacedRef(name="c"), ProviderRef.model_validate(PROVIDER), with_class=True)
+    target = ImportTarget("z", None, NamespacedRef(name="c"), ProviderRef.model_validate(PROVIDER), with_class=True)
     found = import_zone(original, target)
-    back = export_zone(found.manifests, Choice(serial=found.apex.serial), 0)
-    assert back.left_out == ()
-    reported = {(_owner(each.name, original.origin), each.type) for each in found.left_out}
-    reported |= {(_owner(each.name, original.origin), "TXT") for each in found.rejoined}
+    back = export_zone(found.manifests, ExportOptions(serial=found.apex.serial), 0)
+    assert back.skipped == ()
+    reported = {(_owner(each.name, original.origin), each.type) for each in found.skipped}
+    reported |= {(_owner(each.name, original.origin), "TXT") for each in found.resplit}
     assert _without(reported, back.zone) == _without(reported, original)
 
 
@@ -200,7 +199,7 @@ def test_zones_of_other_providers_have_the_servers_of_their_status() -> None:
 
 
 def test_name_servers_and_serial_can_be_given() -> None:
-    choice = Choice(server_names=("a.example.net", "b.example.net"), serial=5)
+    choice = ExportOptions(server_names=("a.example.net", "b.example.net"), serial=5)
     sets = exported(zone_class(), zone(), choice=choice)
     assert soa_numbers(sets)[0] == 5
     assert len(sets[to_wire("example.com"), NS_TYPE].rdatas) == 2
@@ -225,12 +224,12 @@ def test_only_the_record_sets_of_the_zone_are_written_and_the_others_named() -> 
             address("d", deletionTimestamp="2030-01-01T00:00:00Z"),
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}},
         ],
-        Choice(),
+        ExportOptions(),
         0,
     )
     assert found.record_sets == 1
     assert (to_wire("a.example.com"), 1) in sets_of(found.zone)
-    assert found.left_out == (
+    assert found.skipped == (
         "RecordSet b-a: belongs to the Zone other",
         "RecordSet c-a: not accepted, RecordSetConflict",
         "RecordSet d-a: is being deleted",
@@ -250,18 +249,20 @@ def test_record_sets_of_other_namespaces_belong_by_their_reference() -> None:
     far["spec"]["zoneRef"]["namespace"] = "dns"
     near = address("near", namespace="dns")
     stranger = address("stranger", namespace="team")
-    found = export_zone([zone(namespace="dns"), far, near, stranger], Choice(server_names=("ns1.example.net",)), 0)
+    found = export_zone(
+        [zone(namespace="dns"), far, near, stranger], ExportOptions(server_names=("ns1.example.net",)), 0
+    )
     assert found.record_sets == 2
-    assert found.left_out == ("RecordSet team/stranger-a: belongs to the Zone z",)
+    assert found.skipped == ("RecordSet team/stranger-a: belongs to the Zone z",)
 
 
 def test_one_of_several_zones_must_be_chosen() -> None:
     zones = [zone_class(), zone("one"), zone("two", "example.org"), zone("two", "example.net", namespace="n")]
     assert "wanted one Zone, the manifests hold: Zone n/two, Zone one, Zone two; choose one" in refusal(*zones)
-    assert "wanted the Zone three" in refusal(*zones, choice=Choice("three"))
+    assert "wanted the Zone three" in refusal(*zones, choice=ExportOptions("three"))
     assert "the manifests hold: none" in refusal()
-    assert (to_wire("example.com"), SOA_TYPE) in exported(*zones, choice=Choice("one"))
-    chosen = exported(*zones, choice=Choice("two", "n", ("ns.example.org",)))
+    assert (to_wire("example.com"), SOA_TYPE) in exported(*zones, choice=ExportOptions("one"))
+    chosen = exported(*zones, choice=ExportOptions("two", "n", ("ns.example.org",)))
     assert (to_wire("example.net"), SOA_TYPE) in chosen
 
 
@@ -337,7 +338,9 @@ def test_the_api_is_read_for_the_zone_that_is_named() -> None:
         asked.append(query)
         return [zone_class(), zone(), address("www")]
 
-    result = CliRunner().invoke(zone_app(read), ["export", "--zone", "z", "--serial", "1", "--kubeconfig", "config"])
+    result = CliRunner().invoke(
+        build_zone_app(read), ["export", "--zone", "z", "--serial", "1", "--kubeconfig", "config"]
+    )
     assert "www 300 IN A 192.0.2.1\n" in result.stdout
     assert asked == [ZoneQuery("z", None, Path("config"))]
 
@@ -346,7 +349,7 @@ def test_an_api_that_cannot_be_read_is_an_error_with_its_words() -> None:
     def read(query: ZoneQuery) -> Sequence[Manifest]:
         raise ManifestError("the API at https://127.0.0.1:1 does not answer")
 
-    result = CliRunner().invoke(zone_app(read), ["export", "--zone", "z"])
+    result = CliRunner().invoke(build_zone_app(read), ["export", "--zone", "z"])
     assert (result.exit_code, result.stderr) == (1, "error: the API at https://127.0.0.1:1 does not answer\n")
 
 
@@ -362,7 +365,7 @@ async def test_the_objects_of_a_zone_are_found_in_every_namespace(tmp_path: Path
     others = [address("other", of="y", namespace="default"), address("stranger", namespace="team")]
     manifests = [zone(namespace="default"), address("near", namespace="default"), far, *others]
     manifests.append(zone_class() | {"metadata": {"name": "c", "namespace": "default"}})
-    async with InsecureApiServer(tmp_path) as server, Client(Access(url=server.url)) as client:
+    async with InsecureApiServer(tmp_path) as server, Client(ClientConfig(url=server.url)) as client:
         for definition in definitions():
             await client.create(DEFINITIONS, definition)
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}})
@@ -373,7 +376,7 @@ async def test_the_objects_of_a_zone_are_found_in_every_namespace(tmp_path: Path
             await gather(client, "absent", "default")
     names = [(each["kind"], each["metadata"]["name"]) for each in found]
     assert names == [("Zone", "z"), ("ZoneClass", "c"), ("RecordSet", "near-a"), ("RecordSet", "far-a")]
-    assert export_zone(found, Choice(), 0).record_sets == 2
+    assert export_zone(found, ExportOptions(), 0).record_sets == 2
 
 
 DEFINITIONS = ResourceRef(

@@ -11,25 +11,24 @@ import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
-from cli.zone.claim import Target
-from cli.zone.command import zone_app
-from cli.zone.importing import Reason, ZoneImport, import_zone
-from cli.zone.source import read_zone_objects
+from cli.zone.builder import ImportTarget
+from cli.zone.command import build_zone_app, read_zone_objects
+from cli.zone.importer import SkipReason, ZoneImport, import_zone
+from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
-from controllers.api.reference import NamespacedRef, ProviderRef
 from controllers.api.zone import ZoneSpec
 from zonemodel.record import RecordType
-from zonemodel.zonefile import parse_zone_text, read_zone_file
+from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
 ZONES = Path(__file__).parent / "zones"
 HEAD = "$ORIGIN t.example.\n$TTL 300\n@ SOA ns1.example.net. hostmaster 7 7200 900 1209600 60\n@ NS ns1.example.net.\n"
-TARGET = Target(
+TARGET = ImportTarget(
     "t.example", None, NamespacedRef(name="hosted"), ProviderRef(name="hosted.dns.appthrust.io", version="v1alpha1")
 )
 
 
 def run(*arguments: str | Path) -> Result:
-    return CliRunner().invoke(zone_app(read_zone_objects), ["import", *map(str, arguments)])
+    return CliRunner().invoke(build_zone_app(read_zone_objects), ["import", *map(str, arguments)])
 
 
 def documents(result: Result) -> list[dict[str, Any]]:
@@ -44,8 +43,8 @@ def specs(found: ZoneImport) -> list[dict[str, Any]]:
     return [each["spec"] for each in found.record_sets]
 
 
-def reasons(found: ZoneImport) -> dict[tuple[str, str], Reason]:
-    return {(each.name, each.type): each.reason for each in found.left_out}
+def reasons(found: ZoneImport) -> dict[tuple[str, str], SkipReason]:
+    return {(each.name, each.type): each.reason for each in found.skipped}
 
 
 def test_a_zone_of_the_seven_types_is_held_whole() -> None:
@@ -163,27 +162,27 @@ def test_every_record_set_is_either_held_or_left_out_with_its_reason() -> None:
     zone = read_zone_file(ZONES / "odd.zone", None)
     found = import_zone(zone, TARGET)
     assert reasons(found) == {
-        ("_sip._tcp", "SRV"): Reason.TYPE,
-        ("child", "DS"): Reason.TYPE,
-        ("old", "DNAME"): Reason.TYPE,
-        ("signed", "TYPE65280"): Reason.TYPE,
-        ("child", "TXT"): Reason.OCCLUDED,
-        ("hidden.child", "A"): Reason.OCCLUDED,
-        ("deeper.hidden.child", "NS"): Reason.OCCLUDED,
-        ("under.old", "A"): Reason.OCCLUDED,
-        ("_host", "A"): Reason.NAME,
-        ("sub.*", "TXT"): Reason.NAME,
-        ("dotted\\.label", "TXT"): Reason.NAME,
-        ("*.wild", "NS"): Reason.WILDCARD_DELEGATION,
-        ("both", "CNAME"): Reason.CNAME_COEXISTENCE,
-        ("zero", "A"): Reason.TTL,
-        ("latin", "TXT"): Reason.TEXT,
-        ("tab", "TXT"): Reason.TEXT,
-        ("empty", "TXT"): Reason.TEXT,
-        ("mail", "MX"): Reason.VALUE,
-        ("null", "MX"): Reason.VALUE,
-        ("caa", "CAA"): Reason.VALUE,
-        ("novalue", "CAA"): Reason.VALUE,
+        ("_sip._tcp", "SRV"): SkipReason.TYPE,
+        ("child", "DS"): SkipReason.TYPE,
+        ("old", "DNAME"): SkipReason.TYPE,
+        ("signed", "TYPE65280"): SkipReason.TYPE,
+        ("child", "TXT"): SkipReason.OCCLUDED,
+        ("hidden.child", "A"): SkipReason.OCCLUDED,
+        ("deeper.hidden.child", "NS"): SkipReason.OCCLUDED,
+        ("under.old", "A"): SkipReason.OCCLUDED,
+        ("_host", "A"): SkipReason.NAME,
+        ("sub.*", "TXT"): SkipReason.NAME,
+        ("dotted\\.label", "TXT"): SkipReason.NAME,
+        ("*.wild", "NS"): SkipReason.WILDCARD_DELEGATION,
+        ("both", "CNAME"): SkipReason.CNAME_COEXISTENCE,
+        ("zero", "A"): SkipReason.TTL,
+        ("latin", "TXT"): SkipReason.TEXT,
+        ("tab", "TXT"): SkipReason.TEXT,
+        ("empty", "TXT"): SkipReason.TEXT,
+        ("mail", "MX"): SkipReason.VALUE,
+        ("null", "MX"): SkipReason.VALUE,
+        ("caa", "CAA"): SkipReason.VALUE,
+        ("novalue", "CAA"): SkipReason.VALUE,
     }
     held = {(spec["name"], spec["type"]) for spec in specs(found)}
     expected = {
@@ -196,7 +195,7 @@ def test_every_record_set_is_either_held_or_left_out_with_its_reason() -> None:
     }
     assert held == expected
     apex_sets = 2
-    assert len(zone.rrsets) == len(held) + len(found.left_out) + apex_sets
+    assert len(zone.rrsets) == len(held) + len(found.skipped) + apex_sets
 
 
 def test_what_is_left_out_is_listed_counted_and_told_by_the_exit_code() -> None:
@@ -209,21 +208,21 @@ def test_what_is_left_out_is_listed_counted_and_told_by_the_exit_code() -> None:
     assert "left out: under.old A (1 record): data below a delegation or DNAME" in result.stderr
     assert "below the DNAME of old.odd.example" in result.stderr
     assert "odd.example: 6 record sets imported\nleft out: 21 record sets\n" in result.stderr
-    assert f"        4  {Reason.TYPE}\n" in result.stderr
-    assert f"#         4  {Reason.TYPE}\n" in result.stdout
+    assert f"        4  {SkipReason.TYPE}\n" in result.stderr
+    assert f"#         4  {SkipReason.TYPE}\n" in result.stdout
     assert len(documents(result)) == 7
 
 
 def test_a_cname_at_the_apex_is_left_out() -> None:
     assert reasons(import_zone(read_zone_file(ZONES / "apex-cname.zone", None), TARGET)) == {
-        ("@", "CNAME"): Reason.APEX_CNAME
+        ("@", "CNAME"): SkipReason.APEX_CNAME
     }
 
 
 def test_texts_split_elsewhere_are_held_and_reported() -> None:
     found = imported('a TXT "one" "two"\nb TXT "plain"\n')
     assert [spec["txt"]["values"] for spec in specs(found)] == [["onetwo"], ["plain"]]
-    assert [each.name for each in found.rejoined] == ["a"]
+    assert [each.name for each in found.resplit] == ["a"]
     assert not found.is_exact
 
 
@@ -233,8 +232,8 @@ def test_a_text_of_4000_octets_is_held_and_a_longer_one_is_not() -> None:
 
     found = imported(f"a TXT {text(4000)}\nb TXT {text(4001)}\n")
     assert [spec["name"] for spec in specs(found)] == ["a"]
-    assert reasons(found) == {("b", "TXT"): Reason.TEXT}
-    assert found.rejoined == ()
+    assert reasons(found) == {("b", "TXT"): SkipReason.TEXT}
+    assert found.resplit == ()
 
 
 def test_glue_is_held_wherever_a_delegation_needs_it() -> None:
@@ -245,7 +244,7 @@ def test_glue_is_held_wherever_a_delegation_needs_it() -> None:
         ("ns.b", "A"),
         ("ns.a", "AAAA"),
     }
-    assert reasons(found) == {("a", "A"): Reason.OCCLUDED}
+    assert reasons(found) == {("a", "A"): SkipReason.OCCLUDED}
 
 
 def test_a_limit_takes_the_first_and_counts_the_rest() -> None:
@@ -331,6 +330,6 @@ def test_real_zones_are_imported_or_refused_for_their_name() -> None:
             continue
         found = import_zone(zone, TARGET)
         apex_sets = sum(each.owner == zone.origin and each.rdtype in {2, 6} for each in zone.rrsets)
-        assert len(zone.rrsets) == len(found.record_sets) + len(found.left_out) + apex_sets
+        assert len(zone.rrsets) == len(found.record_sets) + len(found.skipped) + apex_sets
         names = [each["metadata"]["name"] for each in found.record_sets]
         assert len(set(names)) == len(names)

@@ -11,7 +11,7 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cli.zone.manifest import Format, Manifest, dump, load
+from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests, load_manifests
 
 TEXTS = st.one_of(
     st.text(st.characters(codec="utf-8", exclude_categories=["Cs"])),
@@ -24,31 +24,31 @@ MANIFESTS = st.builds(lambda value: {"kind": "Zone", "spec": {"value": value}}, 
 
 
 @settings(deadline=None)
-@given(st.lists(MANIFESTS, max_size=4), st.sampled_from(Format))
-def test_manifests_survive_their_text(manifests: list[Manifest], form: Format) -> None:
+@given(st.lists(MANIFESTS, max_size=4), st.sampled_from(ManifestFormat))
+def test_manifests_survive_their_text(manifests: list[Manifest], form: ManifestFormat) -> None:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "manifests"
-        path.write_text(dump(manifests, form, "# a comment\n"), encoding="utf-8")
-        assert load([str(path)]) == manifests
+        path.write_text(dump_manifests(manifests, form, "# a comment\n"), encoding="utf-8")
+        assert load_manifests([str(path)]) == manifests
 
 
 @settings(deadline=None)
 @given(st.lists(MANIFESTS, max_size=4))
 def test_other_readers_see_the_same(manifests: list[Manifest]) -> None:
-    assert list(yaml.safe_load_all(dump(manifests, Format.YAML))) == manifests
-    assert orjson.loads(dump(manifests, Format.JSON))["items"] == manifests
+    assert list(yaml.safe_load_all(dump_manifests(manifests, ManifestFormat.YAML))) == manifests
+    assert orjson.loads(dump_manifests(manifests, ManifestFormat.JSON))["items"] == manifests
 
 
 @pytest.mark.parametrize(
     "text", ["1e3", "1E-3", "y", "N", "0o17", "0x1f", "1_000", "+1", ".5", "12:30:45", "2030-01-01"]
 )
 def test_texts_that_some_reader_takes_for_something_else_are_quoted(text: str) -> None:
-    assert f'value: "{text}"\n' in dump([{"kind": "Zone", "value": text}], Format.YAML)
+    assert f'value: "{text}"\n' in dump_manifests([{"kind": "Zone", "value": text}], ManifestFormat.YAML)
 
 
 def test_plain_texts_stay_plain() -> None:
     values = ["192.0.2.1", "www.example.com", "v=spf1 -all"]
-    assert dump([{"kind": "Zone", "values": values}], Format.YAML) == (
+    assert dump_manifests([{"kind": "Zone", "values": values}], ManifestFormat.YAML) == (
         "---\nkind: Zone\nvalues:\n- 192.0.2.1\n- www.example.com\n- v=spf1 -all\n"
     )
 
@@ -57,4 +57,4 @@ def test_dates_are_texts() -> None:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "z.yaml"
         path.write_text("kind: Zone\nvalue: 2030-01-01\n", encoding="utf-8")
-        assert load([folder]) == [{"kind": "Zone", "value": "2030-01-01"}]
+        assert load_manifests([folder]) == [{"kind": "Zone", "value": "2030-01-01"}]

@@ -19,17 +19,22 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from tests.cluster.control_plane import programs as configured_programs
-from tests.cluster.control_plane import running
-from tests.cluster.program import ROOT
+from tests.cluster.control_plane import binary_dir as configured_programs
+from tests.cluster.control_plane import run_control_plane
+from tests.cluster.process import ROOT
 
 STANDALONE: Final = (
-    *sorted(str(each.relative_to(ROOT)) for each in (ROOT / "tests" / "standalone").glob("test_*.py")),
+    *sorted(
+        str(path.relative_to(ROOT))
+        for name in ("apiserver", "store")
+        for path in (ROOT / "tests/standalone" / name).glob("test_*.py")
+    ),
+    "tests/standalone/test_differential.py",
     "tests/standalone/kubectl",
 )
-COLLECTOR: Final = "tests/standalone/test_collector.py"
+COLLECTOR: Final = "tests/standalone/apiserver/test_garbage_collector.py"
 """Minutes, as kube-controller-manager collects what has no owner when it looks, every half minute."""
-JUNK: Final = "tests/standalone/test_robustness.py"
+JUNK: Final = "tests/standalone/apiserver/test_robustness.py"
 """Random requests, to which kube-apiserver has more than one answer of its own."""
 TOGETHER: Final = ("-n", "2", "--dist", "loadfile")
 ALONE: Final = ("-p", "no:xdist")
@@ -42,18 +47,18 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "--ignore=tests/product/availability",
         "tests/controllers/providers/route53/test_kubectl.py",
         "tests/controllers/providers/cloudflare/test_kubectl.py",
-        "tests/cluster/test_life.py",
+        "tests/cluster/test_lifecycle.py",
         "tests/cluster/test_doctor.py",
         "tests/cluster/test_release.py",
     ),
     "external zones and endpoints": (*TOGETHER, "tests/controllers/providers/external", "tests/controllers/apps"),
     "availability": (*TOGETHER, *LONG, "tests/product/availability", "tests/cluster/test_admission_down.py"),
-    "quiet": (*ALONE, *LONG, "-s", "tests/cluster/test_quiet.py"),
+    "quiet": (*ALONE, *LONG, "-s", "tests/cluster/test_idle_writes.py"),
 }
-RIGHTS: Final = (*ALONE, "tests/cluster/test_rights.py")
+RIGHTS: Final = (*ALONE, "tests/cluster/test_rbac.py")
 SHORT: Final[Mapping[str, tuple[str, ...]]] = {
     "behaviour of the API": (*TOGETHER, *(each for each in STANDALONE if each not in (COLLECTOR, JUNK))),
-    "contract and life": (*TOGETHER, "tests/product/contract/test_reasons.py", "tests/cluster/test_life.py"),
+    "contract and life": (*TOGETHER, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
 }
 SHORT_RIGHTS: Final = (*RIGHTS, "-k", "without_a_right")
 
@@ -94,7 +99,7 @@ def _pytest(name: str, words: list[str], environment: Mapping[str, str], program
         own = dict(environment)
         if any(each.startswith(("tests/standalone", "tests/helm")) for each in words):
             state = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-kube-")))
-            plane = stack.enter_context(running(programs, state))
+            plane = stack.enter_context(run_control_plane(programs, state))
             own |= {"DNS_API_KUBE_URL": plane.url, "DNS_API_KUBE_TOKEN": plane.token}
             own["KUBE_TARGET"] = str(plane.kubeconfig)
         command = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *words]

@@ -25,19 +25,19 @@ from typing import Any, Final, Self, cast
 from aiohttp import web
 
 from controllers.api.group import ZONES
-from kube.access import Access, with_token
 from kube.client import Client
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 from kube.tls import client_context
+from kube.transport import ClientConfig, config_with_token
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
-from tests.cluster.audit import fresh_log
-from tests.cluster.control_plane import ControlPlane, programs
+from tests.cluster.audit import new_log_path
+from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import Installation, host_address
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.helm.place import NAMESPACE as SYSTEM
-from tests.product.patience import until
-from tests.standalone.installed import Install, installed
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.helm.paths import NAMESPACE as SYSTEM
+from tests.product.polling import poll_until
+from tests.standalone.preinstalled import Installer, preinstalled_api
 
 NAME: Final = "hooks-of-a-test"
 SERVICE_PORT: Final = 443
@@ -53,30 +53,30 @@ SERVED: Final = "/registry/apiregistration.k8s.io/apiservices/"
 KEPT: Final = ("/registry/apiextensions.k8s.io/", SERVED)
 
 Review = Mapping[str, Any]
-Judge = Callable[[Review], Awaitable[Any]]
-Answer = Callable[[Review], Mapping[str, Any]]
+AdmissionHandler = Callable[[Review], Awaitable[Any]]
+CreateHandler = Callable[[Review], Mapping[str, Any]]
 
 
 @asynccontextmanager
-async def installed_api(data_dir: Path, how: Install = install) -> AsyncIterator[ApiServer]:
+async def installed_api(data_dir: Path, how: Installer = install) -> AsyncIterator[ApiServer]:
     """Run the API for one test after `how` has written to it."""
-    if programs() is None:
-        async with installed(data_dir, how) as embedded:
+    if binary_dir() is None:
+        async with preinstalled_api(data_dir, how) as embedded:
             yield embedded
         return
-    async with RealApi() as api, Client(access_to(api), field_manager="test") as client:
+    async with RealApi() as api, Client(admin_access(api), field_manager="test") as client:
         await how(client)
         yield cast(ApiServer, api)  # it has that part of it which tests of controllers need
 
 
-def access_to(api: ApiServer | RealApi) -> Access:
+def admin_access(api: ApiServer | RealApi) -> ClientConfig:
     """Return how a client with every right reaches the API."""
-    return api.access if isinstance(api, RealApi) else Access(api.url)
+    return api.access if isinstance(api, RealApi) else ClientConfig(api.url)
 
 
-def manager_access_to(api: ApiServer | RealApi) -> Access:
+def manager_access_for(api: ApiServer | RealApi) -> ClientConfig:
     """Return how a manager reaches the API: on a real one under its ServiceAccount, with the rights of the chart."""
-    return api.manager_access if isinstance(api, RealApi) else Access(api.url)
+    return api.manager_access if isinstance(api, RealApi) else ClientConfig(api.url)
 
 
 def allow_manager(api: ApiServer | RealApi, ref: ResourceRef, *verbs: str) -> None:
@@ -91,34 +91,34 @@ class RealApi:
     def __init__(self) -> None:
         self._plane = _plane()
         self._hooks = _hook_server()
-        self._judges: dict[str, Judge] = {}
+        self._judges: dict[str, AdmissionHandler] = {}
         self._rules: dict[str, dict[str, Any]] = {}
-        self._answers: dict[str, tuple[str, str, Answer]] = {}
+        self._answers: dict[str, tuple[str, str, CreateHandler]] = {}
         self._state = ""
 
     async def __aenter__(self) -> Self:
         self._test_loop = asyncio.get_running_loop()
-        await asyncio.to_thread(self._begin)
+        await asyncio.to_thread(self._start)
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await asyncio.to_thread(self._end)
+        await asyncio.to_thread(self._stop)
 
     @property
     def url(self) -> str:
         return self._plane.url
 
     @property
-    def access(self) -> Access:
-        return with_token(self.url, self._plane.token, self._context)
+    def access(self) -> ClientConfig:
+        return config_with_token(self.url, self._plane.token, self._context)
 
     @property
     def _context(self) -> ssl.SSLContext:
         return client_context(cadata=self._plane.ca_pem.decode())
 
     @property
-    def manager_access(self) -> Access:
-        return with_token(self.url, self._plane.account_token(SYSTEM, MANAGER), self._context)
+    def manager_access(self) -> ClientConfig:
+        return config_with_token(self.url, self._plane.account_token(SYSTEM, MANAGER), self._context)
 
     def allow_manager(self, ref: ResourceRef, verbs: Sequence[str]) -> None:
         name = f"{MANAGER}-{ref.plural}"
@@ -131,8 +131,9 @@ class RealApi:
         ):
             manifest = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": kind, "metadata": {"name": name}, **body}
             self._plane.request("POST", f"{RIGHTS}/{kind.lower()}s", manifest)
-        until(
-            lambda: _manager_may(self._plane, ref.group, ref.plural, verbs[0]), "an API server that has read the role"
+        poll_until(
+            lambda: _is_manager_allowed(self._plane, ref.group, ref.plural, verbs[0]),
+            "an API server that has read the role",
         )
 
     def register_admission(
@@ -142,7 +143,7 @@ class RealApi:
         plural: str,
         subresource: str | None,
         wanted: Iterable[str],
-        handler: Judge,
+        handler: AdmissionHandler,
         *,
         name: str,
     ) -> None:
@@ -156,7 +157,7 @@ class RealApi:
         self._test_loop.call_soon(self._admit, self._state)
 
     def register_answered(
-        self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: Answer
+        self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: CreateHandler
     ) -> None:
         """Have the API server pass on what is created of a kind."""
         self._answers[f"/apis/{group}/{version}"] = (plural, kind, handler)
@@ -171,20 +172,20 @@ class RealApi:
         metadata = {"name": f"{version}.{group}"}
         body = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": metadata, "spec": spec}
         self._plane.request("POST", API_SERVICES, body)
-        until(lambda: self._is_available(metadata["name"]), f"an API server that finds {group}")
+        poll_until(lambda: self._is_available(metadata["name"]), f"an API server that finds {group}")
 
-    def _begin(self) -> None:
-        _empty(self._plane)
+    def _start(self) -> None:
+        _delete_test_objects(self._plane)
         self._hooks.serve = self._serve
-        self._announce()
+        self._publish_endpoint()
 
-    def _end(self) -> None:
+    def _stop(self) -> None:
         for path in self._answers:
             group, version = path.removeprefix("/apis/").split("/")
             self._plane.remove(f"{SERVED}{version}.{group}")
-        _empty(self._plane)
+        _delete_test_objects(self._plane)
 
-    def _announce(self) -> None:
+    def _publish_endpoint(self) -> None:
         ports = [{"name": "https", "port": SERVICE_PORT, "protocol": "TCP"}]
         service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": NAME}, "spec": {"ports": ports}}
         self._plane.request("POST", SERVICES, service)
@@ -227,9 +228,9 @@ class RealApi:
             self._plane.request("PUT", WEBHOOKS, {**body, "metadata": metadata})
         except urllib.error.HTTPError:
             self._plane.request("POST", WEBHOOKS.rpartition("/")[0], body)
-        until(lambda: self._heeds(state), "an API server that asks the hooks")
+        poll_until(lambda: self._is_webhook_active(state), "an API server that asks the hooks")
 
-    def _heeds(self, state: str) -> bool:
+    def _is_webhook_active(self, state: str) -> bool:
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "marker"}}
         try:
             self._plane.request("POST", f"{CONFIG_MAPS}?dryRun=All", body)
@@ -269,7 +270,7 @@ class _HookServer:
     """One HTTPS server for the tests of a process, on a thread of its own: the API server keeps its connections."""
 
     def __init__(self, folder: Path) -> None:
-        authority, pair = Authority(), ServingPair(folder)
+        authority, pair = CertificateAuthority(), KeyPairFiles(folder)
         authority.write(pair, 2, f"{NAME}.default.svc", host_address())
         self.bundle = base64.b64encode(authority.pem).decode()
         self.serve: Callable[[web.Request], Awaitable[web.Response]] | None = None
@@ -294,10 +295,10 @@ class _HookServer:
 
 @lru_cache(maxsize=1)
 def _hook_server() -> _HookServer:
-    return _HookServer(Path(_kept_until_the_end()))
+    return _HookServer(Path(_enter_for_session()))
 
 
-def _kept_until_the_end() -> str:
+def _enter_for_session() -> str:
     folder = tempfile.mkdtemp(prefix="dns-api-tests-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     return folder
@@ -315,18 +316,20 @@ def _denied(review: Review, message: str) -> dict[str, Any]:
 @lru_cache(maxsize=1)
 def _plane() -> ControlPlane:
     """Return the control plane of this process, which ends with it."""
-    named = programs()
+    named = binary_dir()
     assert named is not None
-    plane = ControlPlane(named, Path(_kept_until_the_end()), fresh_log())
+    plane = ControlPlane(named, Path(_enter_for_session()), new_log_path())
     atexit.register(plane.stop)
     plane.start()
-    Installation(plane).grant()
-    until(lambda: _manager_may(plane, ZONES.group, ZONES.plural, "list"), "an API server that has read the roles")
-    _of_the_cluster(plane)
+    Installation(plane).apply_rbac()
+    poll_until(
+        lambda: _is_manager_allowed(plane, ZONES.group, ZONES.plural, "list"), "an API server that has read the roles"
+    )
+    _system_keys(plane)
     return plane
 
 
-def _manager_may(plane: ControlPlane, group: str, resource: str, verb: str) -> bool:
+def _is_manager_allowed(plane: ControlPlane, group: str, resource: str, verb: str) -> bool:
     attributes = {"group": group, "resource": resource, "verb": verb}
     spec = {"user": f"system:serviceaccount:{SYSTEM}:{MANAGER}", "resourceAttributes": attributes}
     review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
@@ -335,14 +338,14 @@ def _manager_may(plane: ControlPlane, group: str, resource: str, verb: str) -> b
 
 
 @lru_cache(maxsize=1)
-def _of_the_cluster(plane: ControlPlane) -> frozenset[str]:
+def _system_keys(plane: ControlPlane) -> frozenset[str]:
     """Return the keys of what a cluster has by itself."""
     return frozenset(plane.stored_keys())
 
 
-def _empty(plane: ControlPlane) -> None:
+def _delete_test_objects(plane: ControlPlane) -> None:
     """Take away whatever tests have made, finalizers or not; definitions stay, which take a server seconds to take in."""
-    kept = _of_the_cluster(plane)
+    kept = _system_keys(plane)
     for key in plane.stored_keys():
         if key not in kept and not key.startswith(KEPT):
             plane.remove(key)

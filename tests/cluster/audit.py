@@ -13,29 +13,31 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from tests.helm.place import NAMESPACE
-from tests.helm.rights import Right
+from tests.helm.paths import NAMESPACE
+from tests.helm.rbac import Permission
 
 USER: Final = f"system:serviceaccount:{NAMESPACE}:"
 WRITES: Final = frozenset({"create", "update", "patch", "delete", "deletecollection"})
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class AuditRequest:
     """One request of a component; a watch is one from its beginning on."""
 
     account: str
-    right: Right
+    permission: Permission
     code: int
     at: str
 
     @property
     def is_write(self) -> bool:
         """Whether it may have changed what etcd holds; questions to conversion APIs are POSTs that change nothing."""
-        return self.right.verb in WRITES and not self.right.resource.endswith("conversions") and self.code < 400
+        return (
+            self.permission.verb in WRITES and not self.permission.resource.endswith("conversions") and self.code < 400
+        )
 
 
-def asked(log: Path) -> Iterator[Asked]:
+def read_requests(log: Path) -> Iterator[AuditRequest]:
     """Yield every request that a log tells of, in order, once."""
     seen: set[str] = set()
     if not log.exists():
@@ -49,32 +51,32 @@ def asked(log: Path) -> Iterator[Asked]:
             if reference is None or "resource" not in reference:
                 continue  # discovery, which everybody may read
             seen.add(event["auditID"])
-            yield Asked(
+            yield AuditRequest(
                 event["user"]["username"].removeprefix(USER),
-                _right(event["verb"], reference),
+                _permission(event["verb"], reference),
                 event.get("responseStatus", {}).get("code", 0),
                 event["requestReceivedTimestamp"],
             )
 
 
-def used(requests: Iterable[Asked]) -> Iterator[tuple[str, Right]]:
+def used_permissions(requests: Iterable[AuditRequest]) -> Iterator[tuple[str, Permission]]:
     """Yield the rights that requests needed; an apply that makes its object needs the right to create it, too."""
     for each in requests:
-        right = each.right
+        right = each.permission
         yield each.account, right
         if right.verb == "patch" and each.code == 201:
-            yield each.account, Right(right.group, right.resource, "create", right.namespace)
+            yield each.account, Permission(right.group, right.resource, "create", right.namespace)
 
 
-def fresh_log() -> Path | None:
+def new_log_path() -> Path | None:
     """Return where the next control plane of this run writes its log; None when nobody collects them."""
     folder = os.environ.get("DNS_API_KUBE_AUDIT")
     return Path(folder) / f"{secrets.token_hex(4)}.log" if folder else None
 
 
-def _right(verb: str, reference: dict[str, Any]) -> Right:
+def _permission(verb: str, reference: dict[str, Any]) -> Permission:
     subresource = reference.get("subresource")
     resource = f"{reference['resource']}/{subresource}" if subresource else reference["resource"]
-    return Right(
+    return Permission(
         reference.get("apiGroup", ""), resource, verb, reference.get("namespace") or None, reference.get("name") or None
     )

@@ -25,12 +25,12 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from kube.tls import client_context
 from standalone.up.kubeconfig import write_kubeconfig
-from tests.cluster.program import Program
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.product.patience import until
+from tests.cluster.process import ManagedProcess
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.product.polling import poll_until
 
-START_S: Final = 90.0
-ANSWER_S: Final = 20.0
+START_TIMEOUT_S: Final = 90.0
+REQUEST_TIMEOUT_S: Final = 20.0
 HOST: Final = "127.0.0.1"
 CONTROLLERS: Final = "namespace-controller,garbage-collector-controller"
 PROXY: Final = "front-proxy-client"
@@ -53,14 +53,14 @@ class ControlPlane:
         self.port, etcd_port, peer_port = free_ports(3)
         self.kubeconfig = folder / "kubeconfig"
         self._etcd_url = f"http://{HOST}:{etcd_port}"
-        self._authority = Authority()
+        self._authority = CertificateAuthority()
         self._write_keys()
         self.write_kubeconfig(self.kubeconfig, self.token)
-        etcd_words = self._etcd_words(f"http://{HOST}:{peer_port}")
-        self.etcd = Program([programs / "etcd", *etcd_words], folder / "etcd.log")
-        self.api = Program([programs / "kube-apiserver", *self._api_words()], folder / "kube-apiserver.log")
+        etcd_words = self._etcd_args(f"http://{HOST}:{peer_port}")
+        self.etcd = ManagedProcess([programs / "etcd", *etcd_words], folder / "etcd.log")
+        self.api = ManagedProcess([programs / "kube-apiserver", *self._api_args()], folder / "kube-apiserver.log")
         controllers = [f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}", "--secure-port=0"]
-        self.controllers = Program(
+        self.controllers = ManagedProcess(
             [programs / "kube-controller-manager", *controllers, "--leader-elect=false"],
             folder / "kube-controller-manager.log",
         )
@@ -77,23 +77,23 @@ class ControlPlane:
     def start(self) -> None:
         """Start everything and wait until the API server is ready."""
         self.etcd.start()
-        until(lambda: self._etcd_answers(), "an answer of etcd", START_S)
+        poll_until(lambda: self._is_etcd_ready(), "an answer of etcd", START_TIMEOUT_S)
         self.start_api()
         self.controllers.start()
 
     def start_api(self) -> None:
         """Start the API server alone, and wait until it is ready."""
         self.api.start()
-        until(self._is_ready, "a kube-apiserver that is ready", START_S)
+        poll_until(self._is_ready, "a kube-apiserver that is ready", START_TIMEOUT_S)
 
     def stop(self) -> None:
         for each in (self.controllers, self.api, self.etcd):
-            each.end()
+            each.stop()
 
     def kill(self) -> None:
         """End everything as a power failure would."""
         for each in (self.etcd, self.api, self.controllers):
-            each.end(9)
+            each.stop(9)
 
     def write_kubeconfig(self, path: Path, token: str, port: int | None = None) -> None:
         """Write how to reach the API server with a token, by another port of this host when there is something in between."""
@@ -130,16 +130,16 @@ class ControlPlane:
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"{self.url}{path}", data, headers, method=method)
-        with urllib.request.urlopen(request, context=self._context(), timeout=ANSWER_S) as answer:
+        with urllib.request.urlopen(request, context=self._context(), timeout=REQUEST_TIMEOUT_S) as answer:
             text = answer.read()
         return json.loads(text) if text.startswith(b"{") else text
 
     def _etcd(self, path: str, body: object) -> Any:
         request = urllib.request.Request(f"{self._etcd_url}/v3/{path}", json.dumps(body).encode())
-        with urllib.request.urlopen(request, timeout=ANSWER_S) as answer:
+        with urllib.request.urlopen(request, timeout=REQUEST_TIMEOUT_S) as answer:
             return json.load(answer)
 
-    def _etcd_answers(self) -> bool:
+    def _is_etcd_ready(self) -> bool:
         self.etcd.assert_running()
         try:
             self._etcd("kv/range", {"key": "AA=="})
@@ -162,14 +162,14 @@ class ControlPlane:
         (self.folder / "tokens.csv").write_text(f'{self.token},system:admin,0,"system:masters"\n')
         (self.folder / "service-account.key").write_bytes(_private_key())
         (self.folder / "audit-policy.yaml").write_text(json.dumps(AUDIT_POLICY))
-        proxies = Authority()
+        proxies = CertificateAuthority()
         (self.folder / "front-proxy-ca.crt").write_bytes(proxies.pem)
         for authority, name, hosts in ((self._authority, "serving", (HOST,)), (proxies, "front-proxy", (PROXY,))):
-            pair = ServingPair(self.folder / name)
+            pair = KeyPairFiles(self.folder / name)
             pair.directory.mkdir()
             authority.write(pair, 2, *hosts)
 
-    def _etcd_words(self, peer_url: str) -> Sequence[str]:
+    def _etcd_args(self, peer_url: str) -> Sequence[str]:
         return [
             f"--data-dir={self.folder}/etcd",
             f"--listen-client-urls={self._etcd_url}",
@@ -179,7 +179,7 @@ class ControlPlane:
             f"--initial-cluster=default={peer_url}",
         ]
 
-    def _api_words(self) -> Sequence[str]:
+    def _api_args(self) -> Sequence[str]:
         key = self.folder / "service-account.key"
         return [
             f"--etcd-servers={self._etcd_url}",
@@ -208,7 +208,7 @@ class ControlPlane:
 
 
 @contextmanager
-def running(programs: Path, folder: Path, audit_log: Path | None = None) -> Iterator[ControlPlane]:
+def run_control_plane(programs: Path, folder: Path, audit_log: Path | None = None) -> Iterator[ControlPlane]:
     """Run a control plane with an empty etcd for the duration of the block."""
     plane = ControlPlane(programs, folder, audit_log)
     try:
@@ -218,7 +218,7 @@ def running(programs: Path, folder: Path, audit_log: Path | None = None) -> Iter
         plane.stop()
 
 
-def programs() -> Path | None:
+def binary_dir() -> Path | None:
     """Return the folder of the programs that DNS_API_KUBE_PROGRAMS names: tests that can run on a real API run there then."""
     named = os.environ.get("DNS_API_KUBE_PROGRAMS")
     return Path(named).absolute() if named else None

@@ -15,13 +15,13 @@ from typing import Any, Final
 
 from tests.cluster.control_plane import ControlPlane
 from tests.controllers.apps.gateway_api import definitions as gateway_definitions
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.helm.chart import PROVIDERS, Manifest, container, one, only, render
-from tests.helm.place import BIN, CHART, NAMESPACE
-from tests.helm.rights import Right, rights_of
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.helm.chart import PROVIDERS, Manifest, container, find_object, only_providers, render
+from tests.helm.paths import BIN, CHART, NAMESPACE
+from tests.helm.rbac import Permission, granted_permissions
 from tests.standalone.kubectl.command import Command
 
-SETTINGS: Final = (*only(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
+SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
 WEBHOOK: Final = "dns-api-webhook"
 WEBHOOK_SERVICE: Final = "dns-api-webhook-service"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -37,10 +37,10 @@ class Installation:
         self.plane = plane
         self.manifests = render(*settings)
         self.kubectl = Command(BIN / "kubectl", plane.folder)
-        self.authority = Authority()
-        self.certificates = ServingPair(plane.folder / "webhook")
+        self.authority = CertificateAuthority()
+        self.certificates = KeyPairFiles(plane.folder / "webhook")
         self.certificates.directory.mkdir()
-        names = one(self.manifests, "Certificate", WEBHOOK)["spec"]["dnsNames"]
+        names = find_object(self.manifests, "Certificate", WEBHOOK)["spec"]["dnsNames"]
         self.authority.write(self.certificates, 2, *names)
 
     def install(self) -> None:
@@ -51,19 +51,19 @@ class Installation:
         self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
         self._apply(each for each in self.manifests if each["kind"] != ADMISSION)
 
-    def grant(self) -> None:
+    def apply_rbac(self) -> None:
         """Apply the ServiceAccounts and their rights, for programs that come without the rest."""
         self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
-        self._apply(each for each in self.manifests if each["kind"] == "ServiceAccount" or is_of_rights(each))
+        self._apply(each for each in self.manifests if each["kind"] == "ServiceAccount" or is_rbac(each))
 
-    def admit(self) -> None:
+    def enable_admission(self) -> None:
         """Have the API server ask the webhooks, as the chart's configuration says."""
         self._apply(each for each in self.manifests if each["kind"] == ADMISSION)
 
-    def rights(self, account: str) -> frozenset[Right]:
-        return rights_of(self.manifests, account)
+    def permissions(self, account: str) -> frozenset[Permission]:
+        return granted_permissions(self.manifests, account)
 
-    def announce_webhooks(self, *ports: int) -> None:
+    def publish_webhook_endpoints(self, *ports: int) -> None:
         """Say which managers answer the webhook Service, all of them on this host; the API server takes any of them."""
         if not ports:
             self.kubectl.ok("delete", "endpointslices", "-n", NAMESPACE, "-l", _selector(WEBHOOK_SERVICE))
@@ -73,7 +73,7 @@ class Installation:
             )
             self._apply([slice_])
 
-    def manager_words(self, name: str, webhook_port: int | None, *, api_port: int | None = None) -> list[str]:
+    def manager_args(self, name: str, webhook_port: int | None, *, api_port: int | None = None) -> list[str]:
         """Return the rendered arguments of a manager, with places of this machine instead of those of a pod.
 
         It reaches the API by another port when one is given, and answers no webhooks without a port for them.
@@ -84,9 +84,9 @@ class Installation:
             "--webhook-listen": None if webhook_port is None else f"{host_address()}:{webhook_port}",
             "--metrics-listen": None,
         }
-        return self._words("manager", name, places, api_port)
+        return self._args("manager", name, places, api_port)
 
-    def server_words(self, name: str, dns_port: int, http_port: int, cache: Path) -> list[str]:
+    def server_args(self, name: str, dns_port: int, http_port: int, cache: Path) -> list[str]:
         """Return the rendered arguments of a name server, likewise."""
         places = {
             "--name": name,
@@ -95,9 +95,9 @@ class Installation:
             "--cache-dir": str(cache),
             "--drain-delay": "0",
         }
-        return self._words("server", name, places, None)
+        return self._args("server", name, places, None)
 
-    def _words(self, component: str, name: str, places: Mapping[str, str | None], api_port: int | None) -> list[str]:
+    def _args(self, component: str, name: str, places: Mapping[str, str | None], api_port: int | None) -> list[str]:
         words = []
         for each in container(self.manifests, component)["args"]:
             option = each.partition("=")[0]
@@ -111,11 +111,11 @@ class Installation:
         return [*words, f"--kubeconfig={kubeconfig}"]
 
     def _apply(self, manifests: Iterable[Mapping[str, Any]]) -> None:
-        kept = [self._trusting(dict(each)) for each in manifests if not each["apiVersion"].startswith(FOREIGN)]
+        kept = [self._inject_ca(dict(each)) for each in manifests if not each["apiVersion"].startswith(FOREIGN)]
         applied = ("apply", "--server-side", "--force-conflicts", "-f", "-")
         self.kubectl.ok(*applied, stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": kept}))
 
-    def _trusting(self, manifest: Manifest) -> Manifest:
+    def _inject_ca(self, manifest: Manifest) -> Manifest:
         """Do what cert-manager's injector does."""
         if INJECTED not in manifest["metadata"].get("annotations", {}):
             return manifest
@@ -129,7 +129,7 @@ class Installation:
         return copy
 
 
-def is_of_rights(manifest: Mapping[str, Any]) -> bool:
+def is_rbac(manifest: Mapping[str, Any]) -> bool:
     return str(manifest["apiVersion"]).startswith("rbac.authorization.k8s.io/")
 
 

@@ -19,13 +19,13 @@ from typing import Final
 from kube.client import Client
 from kube.config import connect
 from standalone.up.config import SERVER_NAME
-from standalone.up.install import announce_server
-from tests.cluster.audit import fresh_log
-from tests.cluster.control_plane import START_S, ControlPlane, free_ports
+from standalone.up.install import publish_server_endpoint
+from tests.cluster.audit import new_log_path
+from tests.cluster.control_plane import START_TIMEOUT_S, ControlPlane, free_ports
 from tests.cluster.installation import Installation, host_address
-from tests.cluster.program import Program
-from tests.helm.place import NAMESPACE
-from tests.product.patience import until
+from tests.cluster.process import ManagedProcess
+from tests.helm.paths import NAMESPACE
+from tests.product.polling import poll_until
 from tests.product.product import Product
 
 ENTRY: Final = (sys.executable, "-m", "cli.main")
@@ -51,12 +51,12 @@ class ClusterProduct(Product):
     ) -> None:
         super().__init__(folder, options=options)
         self.data_dir.mkdir()
-        self.plane = ControlPlane(programs, self.data_dir, fresh_log())
+        self.plane = ControlPlane(programs, self.data_dir, new_log_path())
         self.log = folder / "manager.log"
         self.api_port = self.plane.port
         self._before = before
         self._installation = installation
-        self._programs: list[Program] = []
+        self._programs: list[ManagedProcess] = []
 
     @property
     def api_url(self) -> str:
@@ -72,29 +72,29 @@ class ClusterProduct(Product):
         self.plane.start()
         if not self._programs:
             self._install()
-        self.start_programs()
+        self.start_processes()
 
-    def start_programs(self) -> None:
+    def start_processes(self) -> None:
         """Start manager and name server, and wait until they work."""
         for each in self._programs:
             each.start()
-        until(self._works, "a manager and a name server that work", START_S)
+        poll_until(self._is_ready, "a manager and a name server that work", START_TIMEOUT_S)
 
-    def end_programs(self) -> None:
+    def stop_processes(self) -> None:
         """End manager and name server in order; the control plane stays."""
         for each in reversed(self._programs):
-            each.end()
+            each.stop()
 
     def replace_manager(self, entry: Sequence[str], *further: str) -> None:
         """Have the manager be another program, with the same arguments and further ones, under the same name."""
-        self._programs[0].end()
+        self._programs[0].stop()
         words = [sys.executable, *entry, *self._manager_words, *further]
-        self._programs[0] = Program(words, self.log, self._environment)
+        self._programs[0] = ManagedProcess(words, self.log, self._environment)
         self._programs[0].start()
-        until(self._works, "a manager that works", START_S)
+        poll_until(self._is_ready, "a manager that works", START_TIMEOUT_S)
 
-    def complaints(self) -> str:
-        return "".join(each.complaints() for each in self._programs)
+    def logged_errors(self) -> str:
+        return "".join(each.logged_errors() for each in self._programs)
 
     def _install(self) -> None:
         self._installed = self._installation(self.plane)
@@ -105,33 +105,33 @@ class ClusterProduct(Product):
         """Have manager and name server belong to what is installed, by its Services and by tokens of its ServiceAccounts."""
         installation = self._installed
         with ThreadPoolExecutor(1) as thread:  # a test may have a loop of its own here
-            thread.submit(asyncio.run, self._announce()).result()
-        installation.admit()
+            thread.submit(asyncio.run, self._publish_endpoints()).result()
+        installation.enable_admission()
         webhook_port, http_port = free_ports(2)
         self._http_port = http_port
-        installation.announce_webhooks(webhook_port)
+        installation.publish_webhook_endpoints(webhook_port)
         words = [each for each in self._options if each not in ONLY_UP]
-        self._manager_words = [*installation.manager_words(MANAGER, webhook_port), *words]
-        servers = installation.server_words(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
+        self._manager_words = [*installation.manager_args(MANAGER, webhook_port), *words]
+        servers = installation.server_args(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
         self._environment = {"POD_NAME": MANAGER, "POD_NAMESPACE": NAMESPACE}
         folder = self.log.parent
         self._programs = [
-            Program([*ENTRY, *self._manager_words], self.log, self._environment),
-            Program([*ENTRY, *servers], folder / "server.log"),
+            ManagedProcess([*ENTRY, *self._manager_words], self.log, self._environment),
+            ManagedProcess([*ENTRY, *servers], folder / "server.log"),
         ]
 
-    async def _announce(self) -> None:
+    async def _publish_endpoints(self) -> None:
         async with connect(self.kubeconfig, field_manager="test") as client:
-            await announce_server(client, host_address(), self.dns.port)
+            await publish_server_endpoint(client, host_address(), self.dns.port)
             if self._before is not None:
                 await self._before(client)
 
-    def _works(self) -> bool:
+    def _is_ready(self) -> bool:
         for each in self._programs:
             each.assert_running()
-        return self._leads() and self._serves()
+        return self._is_leader() and self._serves()
 
-    def _leads(self) -> bool:
+    def _is_leader(self) -> bool:
         try:
             lease = self.plane.request(
                 "GET", f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/dns-api-manager"
@@ -163,7 +163,7 @@ class ClusterProduct(Product):
     def _end(self, how: str) -> None:
         signum = signal.SIGKILL if how == "kill" else signal.SIGTERM
         for each in reversed(self._programs):
-            each.end(signum)
+            each.stop(signum)
         if how == "kill":
             self.plane.kill()
         else:

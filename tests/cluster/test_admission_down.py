@@ -14,10 +14,10 @@ from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.client import Client
 from kube.errors import Invalid, KubeError
 from tests.cluster.control_plane import free_ports
-from tests.product.availability.cluster import Cluster, Real, leader, running
-from tests.product.availability.publications import following
+from tests.product.availability.cluster import Cluster, RealApi, run_cluster, wait_for_leader
+from tests.product.availability.publications import watch_publications
 from tests.product.claim import Claim, claim
-from tests.product.stage import Stage
+from tests.product.harness import Harness
 
 pytestmark = pytest.mark.slow
 
@@ -33,23 +33,23 @@ class Admitted:
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        assert isinstance(cluster.api, Real)
+        assert isinstance(cluster.api, RealApi)
         self._installation = cluster.api.installation
         self._ports: dict[str, int] = {}
 
     async def admit(self) -> None:
-        await asyncio.to_thread(self._installation.admit)
+        await asyncio.to_thread(self._installation.enable_admission)
 
     async def start_manager(self, name: str) -> None:
         """Run a manager and name it as one that answers the webhook Service."""
         (self._ports[name],) = free_ports(1)
-        words = await asyncio.to_thread(self._installation.manager_words, name, self._ports[name])
+        words = await asyncio.to_thread(self._installation.manager_args, name, self._ports[name])
         self.cluster.start_manager(name, words=words)
         await self._announce()
 
     async def kill_manager(self, name: str) -> None:
         """Kill it; until it is taken from the Service the API server goes on asking it, too."""
-        await asyncio.to_thread(self.cluster.managers[name].end, signal.SIGKILL)
+        await asyncio.to_thread(self.cluster.managers[name].stop, signal.SIGKILL)
 
     async def take_from_service(self, name: str) -> None:
         """Do what the endpoint controller does when it has seen that a pod is not ready."""
@@ -57,19 +57,19 @@ class Admitted:
         await self._announce()
 
     async def _announce(self) -> None:
-        await asyncio.to_thread(self._installation.announce_webhooks)
+        await asyncio.to_thread(self._installation.publish_webhook_endpoints)
         if self._ports:
-            await asyncio.to_thread(self._installation.announce_webhooks, *self._ports.values())
+            await asyncio.to_thread(self._installation.publish_webhook_endpoints, *self._ports.values())
 
 
 @pytest.fixture
 async def admitted(programs: Path, tmp_path: Path) -> AsyncIterator[Admitted]:
-    async with running(tmp_path, WORDS) as cluster:
+    async with run_cluster(tmp_path, WORDS) as cluster:
         found = Admitted(cluster)
         await found.start_manager("first")
         await found.admit()
         yield found
-        assert cluster.complaints() == ""
+        assert cluster.logged_errors() == ""
 
 
 @pytest.fixture
@@ -79,17 +79,17 @@ async def client(admitted: Admitted) -> AsyncIterator[Client]:
 
 
 @pytest.fixture
-async def stage(admitted: Admitted, client: Client) -> Stage:
+async def stage(admitted: Admitted, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
     await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    stage = Stage(client, admitted.cluster.server.dns, name, f"{name}.test")
-    assert await leader(client) == "first"
+    stage = Harness(client, admitted.cluster.server.dns, name, f"{name}.test")
+    assert await wait_for_leader(client) == "first"
     await until_taken(stage, claim("first", "A", "192.0.2.1"))
     await stage.set_up()
     return stage
 
 
-async def until_taken(stage: Stage, each: Claim) -> int:
+async def until_taken(stage: Harness, each: Claim) -> int:
     """Apply until the API takes it, as GitOps does, and return how often it was refused because nobody judged it."""
     refusals = 0
     async with asyncio.timeout(LIMIT_S):
@@ -110,10 +110,10 @@ def batch(first: int, count: int) -> list[Claim]:
 
 
 async def test_a_leader_that_dies_while_the_api_still_asks_it_is_replaced(
-    admitted: Admitted, client: Client, stage: Stage
+    admitted: Admitted, client: Client, stage: Harness
 ) -> None:
     await admitted.start_manager("second")
-    async with following(client, stage.namespace) as published:
+    async with watch_publications(client, stage.namespace) as published:
         for each in batch(0, COUNT // 2):
             await until_taken(stage, each)
         killing = asyncio.create_task(admitted.kill_manager("first"))
@@ -125,11 +125,11 @@ async def test_a_leader_that_dies_while_the_api_still_asks_it_is_replaced(
         stage.assert_answered(every)
         published.assert_each_once()
     assert refusals > 0, "the API asked a dead manager at no time"
-    assert await leader(client) == "second"
+    assert await wait_for_leader(client) == "second"
 
 
 async def test_while_nobody_judges_nothing_changes_and_the_rest_is_taken_later(
-    admitted: Admitted, client: Client, stage: Stage
+    admitted: Admitted, client: Client, stage: Harness
 ) -> None:
     before = claim("before", "A", "192.0.2.1")
     await stage.publish(before)

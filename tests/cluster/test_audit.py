@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from tests.cluster.audit import USER, asked, used
-from tests.helm.rights import Right
+from tests.cluster.audit import USER, read_requests, used_permissions
+from tests.helm.rbac import Permission
 
 GROUP = "dns.appthrust.io"
 
@@ -35,25 +35,25 @@ def test_a_request_is_told_once_with_the_right_that_it_needs(tmp_path: Path) -> 
     patch = event(2, "patch", namespace="team", name="zone", subresource="status")
     stranger = event(3, "get", user="system:admin", name="zone")
     discovery = json.dumps({**json.loads(event(4, "get")), "objectRef": None})
-    found = list(asked(log_of(tmp_path, watch, watch, patch, stranger, discovery)))
-    assert [(each.account, each.right) for each in found] == [
-        ("dns-api-manager", Right(GROUP, "zones", "watch")),
-        ("dns-api-manager", Right(GROUP, "zones/status", "patch", "team", "zone")),
+    found = list(read_requests(log_of(tmp_path, watch, watch, patch, stranger, discovery)))
+    assert [(each.account, each.permission) for each in found] == [
+        ("dns-api-manager", Permission(GROUP, "zones", "watch")),
+        ("dns-api-manager", Permission(GROUP, "zones/status", "patch", "team", "zone")),
     ]
     assert [each.is_write for each in found] == [False, True]
 
 
 def test_an_apply_that_made_its_object_needed_the_right_to_create_it(tmp_path: Path) -> None:
     made = event(1, "patch", 201, namespace="team", name="zone")
-    rights = [right for _, right in used(asked(log_of(tmp_path, made)))]
-    assert rights == [Right(GROUP, "zones", "patch", "team", "zone"), Right(GROUP, "zones", "create", "team")]
+    rights = [right for _, right in used_permissions(read_requests(log_of(tmp_path, made)))]
+    assert rights == [Permission(GROUP, "zones", "patch", "team", "zone"), Permission(GROUP, "zones", "create", "team")]
 
 
 def test_refusals_and_questions_to_conversions_write_nothing(tmp_path: Path) -> None:
     refused = event(1, "create", 403)
     question = event(2, "create", 201, resource="endpointrecordsetconversions")
-    assert [each.is_write for each in asked(log_of(tmp_path, refused, question))] == [False, False]
+    assert [each.is_write for each in read_requests(log_of(tmp_path, refused, question))] == [False, False]
 
 
 def test_a_control_plane_that_did_not_start_has_asked_nothing(tmp_path: Path) -> None:
-    assert list(asked(tmp_path / "none.log")) == []
+    assert list(read_requests(tmp_path / "none.log")) == []

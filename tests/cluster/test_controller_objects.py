@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from tests.cluster.stand import standing
-from tests.controllers.isolation.world import INTRUDER, forged, zone
+from tests.cluster.harness import run_cluster
+from tests.controllers.isolation.harness import INTRUDER, forged, zone
 from tests.product import claim
 
 POLICY = "dns-api-controller-objects"
 
 
 def test_namespace_admin_cannot_write_controller_objects(programs: Path, tmp_path: Path) -> None:
-    with standing(tmp_path, programs) as stand:
-        kubectl = stand.kubectl.within(INTRUDER)
+    with run_cluster(tmp_path, programs) as stand:
+        kubectl = stand.kubectl.with_namespace(INTRUDER)
         kubectl.ok("create", "namespace", INTRUDER)
         kubectl.ok("create", "rolebinding", "tenant", "--clusterrole=cluster-admin", "--user=tenant")
         for each in (claim.zone_class(), claim.zone("own.test")):

@@ -11,7 +11,7 @@ import pytest
 from tests.cli.command import Cli
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.installation import Installation
-from tests.helm.place import NAMESPACE
+from tests.helm.paths import NAMESPACE
 
 Found = dict[tuple[str, str], list[tuple[str, str]]]
 
@@ -24,7 +24,7 @@ def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Itera
         plane.start()
         installation = Installation(plane)
         installation.install()
-        installation.admit()
+        installation.enable_admission()
         yield installation
     finally:
         plane.stop()

@@ -19,12 +19,12 @@ import yaml
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.installation import ADMISSION, INJECTED, Installation
 from tests.cluster.product import ClusterProduct
-from tests.helm.chart import helm, only
-from tests.helm.place import BIN, CHART, NAMESPACE, ROOT
+from tests.helm.chart import helm, only_providers
+from tests.helm.paths import BIN, CHART, NAMESPACE, ROOT
 from tests.helm.test_install import FOREIGN, foreign_definition
 from tests.standalone.kubectl.command import Command
 
-SETTINGS: Final = only("hosted")
+SETTINGS: Final = only_providers("hosted")
 KEPT: Final = ("zone/example.com", "recordset/apex-a.example.com", "zoneunit/example.com", "hostedzone/example.com")
 LATER: Final = "zones.dns.appthrust.io"
 """The definition of which the older chart has another version."""
@@ -45,12 +45,12 @@ class Release(Installation):
         self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
         self.put(self.older)
 
-    def admit(self) -> None:
+    def enable_admission(self) -> None:
         """Have cert-manager say whom to trust, in what it finds annotated."""
         for kind in (ADMISSION, "APIService"):
             for each in self.kubectl.json("get", kind)["items"]:
                 if INJECTED in each["metadata"].get("annotations", {}):
-                    trusting = self._trusting(each)
+                    trusting = self._inject_ca(each)
                     self.kubectl.ok("replace", "-f", "-", stdin=json.dumps(trusting))
 
     def put(self, chart: Path) -> None:
@@ -93,7 +93,7 @@ def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Itera
         yield product, made[0]
     finally:
         product.stop()
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 def definition(kubectl: Command) -> Any:
@@ -117,7 +117,7 @@ def test_zones_live_through_upgrade_rollback_removal_and_another_install(
     installed: tuple[ClusterProduct, Release],
 ) -> None:
     product, release = installed
-    kubectl = release.kubectl.within("default")
+    kubectl = release.kubectl.with_namespace("default")
     kubectl.ok("apply", "-f", str(ROOT / "examples" / "hosted"))
     kubectl.ok("wait", "--for=condition=Programmed", *KEPT[:2], "--timeout=60s")
     before = states(kubectl)
@@ -136,7 +136,7 @@ def test_zones_live_through_upgrade_rollback_removal_and_another_install(
     assert_goes_on(product, kubectl, before, "rolled-back")
 
     release.helm.ok("uninstall", "dns-api", "--timeout=25s")
-    product.end_programs()
+    product.stop_processes()
     assert states(kubectl) == before
     release.kubectl.ok("delete", "namespace", NAMESPACE, "--timeout=60s")
     release.kubectl.ok("create", "namespace", NAMESPACE)
@@ -144,7 +144,7 @@ def test_zones_live_through_upgrade_rollback_removal_and_another_install(
 
     release.put(release.chart)
     product.join()
-    product.start_programs()
+    product.start_processes()
     assert_goes_on(product, kubectl, before, "installed-again")
     kubectl.ok("delete", "recordset,zone", "--all", "--timeout=60s")
 
@@ -166,7 +166,7 @@ def assert_no_drift(release: Release, *settings: str) -> None:
 
 
 def deployment(release: Release) -> Any:
-    return release.kubectl.within(NAMESPACE).json("get", "deployment", "dns-api-manager")
+    return release.kubectl.with_namespace(NAMESPACE).json("get", "deployment", "dns-api-manager")
 
 
 def assert_goes_on(product: ClusterProduct, kubectl: Command, before: list[Any], name: str) -> None:

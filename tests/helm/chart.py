@@ -9,11 +9,11 @@ from typing import Any
 
 import yaml
 
-from tests.helm.place import BIN, CHART, NAMESPACE
+from tests.helm.paths import BIN, CHART, NAMESPACE
 
 Manifest = dict[str, Any]
 
-EVERYTHING = (
+ALL_ENABLED = (
     "providers.hosted.enabled=true",
     "providers.external.enabled=true",
     "providers.hosted.server.tls.enabled=true",
@@ -29,7 +29,7 @@ EVERYTHING = (
     "monitoring.prometheusRule.enabled=true",
     "monitoring.dashboard.enabled=true",
 )
-NOTHING = (
+ALL_DISABLED = (
     "providers.route53.enabled=false",
     "providers.cloudflare.enabled=false",
     "endpoint.serviceSource.enabled=false",
@@ -37,7 +37,7 @@ NOTHING = (
 PROVIDERS = ("cloudflare", "external", "hosted", "route53")
 
 
-def only(*providers: str) -> tuple[str, ...]:
+def only_providers(*providers: str) -> tuple[str, ...]:
     """Return the settings for these providers and no other."""
     return tuple(f"providers.{each}.enabled={str(each in providers).lower()}" for each in PROVIDERS)
 
@@ -66,14 +66,14 @@ def render(*settings: str) -> list[Manifest]:
     return [each for each in loaded if each is not None]
 
 
-def complaint(*settings: str) -> str:
+def render_error(*settings: str) -> str:
     """Return what helm says about settings that it refuses."""
     done = template(*settings)
     assert done.returncode != 0, f"{settings} are not refused"
     return done.stderr
 
 
-def one(manifests: Iterable[Manifest], kind: str, name: str) -> Manifest:
+def find_object(manifests: Iterable[Manifest], kind: str, name: str) -> Manifest:
     """Return the one object of that kind and name."""
     (found,) = (each for each in manifests if each["kind"] == kind and each["metadata"]["name"] == name)
     return found
@@ -86,7 +86,7 @@ def names(manifests: Iterable[Manifest], kind: str) -> set[str]:
 
 def container(manifests: Iterable[Manifest], component: str) -> Manifest:
     """Return the container of a component's Deployment."""
-    deployment = one(manifests, "Deployment", f"dns-api-{component}")
+    deployment = find_object(manifests, "Deployment", f"dns-api-{component}")
     found: Manifest = deployment["spec"]["template"]["spec"]["containers"][0]
     return found
 

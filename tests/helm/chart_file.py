@@ -10,11 +10,10 @@ from typing import Any, Final
 
 import yaml
 
-from controllers.apps.endpoint.kind import KINDS as ENDPOINT_KINDS
-from controllers.core.admission.handler import Admission, Hook
-from controllers.core.admission.installation import validating_webhook_configuration
-from controllers.core.admission.lookup import NoLookups
-from controllers.core.providercontract.own_kind import OwnKind
+from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
+from controllers.core.providercontract.extension_kind import ExtensionKind
+from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, NullReader
+from controllers.core.webhook.manifests import validating_webhook_configuration
 from controllers.manifests import definitions, render
 from controllers.registry import REGISTRATIONS
 
@@ -49,10 +48,10 @@ def chart_files() -> Iterator[tuple[str, str]]:
             yield f"{folder}/conversion.yaml", render(api)
 
 
-def _hooks(kinds: tuple[OwnKind, ...] | list[OwnKind]) -> list[Hook]:
-    return list(Admission(NoLookups(), kinds).hooks())
+def _hooks(kinds: tuple[ExtensionKind, ...] | list[ExtensionKind]) -> list[AdmissionHook]:
+    return list(AdmissionHandlers(NullReader(), kinds).hooks())
 
 
-def _entries(hooks: list[Hook]) -> str:
+def _entries(hooks: list[AdmissionHook]) -> str:
     entries: list[dict[str, Any]] = validating_webhook_configuration(hooks)["webhooks"]
     return yaml.safe_dump(entries, sort_keys=False, width=120)

@@ -21,21 +21,21 @@ from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.registry import REGISTRATIONS
 from standalone.apiserver.server import ApiServer
 from standalone.up.run import serve_conversions
-from tests.cli.command import Process, started
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.controllers.providers.cloudflare import world as cloudflare
+from tests.cli.command import Process, spawn
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.controllers.providers.route53 import world as route53
+from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.helm.chart import PROVIDERS, Manifest, container, only, render
-from tests.helm.gate import Gate, own_loop, write_kubeconfig
-from tests.helm.place import BIN, NAMESPACE
-from tests.helm.rights import Right, rights_of
+from tests.helm.chart import PROVIDERS, Manifest, container, only_providers, render
+from tests.helm.paths import BIN, NAMESPACE
+from tests.helm.rbac import Permission, granted_permissions
+from tests.helm.rbac_proxy import RbacProxy, background_loop, write_kubeconfig
 from tests.product.product import free_port
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 
-SETTINGS = (*only(*PROVIDERS), "manager.log.level=debug")
+SETTINGS = (*only_providers(*PROVIDERS), "manager.log.level=debug")
 SERVER = "dns-api-server-0"
 HELD = frozenset(
     {"CustomResourceDefinition", "Provider", "EndpointProviderCapability", "Service", "ServiceAccount", "ConfigMap"}
@@ -50,8 +50,8 @@ class Cluster:
     kubectl: Command
     manager: Process
     server: Process
-    manager_gate: Gate
-    server_gate: Gate
+    manager_proxy: RbacProxy
+    server_proxy: RbacProxy
     dns_port: int
     http_ports: tuple[int, int]
     installed: list[Manifest]
@@ -69,19 +69,19 @@ class Cluster:
         self.kubectl.ok("wait", "--for=create", what, "--timeout=25s")
         self.kubectl.ok("wait", f"--for=condition={condition}", what, "--timeout=25s")
 
-    def rights(self, account: str) -> frozenset[Right]:
-        return rights_of(self.installed, account)
+    def permissions(self, account: str) -> frozenset[Permission]:
+        return granted_permissions(self.installed, account)
 
 
 @contextmanager
-def running(folder: Path) -> Iterator[Cluster]:
+def run_cluster(folder: Path) -> Iterator[Cluster]:
     """Install and run everything; ended with the context."""
     manifests = render(*SETTINGS)
     fake_aws, fake_cloudflare = FakeAws(), FakeCloudflare()
     fake_aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
     fake_cloudflare.state.add_token(cloudflare.TOKEN, fake_cloudflare.state.add_account())
     with ExitStack() as stack:
-        loop = stack.enter_context(own_loop())
+        loop = stack.enter_context(background_loop())
         parts = AsyncExitStack()
 
         def run(make: Callable[[], Any]) -> Any:
@@ -96,7 +96,7 @@ def running(folder: Path) -> Iterator[Cluster]:
         conversions = [ConversionApi(each.endpoint) for each in REGISTRATIONS if each.endpoint is not None]
         loop.call_soon_threadsafe(serve_conversions, api, conversions)
         manager_gate, server_gate = (
-            run(partial(Gate, api.url, rights_of(manifests, account)))
+            run(partial(RbacProxy, api.url, granted_permissions(manifests, account)))
             for account in ("dns-api-manager", "dns-api-server")
         )
         run(lambda: fake_cloudflare)
@@ -104,7 +104,7 @@ def running(folder: Path) -> Iterator[Cluster]:
         kubectl = Command(BIN / "kubectl", folder)
         install(kubectl, manifests)
         dns_port, *http_ports = (free_port() for _ in range(3))
-        announce(kubectl, dns_port)
+        publish_server_endpoint(kubectl, dns_port)
         environment = {
             **route53.runtime_credentials(),
             "AWS_ENDPOINT_URL": fake_aws.url,
@@ -115,15 +115,15 @@ def running(folder: Path) -> Iterator[Cluster]:
             "POD_NAMESPACE": NAMESPACE,
         }
         manager = stack.enter_context(
-            started(*manager_words(manifests, folder, manager_gate.url, http_ports[0]), environment=environment)
+            spawn(*manager_args(manifests, folder, manager_gate.url, http_ports[0]), environment=environment)
         )
         server = stack.enter_context(
-            started(
-                *server_words(manifests, folder, server_gate.url, dns_port, http_ports[1]),
+            spawn(
+                *server_args(manifests, folder, server_gate.url, dns_port, http_ports[1]),
                 environment={"HOME": str(folder)},
             )
         )
-        manager.stderr.until("webhook.listening")
+        manager.stderr.read_until("webhook.listening")
         yield Cluster(
             kubectl, manager, server, manager_gate, server_gate, dns_port, (http_ports[0], http_ports[1]), manifests
         )
@@ -139,7 +139,7 @@ def install(kubectl: Command, manifests: list[Manifest]) -> None:
     kubectl.ok("apply", "--server-side", "-f", "-", stdin=yaml.safe_dump_all(kept))
 
 
-def announce(kubectl: Command, dns_port: int, address: str = "127.0.0.1") -> None:
+def publish_server_endpoint(kubectl: Command, dns_port: int, address: str = "127.0.0.1") -> None:
     """Say that one name server is ready, as the cluster's endpoint controller would."""
     endpoints = {
         "apiVersion": "discovery.k8s.io/v1",
@@ -158,11 +158,11 @@ def announce(kubectl: Command, dns_port: int, address: str = "127.0.0.1") -> Non
     kubectl.ok("apply", "--server-side", "-f", "-", stdin=json.dumps(endpoints))
 
 
-def manager_words(manifests: list[Manifest], folder: Path, url: str, http_port: int) -> list[str]:
+def manager_args(manifests: list[Manifest], folder: Path, url: str, http_port: int) -> list[str]:
     """Return the manager's rendered arguments, with the places of a machine instead of those of a pod."""
     certificates = folder / "certificates"
     certificates.mkdir()
-    Authority().write(ServingPair(certificates), serial=1)
+    CertificateAuthority().write(KeyPairFiles(certificates), serial=1)
     places = {
         "--drain-delay": "0",
         "--webhook-cert-dir": str(certificates),
@@ -175,7 +175,7 @@ def manager_words(manifests: list[Manifest], folder: Path, url: str, http_port: 
     ]
 
 
-def server_words(manifests: list[Manifest], folder: Path, url: str, dns_port: int, http_port: int) -> list[str]:
+def server_args(manifests: list[Manifest], folder: Path, url: str, dns_port: int, http_port: int) -> list[str]:
     """Return the name server's rendered arguments, likewise."""
     places = {
         "--listen": f"127.0.0.1:{dns_port}",

@@ -15,7 +15,7 @@ import typer.core
 import typer.exceptions
 import typer.main
 
-from cli.main import build
+from cli.main import build_app
 from tests.helm.chart import Manifest
 
 _PRIVILEGED: Final = 1024
@@ -26,22 +26,22 @@ _PLACES: Final = re.compile(r"=(/(?:etc|var)/[^ ]*)")
 _INJECTED: Final = "cert-manager.io/inject-ca-from"
 _BOTH: Final = ("UDP", "TCP")
 
-Place = tuple[str, str, str]
+ObjectId = tuple[str, str, str]
 
 
-def faults(manifests: list[Manifest], secrets: Collection[str]) -> Iterator[str]:
+def check_consistency(manifests: list[Manifest], secrets: Collection[str]) -> Iterator[str]:
     """Yield what cannot work; `secrets` are those that whoever installs it has to bring."""
-    there = {_place(each): each for each in manifests}
+    there = {_object_id(each): each for each in manifests}
     made = {each["spec"]["secretName"] for each in manifests if each["kind"] == "Certificate"}
     pods = [each for each in manifests if each["kind"] == "Deployment"]
     for each in pods:
         name = each["metadata"]["name"]
         pod = each["spec"]["template"]["spec"]
         account = ("ServiceAccount", each["metadata"]["namespace"], pod["serviceAccountName"])
-        found = [*_faults_of_options(pod), *_faults_of_ports(pod), *_faults_of_volumes(pod, {*made, *secrets})]
+        found = [*_check_options(pod), *_check_ports(pod), *_check_volumes(pod, {*made, *secrets})]
         found += [] if account in there else [f"no ServiceAccount {account[2]}"]
         yield from (f"{name}: {fault}" for fault in found)
-    yield from _faults_between_pods(pods)
+    yield from _check_host_ports(pods)
     for each in manifests:
         if (check := _CHECKS.get(each["kind"])) is not None:
             yield from (f"{each['kind']} {each['metadata']['name']}: {fault}" for fault in check(each, there))
@@ -50,7 +50,7 @@ def faults(manifests: list[Manifest], secrets: Collection[str]) -> Iterator[str]
             yield f"{reference} is referred to and not there"
 
 
-def _place(manifest: Manifest) -> Place:
+def _object_id(manifest: Manifest) -> ObjectId:
     return manifest["kind"], manifest["metadata"].get("namespace", ""), manifest["metadata"]["name"]
 
 
@@ -65,10 +65,10 @@ def _options(pod: Manifest) -> Iterator[tuple[str, str]]:
         yield name, value
 
 
-def _faults_of_options(pod: Manifest) -> Iterator[str]:
+def _check_options(pod: Manifest) -> Iterator[str]:
     """Yield what the program itself says about its arguments, and options that are given twice."""
     program, *words = _container(pod)["args"]
-    command = typer.main.get_command(build(program))
+    command = typer.main.get_command(build_app(program))
     assert isinstance(command, typer.core.TyperGroup)
     try:
         command.commands[program].make_context(program, list(words))
@@ -80,7 +80,7 @@ def _faults_of_options(pod: Manifest) -> Iterator[str]:
     yield from (f"{name} is set twice" for name in sorted(set(variables)) if variables.count(name) > 1)
 
 
-def _faults_of_ports(pod: Manifest) -> Iterator[str]:
+def _check_ports(pod: Manifest) -> Iterator[str]:
     listening: set[tuple[str, int]] = set()
     for word in _container(pod)["args"]:
         if found := _LISTENS.fullmatch(word):
@@ -104,7 +104,7 @@ def _faults_of_ports(pod: Manifest) -> Iterator[str]:
         yield f"{sysctls} where it is not needed or not allowed"
 
 
-def _faults_of_volumes(pod: Manifest, secrets: Collection[str]) -> Iterator[str]:
+def _check_volumes(pod: Manifest, secrets: Collection[str]) -> Iterator[str]:
     volumes = {each["name"]: each for each in pod.get("volumes", ())}
     mounts = _container(pod).get("volumeMounts", ())
     if len(volumes) != len(pod.get("volumes", ())) or len({each["mountPath"] for each in mounts}) != len(mounts):
@@ -121,7 +121,7 @@ def _faults_of_volumes(pod: Manifest, secrets: Collection[str]) -> Iterator[str]
                 yield f"{word} lies in no volume"
 
 
-def _faults_between_pods(deployments: list[Manifest]) -> Iterator[str]:
+def _check_host_ports(deployments: list[Manifest]) -> Iterator[str]:
     """Yield ports of a node that pods of two components would both have."""
     taken: dict[tuple[str, int], str] = {}
     for each in deployments:
@@ -133,12 +133,12 @@ def _faults_between_pods(deployments: list[Manifest]) -> Iterator[str]:
                 yield f"{owner} and {each['metadata']['name']} have port {number} of one node"
 
 
-def _pods_of(labels: Mapping[str, str], there: Mapping[Place, Manifest]) -> list[Manifest]:
+def _pods_of(labels: Mapping[str, str], there: Mapping[ObjectId, Manifest]) -> list[Manifest]:
     deployments = [each for each in there.values() if each["kind"] == "Deployment"]
     return [each for each in deployments if labels.items() <= each["spec"]["template"]["metadata"]["labels"].items()]
 
 
-def _of_service(service: Manifest, there: Mapping[Place, Manifest]) -> Iterator[str]:
+def _check_service(service: Manifest, there: Mapping[ObjectId, Manifest]) -> Iterator[str]:
     pods = _pods_of(service["spec"]["selector"], there)
     if len(pods) != 1:
         yield f"it selects {len(pods)} components"
@@ -155,13 +155,13 @@ def _of_service(service: Manifest, there: Mapping[Place, Manifest]) -> Iterator[
                 yield f"no port {port['targetPort']} of its pods"
 
 
-def _of_budget(budget: Manifest, there: Mapping[Place, Manifest]) -> Iterator[str]:
+def _check_disruption_budget(budget: Manifest, there: Mapping[ObjectId, Manifest]) -> Iterator[str]:
     replicas = [each["spec"]["replicas"] for each in _pods_of(budget["spec"]["selector"]["matchLabels"], there)]
     if len(replicas) != 1 or replicas[0] < 2:
         yield f"it is about pods of {replicas} replicas"
 
 
-def _of_policy(policy: Manifest, there: Mapping[Place, Manifest]) -> Iterator[str]:
+def _check_network_policy(policy: Manifest, there: Mapping[ObjectId, Manifest]) -> Iterator[str]:
     spec = policy["spec"]
     (pods,) = _pods_of(spec["podSelector"]["matchLabels"], there)
     pod = pods["spec"]["template"]["spec"]
@@ -188,7 +188,7 @@ def _of_policy(policy: Manifest, there: Mapping[Place, Manifest]) -> Iterator[st
         yield "neither DNS nor the API server are reached"
 
 
-def _of_monitor(monitor: Manifest, there: Mapping[Place, Manifest]) -> Iterator[str]:
+def _check_monitor(monitor: Manifest, there: Mapping[ObjectId, Manifest]) -> Iterator[str]:
     wanted = monitor["spec"]["selector"]["matchLabels"].items()
     services = [
         each for each in there.values() if each["kind"] == "Service" and wanted <= each["metadata"]["labels"].items()
@@ -199,14 +199,14 @@ def _of_monitor(monitor: Manifest, there: Mapping[Place, Manifest]) -> Iterator[
 
 
 _CHECKS: Final[Mapping[str, Any]] = {
-    "Service": _of_service,
-    "PodDisruptionBudget": _of_budget,
-    "NetworkPolicy": _of_policy,
-    "ServiceMonitor": _of_monitor,
+    "Service": _check_service,
+    "PodDisruptionBudget": _check_disruption_budget,
+    "NetworkPolicy": _check_network_policy,
+    "ServiceMonitor": _check_monitor,
 }
 
 
-def _references(manifests: list[Manifest]) -> Iterator[Place]:
+def _references(manifests: list[Manifest]) -> Iterator[ObjectId]:
     """Yield what objects name of other objects."""
     for each in manifests:
         namespace = each["metadata"].get("namespace", "")

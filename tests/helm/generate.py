@@ -10,8 +10,8 @@ from pathlib import Path
 
 from tests.helm.chart_file import chart_files
 from tests.helm.kustomization import kustomize_files
-from tests.helm.place import CHART, KUSTOMIZE, ROOT
-from tests.helm.runbook import page
+from tests.helm.paths import CHART, KUSTOMIZE, ROOT
+from tests.helm.runbook import render_page
 
 
 def files() -> Iterator[tuple[Path, str]]:
@@ -20,7 +20,7 @@ def files() -> Iterator[tuple[Path, str]]:
         yield CHART / name, text
     for name, text in kustomize_files():
         yield KUSTOMIZE / name, text
-    yield ROOT / "docs" / "runbooks.md", page()
+    yield ROOT / "docs" / "runbooks.md", render_page()
 
 
 def write() -> None:

@@ -17,7 +17,7 @@ from controllers.manifests import render
 from tests.helm.chart import Manifest
 from tests.helm.chart import render as render_chart
 from tests.helm.chart_file import kept_definitions
-from tests.helm.place import NAMESPACE
+from tests.helm.paths import NAMESPACE
 
 COMPONENTS: Final = {name: (f"providers.{name}.enabled=true",) for name in ("external", "hosted")}
 OVERLAYS: Final = {**{name: (name,) for name in COMPONENTS}, "everything": tuple(COMPONENTS)}
@@ -26,7 +26,7 @@ _HEAD: Final = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustom
 _COMPONENT: Final = {"apiVersion": "kustomize.config.k8s.io/v1alpha1", "kind": "Component"}
 _NAMESPACE: Final = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
 
-Place = tuple[str, str, str]
+ObjectId = tuple[str, str, str]
 
 
 def kustomize_files() -> Iterator[tuple[str, str]]:
@@ -47,12 +47,12 @@ def kustomize_files() -> Iterator[tuple[str, str]]:
         yield f"{name}/kustomization.yaml", render({**_HEAD, "resources": ["../default"], "components": laid})
 
 
-def installed(*settings: str) -> dict[Place, Manifest]:
+def installed(*settings: str) -> dict[ObjectId, Manifest]:
     """Return what the chart installs, by place and without what only helm means."""
-    return {place_of(each): each for each in map(_plain, render_chart(*settings))}
+    return {object_id(each): each for each in map(_plain, render_chart(*settings))}
 
 
-def place_of(manifest: Manifest) -> Place:
+def object_id(manifest: Manifest) -> ObjectId:
     """Return kind, namespace and name."""
     metadata = manifest["metadata"]
     return manifest["kind"], metadata.get("namespace", ""), metadata["name"]
@@ -68,7 +68,9 @@ def _plain(manifest: Manifest) -> Manifest:
     return plain
 
 
-def _component(name: str, default: dict[Place, Manifest], wanted: dict[Place, Manifest]) -> Iterator[tuple[str, str]]:
+def _component(
+    name: str, default: dict[ObjectId, Manifest], wanted: dict[ObjectId, Manifest]
+) -> Iterator[tuple[str, str]]:
     assert default.keys() <= wanted.keys(), "a component takes nothing away"
     folder = f"components/{name}"
     resources: list[str] = []
@@ -77,7 +79,7 @@ def _component(name: str, default: dict[Place, Manifest], wanted: dict[Place, Ma
         if place not in default:
             resources.append(_file_name(manifest))
             yield f"{folder}/{resources[-1]}", render(manifest)
-        elif operations := list(difference(default[place], manifest, "")):
+        elif operations := list(json_patch(default[place], manifest, "")):
             target = {"kind": place[0], "name": place[2], **({"namespace": place[1]} if place[1] else {})}
             patches.append({"path": f"patch-{place[0].lower()}-{place[2]}.yaml", "target": target})
             yield f"{folder}/{patches[-1]['path']}", yaml.safe_dump(operations, sort_keys=False, width=120)
@@ -85,12 +87,12 @@ def _component(name: str, default: dict[Place, Manifest], wanted: dict[Place, Ma
 
 
 def _file_name(manifest: Manifest) -> str:
-    kind, namespace, name = place_of(manifest)
+    kind, namespace, name = object_id(manifest)
     elsewhere = f"{namespace}-" if namespace not in ("", NAMESPACE) else ""
     return f"{kind.lower()}-{elsewhere}{name}.yaml"
 
 
-def difference(old: Any, new: Any, path: str) -> Iterator[dict[str, Any]]:
+def json_patch(old: Any, new: Any, path: str) -> Iterator[dict[str, Any]]:
     """Yield the operations of RFC 6902 that make `new` of `old` but for the order of lists, to whose ends they add.
 
     Places in lists stay what they were then, so that several differences from the same `old` can be applied one after the other.
@@ -101,16 +103,16 @@ def difference(old: Any, new: Any, path: str) -> Iterator[dict[str, Any]]:
         for key, value in new.items():
             at = f"{path}/{key.replace('~', '~0').replace('/', '~1')}"
             if key in old:
-                yield from difference(old[key], value, at)
+                yield from json_patch(old[key], value, at)
             else:
                 yield {"op": "add", "path": at, "value": value}
     elif isinstance(old, list) and isinstance(new, list):
-        yield from _difference_of_lists(old, new, path)
+        yield from _list_patch(old, new, path)
     else:
         yield {"op": "replace", "path": path, "value": new}
 
 
-def _difference_of_lists(old: list[Any], new: list[Any], path: str) -> Iterator[dict[str, Any]]:
+def _list_patch(old: list[Any], new: list[Any], path: str) -> Iterator[dict[str, Any]]:
     before, after = ([json.dumps(each) for each in side] for side in (old, new))
     matcher = SequenceMatcher(None, before, after, autojunk=False)
     steps = matcher.get_opcodes()
@@ -121,4 +123,4 @@ def _difference_of_lists(old: list[Any], new: list[Any], path: str) -> Iterator[
                 yield {"op": "add", "path": f"{path}/-", "value": new[number]}
             elif tag == "replace":
                 place = old_from + number - new_from
-                yield from difference(old[place], new[number], f"{path}/{place}")
+                yield from json_patch(old[place], new[number], f"{path}/{place}")

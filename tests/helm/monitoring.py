@@ -10,9 +10,9 @@ from typing import Any, Final
 
 import yaml
 
-from tests.helm.place import CHART
+from tests.helm.paths import CHART
 from tests.helm.promql import UNITS_S, Node, parse
-from tests.helm.promql_value import History, Labels, Vector, evaluate
+from tests.helm.promql_eval import History, Labels, Vector, evaluate
 
 DASHBOARDS: Final = sorted((CHART / "dashboards").glob("*.json"))
 ALERTS: Final = sorted((CHART / "files" / "alerts").glob("*.yaml"))
@@ -37,7 +37,7 @@ class Alert:
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class InjectedFault:
     """What happens to a series of each process that has it: its value, what it grows by in a minute, or that it is gone.
 
     `labels` say which of the series it is, or which comes into being: like one that is there, or with the labels that are said.
@@ -76,11 +76,11 @@ def expressions(path: Path) -> Iterator[str]:
         yield from (rule["expr"] for group in loaded for rule in group["rules"])
 
 
-def lasting(scraped: Vector, *faults: Fault) -> History:
+def build_history(scraped: Vector, *faults: InjectedFault) -> History:
     """Return scrapes over `PASSED_S` of what stays as it was scraped, but for the faults."""
     history = {labels: _samples(value, 0.0) for labels, value in scraped.items()}
     for fault in faults:
-        for labels in _concerned(fault, scraped):
+        for labels in _affected(fault, scraped):
             if fault.value is None:
                 history.pop(labels)
             else:
@@ -93,7 +93,7 @@ def _samples(value: float, grows: float) -> list[tuple[float, float]]:
     return [(number * SCRAPE_S, value + grows * number * SCRAPE_S / 60) for number in moments]
 
 
-def _concerned(fault: Fault, scraped: Vector) -> set[Labels]:
+def _affected(fault: InjectedFault, scraped: Vector) -> set[Labels]:
     alike = [dict(labels) for labels in scraped if dict(labels)["__name__"] == fault.series]
     if not alike:
         return {frozenset({"__name__": fault.series, "pod": "pod-0", **fault.labels}.items())}
@@ -108,59 +108,59 @@ def _seconds(text: str) -> float:
     return float(text[:-1]) * UNITS_S[text[-1]]
 
 
-FAULTS: Final[Mapping[str, tuple[Fault, ...]]] = {
-    "DnsApiNobodyLeads": (Fault("dns_api_leader_election_master_status"),),
+FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
+    "DnsApiNobodyLeads": (InjectedFault("dns_api_leader_election_master_status"),),
     "DnsApiNamespaceDeletionBlocked": (
-        Fault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
+        InjectedFault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
     ),
-    "DnsApiTwoLead": (Fault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
-    "DnsApiReconcilesFail": (Fault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
+    "DnsApiTwoLead": (InjectedFault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
+    "DnsApiReconcilesFail": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
     # One key fails, at the longest interval that a queue has.
-    "DnsApiUnexpectedErrors": (Fault("dns_api_reconcile_errors_total", {"kind": "Unexpected"}, grows=0.2),),
-    "DnsApiQueueGrows": (Fault("dns_api_workqueue_depth", {"controller": "core"}, 200),),
+    "DnsApiUnexpectedErrors": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Unexpected"}, grows=0.2),),
+    "DnsApiQueueGrows": (InjectedFault("dns_api_workqueue_depth", {"controller": "core"}, 200),),
     "DnsApiProviderFails": (
-        Fault("dns_api_provider_calls_total", {"code": "ok"}, grows=1),
-        Fault("dns_api_provider_calls_total", {"code": "Unavailable"}, grows=3),
+        InjectedFault("dns_api_provider_calls_total", {"code": "ok"}, grows=1),
+        InjectedFault("dns_api_provider_calls_total", {"code": "Unavailable"}, grows=3),
     ),
-    "DnsApiDriftRepaired": (Fault("dns_api_drift_repairs_total", {"provider": "route53"}, grows=1),),
-    "DnsApiChangeHeld": (Fault("dns_api_change_guard_held_zones", value=1),),
+    "DnsApiDriftRepaired": (InjectedFault("dns_api_drift_repairs_total", {"provider": "route53"}, grows=1),),
+    "DnsApiChangeHeld": (InjectedFault("dns_api_change_guard_held_zones", value=1),),
     "DnsApiNotProgrammed": (
-        Fault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderConflict"}, 1801),
+        InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderConflict"}, 1801),
     ),
     # It was there when the manager started, so that nothing grows.
-    "DnsApiObjectsNotUnderstood": (Fault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
+    "DnsApiObjectsNotUnderstood": (InjectedFault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
     # One manager, at the longest interval that an informer tries again at.
     "DnsApiFollowingFails": (
-        Fault("dns_api_informer_failures_total", {"resource": "zones", "error": "Forbidden"}, grows=6.1),
+        InjectedFault("dns_api_informer_failures_total", {"resource": "zones", "error": "Forbidden"}, grows=6.1),
     ),
-    "DnsApiNameServersGone": (Fault("dns_api_server_zones", value=None),),
-    "DnsApiNameServerStale": (Fault("dns_api_server_snapshot_age_seconds", value=301, grows=1),),
-    "DnsApiNameServersDisagree": (Fault("dns_api_server_zones", {"pod": "another"}, 9),),
+    "DnsApiNameServersGone": (InjectedFault("dns_api_server_zones", value=None),),
+    "DnsApiNameServerStale": (InjectedFault("dns_api_server_snapshot_age_seconds", value=301, grows=1),),
+    "DnsApiNameServersDisagree": (InjectedFault("dns_api_server_zones", {"pod": "another"}, 9),),
     "DnsApiServerFailures": (
-        Fault("dns_api_server_queries_total", {"rcode": "NOERROR"}, grows=1000),
-        Fault("dns_api_server_queries_total", {"rcode": "SERVFAIL"}, grows=20),
+        InjectedFault("dns_api_server_queries_total", {"rcode": "NOERROR"}, grows=1000),
+        InjectedFault("dns_api_server_queries_total", {"rcode": "SERVFAIL"}, grows=20),
     ),
-    "DnsApiQueriesShed": (Fault("dns_api_server_udp_shed_total", grows=100),),
-    "DnsApiRateLimiting": (Fault("dns_api_server_rate_limited_total", {"action": "dropped"}, grows=10_000),),
-    "DnsApiConnectionsRefused": (Fault("dns_api_server_tcp_refused_total", grows=100),),
-    "DnsApiTlsFailures": (Fault("dns_api_server_tls_errors_total", grows=100),),
-    "DnsApiSecondariesNotNotified": (Fault("dns_api_server_notices_failed_total", grows=0.1),),
-    "DnsApiZonesWithheld": (Fault("dns_api_server_zones_withheld", value=1),),
+    "DnsApiQueriesShed": (InjectedFault("dns_api_server_udp_shed_total", grows=100),),
+    "DnsApiRateLimiting": (InjectedFault("dns_api_server_rate_limited_total", {"action": "dropped"}, grows=10_000),),
+    "DnsApiConnectionsRefused": (InjectedFault("dns_api_server_tcp_refused_total", grows=100),),
+    "DnsApiTlsFailures": (InjectedFault("dns_api_server_tls_errors_total", grows=100),),
+    "DnsApiSecondariesNotNotified": (InjectedFault("dns_api_server_notices_failed_total", grows=0.1),),
+    "DnsApiZonesWithheld": (InjectedFault("dns_api_server_zones_withheld", value=1),),
 }
 """What each alert is for, as small as it has to be noticed."""
-EVERYDAY: Final[Mapping[str, tuple[Fault, ...]]] = {
+EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "another project's APIService": (
-        Fault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
+        InjectedFault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
     ),
-    "conflicts": (Fault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
+    "conflicts": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
     "claims that are on their way at every moment": (
-        Fault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),
-        Fault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 300),
+        InjectedFault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),
+        InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 300),
     ),
-    "queries": (Fault("dns_api_server_queries_total", {"rcode": "NOERROR"}, grows=1e6),),
+    "queries": (InjectedFault("dns_api_server_queries_total", {"rcode": "NOERROR"}, grows=1e6),),
     "a few failures of a provider": (
-        Fault("dns_api_provider_calls_total", {"code": "ok"}, grows=60),
-        Fault("dns_api_provider_calls_total", {"code": "ThrottledError"}, grows=1),
+        InjectedFault("dns_api_provider_calls_total", {"code": "ok"}, grows=60),
+        InjectedFault("dns_api_provider_calls_total", {"code": "ThrottledError"}, grows=1),
     ),
 }
 """What nobody has to be told of."""

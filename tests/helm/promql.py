@@ -14,7 +14,7 @@ UNITS_S: Final = {"s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 _TOKEN: Final = re.compile(
     r"""\s*(\[\$__rate_interval\]|\[\d+[smhd]\]|"[^"\\]*"|[a-zA-Z_:][\w:]*|\d+(?:\.\d+)?|[!=]~|[<>!=]=|[-+*/<>=(){},])"""
 )
-_SIGNS: Final = ("=", "!=", "=~", "!~")
+_OPERATORS: Final = ("=", "!=", "=~", "!~")
 _COMPARISONS: Final = ("<", ">", "<=", ">=", "==")
 AGGREGATIONS: Final = ("sum", "min", "max")
 OVER_TIME: Final = ("rate", "increase", "min_over_time")
@@ -56,7 +56,7 @@ class Call:
 class Operation:
     """Two sides and what is between them."""
 
-    sign: str
+    operator: str
     left: Node
     right: Node
 
@@ -178,7 +178,7 @@ class _Parser:
         if self._next == "{":
             self._take()
             while True:
-                label, sign, value = self._take(), self._take(*_SIGNS), self._take()
+                label, sign, value = self._take(), self._take(*_OPERATORS), self._take()
                 matchers.append((label, sign, value.strip('"')))
                 if self._take(",", "}") == "}":
                     break

@@ -12,15 +12,15 @@ from typing import Any, Final
 
 import yaml
 
+from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
 from controllers.api.endpoint import UNKNOWN_REASONS, EndpointReason
-from controllers.api.reason import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
-from controllers.api.record_withdrawal_reason import WAIVER_REASONS, WITHDRAWAL_REASONS
+from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS
 from controllers.registry import REGISTRATIONS
-from tests.helm.place import CHART
+from tests.helm.paths import CHART
 
-WORDS: Final = Path(__file__).parent / "runbooks.yaml"
+ENTRIES_FILE: Final = Path(__file__).parent / "runbooks.yaml"
 _HEAD: Final = """\
 # Runbooks
 
@@ -41,7 +41,7 @@ In doubt nothing is deleted: what is published stays published while something i
 Table = Mapping[tuple[Any, Any], Iterable[Any]]
 
 
-def standings() -> dict[str, list[str]]:
+def conditions_by_reason() -> dict[str, list[str]]:
     """Return every reason with the conditions that it stands in, as `Kind type=status`."""
     found: defaultdict[str, list[str]] = defaultdict(list)
     for kind, table in _tables():
@@ -78,17 +78,17 @@ def _provider_tables() -> Iterator[tuple[str, Table]]:
                     yield kind, {(added["conditionType"], added["status"]): (added["reason"],)}
 
 
-def words() -> dict[str, tuple[str, str]]:
+def load_entries() -> dict[str, tuple[str, str]]:
     """Return meaning and remedy of every reason that there are words for."""
-    loaded = yaml.safe_load(WORDS.read_text(encoding="utf-8"))
+    loaded = yaml.safe_load(ENTRIES_FILE.read_text(encoding="utf-8"))
     return {reason: (told["meaning"], told["do"]) for reason, told in loaded.items()}
 
 
-def page() -> str:
+def render_page() -> str:
     """Return the whole page."""
-    told = words()
+    told = load_entries()
     lines = [_HEAD, "## Reasons", ""]
-    for reason, places in standings().items():
+    for reason, places in conditions_by_reason().items():
         meaning, remedy = told[reason]
         stands = ", ".join(f"`{place}`" for place in places)
         lines += [f"### {reason}", "", f"{meaning}", "", f"- **Stands in** {stands}", f"- **Do** {remedy}", ""]

@@ -10,10 +10,10 @@ from typing import Final
 import pytest
 import yaml
 
-from tests.helm.chart import EVERYTHING, Manifest, complaint, container, only, render, template
-from tests.helm.consistency import faults
-from tests.helm.kind_check import faults as faults_of_kind
-from tests.helm.place import NAMESPACE
+from tests.helm.chart import ALL_ENABLED, Manifest, container, only_providers, render, render_error, template
+from tests.helm.consistency import check_consistency
+from tests.helm.paths import NAMESPACE
+from tests.helm.validation import validate_object as faults_of_kind
 
 SERVER: Final = "providers.hosted.server"
 SERVICE: Final = f"{SERVER}.service"
@@ -150,7 +150,7 @@ def rendered(row: Sequence[str]) -> list[Manifest]:
 @pytest.mark.parametrize("row", ROWS, ids=range(len(ROWS)))
 def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
     manifests = rendered(row)
-    assert [*faults(manifests, SECRETS)] == [], row
+    assert [*check_consistency(manifests, SECRETS)] == [], row
     assert [f"{each['kind']}: {fault}" for each in manifests for fault in faults_of_kind(each)] == []
     places = [(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]) for each in manifests]
     assert len(places) == len(set(places)), row
@@ -199,7 +199,7 @@ def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
         (("tracing.endpoint=http://a:port/",), "tracing.endpoint: found http://a:port/, allowed: http:// or"),
         (("tracing.endpoint=http://a:70000/",), "tracing.endpoint: found port 70000, allowed: 1 to 65535"),
         (
-            (*only("route53"), *OWN_CERTIFICATE.replace(PEM, "Y2E=").split(",")),
+            (*only_providers("route53"), *OWN_CERTIFICATE.replace(PEM, "Y2E=").split(",")),
             "webhook.tls.caBundle: found something else, allowed: certificates in PEM",
         ),
         (("manager.image.repository=a@sha256:00",), "manager/image/repository': 'a@sha256:00' does not match pattern"),
@@ -230,17 +230,17 @@ def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],
 )
 def test_what_cannot_work_is_refused_with_the_name_of_its_value(settings: tuple[str, ...], told: str) -> None:
-    assert told in complaint(*only("hosted"), *settings)
+    assert told in render_error(*only_providers("hosted"), *settings)
 
 
 @pytest.mark.parametrize("component", ["manager", SERVER])
 def test_no_option_that_the_chart_gives_itself_is_taken_twice(component: str) -> None:
-    for word in container(render(*EVERYTHING), component.rpartition(".")[2])["args"][1:]:
+    for word in container(render(*ALL_ENABLED), component.rpartition(".")[2])["args"][1:]:
         option = word.partition("=")[0]
         if option in ("--listen", "--tls-listen"):
             continue  # one more of them is another address
-        assert f"{component}.extraArgs: found {option}" in complaint(
-            *EVERYTHING, f"{component}.extraArgs={{{option}=x}}"
+        assert f"{component}.extraArgs: found {option}" in render_error(
+            *ALL_ENABLED, f"{component}.extraArgs={{{option}=x}}"
         )
 
 
@@ -257,4 +257,4 @@ def test_no_option_that_the_chart_gives_itself_is_taken_twice(component: str) ->
     ids=lambda value: value[0],
 )
 def test_what_works_is_not_refused(settings: tuple[str, ...]) -> None:
-    assert render(*only("hosted"), *settings)
+    assert render(*only_providers("hosted"), *settings)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.helm.generate import files
-from tests.helm.place import CHART, KUSTOMIZE, ROOT
+from tests.helm.paths import CHART, KUSTOMIZE, ROOT
 
 
 def test_every_generated_file_is_checked_in_as_it_is_generated() -> None:

@@ -18,11 +18,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from standalone.apiserver.kinds.builtin import BUILT_IN
+from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
 from standalone.resource import Resource
-from tests.helm.chart import EVERYTHING, NOTHING, PROVIDERS, Manifest, names, only, render
-from tests.helm.gate import own_loop
-from tests.helm.place import BIN, CHART, KUSTOMIZE, NAMESPACE
+from tests.helm.chart import ALL_DISABLED, ALL_ENABLED, PROVIDERS, Manifest, names, only_providers, render
+from tests.helm.paths import BIN, CHART, KUSTOMIZE, NAMESPACE
+from tests.helm.rbac_proxy import background_loop
 from tests.helm.test_consistency import ROWS, rendered
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
@@ -83,8 +83,10 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]
     if REAL_URL:
         yield REAL_URL, REAL_TOKEN
         return
-    with pytest.MonkeyPatch.context() as patch, own_loop() as loop:
-        patch.setattr("standalone.registry.BUILT_IN", (*BUILT_IN, *(further_kind(*each) for each in FURTHER)))
+    with pytest.MonkeyPatch.context() as patch, background_loop() as loop:
+        patch.setattr(
+            "standalone.registry.BUILTIN_RESOURCES", (*BUILTIN_RESOURCES, *(further_kind(*each) for each in FURTHER))
+        )
         api = InsecureApiServer(tmp_path_factory.mktemp("api"))
         asyncio.run_coroutine_threadsafe(api.start(), loop).result(30)
         yield api.url, ""
@@ -132,18 +134,18 @@ def sets(settings: tuple[str, ...]) -> list[str]:
 
 def test_a_release_with_everything_is_installed_and_removed(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
-    said = helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(EVERYTHING))
+    said = helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
     assert "Providers: cloudflare, external, hosted, route53" in said
 
-    manifests = render(*EVERYTHING)
+    manifests = render(*ALL_ENABLED)
     for kind in sorted({each["kind"] for each in manifests}):
         plural = f"{kind}".lower()
         found = kubectl.json("get", plural, "-A")["items"]
         assert names(manifests, kind) <= {each["metadata"]["name"] for each in found}, kind
 
     # No manager runs, so a webhook that were asked about what stays the same would fail this.
-    helm.ok("upgrade", "dns-api", chart, "--timeout=25s", "--set=manager.replicas=3", *sets(EVERYTHING))
-    assert kubectl.within(NAMESPACE).json("get", "deployment", "dns-api-manager")["spec"]["replicas"] == 3
+    helm.ok("upgrade", "dns-api", chart, "--timeout=25s", "--set=manager.replicas=3", *sets(ALL_ENABLED))
+    assert kubectl.with_namespace(NAMESPACE).json("get", "deployment", "dns-api-manager")["spec"]["replicas"] == 3
 
     assert helm.ok("uninstall", "dns-api", "--timeout=25s") == 'release "dns-api" uninstalled\n'
     assert kubectl.ok("get", "providers,validatingwebhookconfigurations", "-o", "name") == ""
@@ -157,7 +159,7 @@ def test_a_real_server_takes_whatever_any_two_choices_render(kubectl: Command) -
         kubectl.ok("get", "namespaces", "-o", "name").replace("namespace/", "").split()
     ):
         kubectl.ok("create", "namespace", namespace)
-    made = {json.dumps(each) for row in (*ROWS, EVERYTHING) for each in rendered(row)}
+    made = {json.dumps(each) for row in (*ROWS, ALL_ENABLED) for each in rendered(row)}
     items = [each for each in map(json.loads, sorted(made)) if "appthrust" not in each["apiVersion"]]
     assert len(items) > 200
     dry = ("apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-")
@@ -171,8 +173,8 @@ def test_pods_that_stay_off_the_node_fit_the_level_restricted(kubectl: Command) 
     kubectl.ok("label", "namespace", "restricted", "pod-security.kubernetes.io/enforce=restricted")
     dry = ("create", "--dry-run=server", "--validate=false", "-f", "-")
     judged = 0
-    for text in {json.dumps(pod) for row in (*ROWS, EVERYTHING) for pod in _pods(rendered(row))}:
-        done = kubectl.within("restricted").run(*dry, stdin=text)
+    for text in {json.dumps(pod) for row in (*ROWS, ALL_ENABLED) for pod in _pods(rendered(row))}:
+        done = kubectl.with_namespace("restricted").run(*dry, stdin=text)
         judged += 1
         assert (done.code != 0) is ("hostPort" in text or "hostNetwork" in text), done.stderr
         assert done.code == 0 or 'violates PodSecurity "restricted:latest": host' in done.stderr
@@ -192,9 +194,9 @@ def _pods(manifests: list[Manifest]) -> Iterator[Manifest]:
 )
 def test_a_switch_turned_off_takes_its_objects_and_rights_along(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
-    helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(EVERYTHING))
+    helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
     off = ("providers.hosted.enabled=false", "providers.external.enabled=false")
-    helm.ok("upgrade", "dns-api", chart, "--timeout=25s", *sets((*EVERYTHING, *off)))
+    helm.ok("upgrade", "dns-api", chart, "--timeout=25s", *sets((*ALL_ENABLED, *off)))
 
     providers = kubectl.ok("get", "providers", "-o", "name").split()
     assert [each.rpartition("/")[2] for each in providers] == [
@@ -203,7 +205,7 @@ def test_a_switch_turned_off_takes_its_objects_and_rights_along(home: Path, kube
     ]
     rules = kubectl.json("get", "clusterrole", "dns-api-manager")["rules"]
     assert "hosted.dns.appthrust.io" not in {group for rule in rules for group in rule["apiGroups"]}
-    assert kubectl.within(NAMESPACE).fails("get", "deployment", "dns-api-server")
+    assert kubectl.with_namespace(NAMESPACE).fails("get", "deployment", "dns-api-server")
     helm.ok("uninstall", "dns-api", "--timeout=25s")
 
 
@@ -212,17 +214,23 @@ def test_zones_outlive_every_change_of_switches_and_the_release_itself(
     home: Path, kubectl: Command, chart: str
 ) -> None:
     """Also what is published in our own name servers: snapshots stay while their provider is off."""
-    helm, here = Command(BIN / "helm", home, NAMESPACE), kubectl.within("default")
+    helm, here = Command(BIN / "helm", home, NAMESPACE), kubectl.with_namespace("default")
     kept = ("zone/kept", "zoneunit/kept", "hostedzone/kept")
-    helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(EVERYTHING))
+    helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
     here.ok("apply", "--validate=false", "-f", "-", stdin=yaml.safe_dump_all(_zone_and_what_follows()))
     before = _identities(here, *kept)
-    for settings in ((), only("cloudflare"), NOTHING, (*only("hosted"), "webhook.service.enabled=true"), EVERYTHING):
+    for settings in (
+        (),
+        only_providers("cloudflare"),
+        ALL_DISABLED,
+        (*only_providers("hosted"), "webhook.service.enabled=true"),
+        ALL_ENABLED,
+    ):
         helm.ok("upgrade", "dns-api", chart, "--timeout=25s", "--reset-values", *sets(settings))
         assert _identities(here, *kept) == before, settings
     helm.ok("uninstall", "dns-api", "--timeout=25s")
     assert _identities(here, *kept) == before
-    said = helm.ok("install", "dns-api", chart, "--timeout=25s", *sets(EVERYTHING))
+    said = helm.ok("install", "dns-api", chart, "--timeout=25s", *sets(ALL_ENABLED))
     assert _identities(here, *kept) == before
     _obey_notes(said, home, chart)
     assert _identities(here, *kept) == before, "definitions were written anew over those that are there"
@@ -238,7 +246,7 @@ def test_a_kustomization_comes_after_its_definitions_and_goes_without_them(kubec
     assert len(kubectl.ok("get", "providers", "-o", "name").split()) == len(PROVIDERS)
     kubectl.ok("delete", "-k", overlay, "-l", "app.kubernetes.io/name=dns-api", "--timeout=25s")
     assert kubectl.ok("get", "providers,validatingwebhookconfigurations", "-o", "name") == ""
-    assert kubectl.within(NAMESPACE).ok("get", "deployments,services,serviceaccounts", "-o", "name") in (
+    assert kubectl.with_namespace(NAMESPACE).ok("get", "deployments,services,serviceaccounts", "-o", "name") in (
         "",
         "serviceaccount/default\n",
     )

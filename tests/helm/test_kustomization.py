@@ -14,9 +14,9 @@ import yaml
 
 from tests.helm.chart import Manifest, container
 from tests.helm.chart_file import kept_definitions
-from tests.helm.kind_check import faults
-from tests.helm.kustomization import COMPONENTS, OVERLAYS, difference, installed, place_of
-from tests.helm.place import BIN, KUSTOMIZE, NAMESPACE, ROOT
+from tests.helm.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, object_id
+from tests.helm.paths import BIN, KUSTOMIZE, NAMESPACE, ROOT
+from tests.helm.validation import validate_object
 
 CASES: dict[str, tuple[str, ...]] = {
     "default": (),
@@ -37,12 +37,12 @@ def build(folder: Path) -> list[Manifest]:
 @pytest.mark.parametrize("name", CASES)
 def test_a_kustomization_installs_what_the_chart_installs(name: str) -> None:
     objects = build(KUSTOMIZE / name)
-    built = {place_of(each): each for each in objects}
+    built = {object_id(each): each for each in objects}
     assert len(built) == len(objects), "no object stands twice"
     expected = installed(*CASES[name])
-    expected |= {place_of(each): each for each in kept_definitions()}
+    expected |= {object_id(each): each for each in kept_definitions()}
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
-    expected[place_of(namespace)] = namespace
+    expected[object_id(namespace)] = namespace
     assert built.keys() == expected.keys()
     for place, manifest in built.items():
         assert ordered(manifest) == ordered(expected[place]), place
@@ -51,7 +51,7 @@ def test_a_kustomization_installs_what_the_chart_installs(name: str) -> None:
 @pytest.mark.parametrize("name", CASES)
 def test_every_object_of_a_kustomization_is_valid(name: str) -> None:
     built = [each for each in build(KUSTOMIZE / name) if each["kind"] != "CustomResourceDefinition"]
-    assert [fault for each in built for fault in faults(each)] == []
+    assert [fault for each in built for fault in validate_object(each)] == []
 
 
 def test_external_adds_its_conversion_and_no_other_right() -> None:
@@ -94,7 +94,7 @@ def ordered(value: Any, key: str = "") -> Any:
 def test_a_difference_leaves_alone_what_stays() -> None:
     old = {"a": {"b/c": 1}, "list": ["x", "y"], "same": [1]}
     new = {"a": {"b/c": 2, "d": 3}, "list": ["x", "w", "y"], "same": [1]}
-    assert list(difference(old, new, "")) == [
+    assert list(json_patch(old, new, "")) == [
         {"op": "replace", "path": "/a/b~1c", "value": 2},
         {"op": "add", "path": "/a/d", "value": 3},
         {"op": "add", "path": "/list/-", "value": "w"},

@@ -10,12 +10,12 @@ import dns.message
 import dns.query
 import pytest
 
-from tests.helm.cluster import Cluster, running
-from tests.helm.life import begin, delete_everything
-from tests.helm.monitoring import EVERYDAY, FAULTS, PASSED_S, alerts, lasting, panels
+from tests.helm.cluster import Cluster, run_cluster
+from tests.helm.lifecycle import create_everything, delete_everything
+from tests.helm.monitoring import EVERYDAY, FAULTS, PASSED_S, alerts, build_history, panels
 from tests.helm.promql import kept_labels, missing_labels, parse
-from tests.helm.promql_value import Vector, evaluate, samples_of
-from tests.helm.rights import Right, right_needed
+from tests.helm.promql_eval import Vector, evaluate, parse_samples
+from tests.helm.rbac import Permission, required_permission
 
 _OTHER_PROVIDERS = "only a hosted zone has endpoints here"
 BY_CHANCE = {
@@ -48,12 +48,12 @@ def lived(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluster, V
 
     They have what the Prometheus operator says of who was asked.
     """
-    with running(tmp_path_factory.mktemp("cluster")) as started:
-        begin(started)
+    with run_cluster(tmp_path_factory.mktemp("cluster")) as started:
+        create_everything(started)
         dns.query.udp(dns.message.make_query("example.com", "SOA"), "127.0.0.1", 5, started.dns_port)
         manager, server = started.metrics()
         delete_everything(started)
-        yield started, samples_of(manager, pod="dns-api-manager-0") | samples_of(server, pod="dns-api-server-0")
+        yield started, parse_samples(manager, pod="dns-api-manager-0") | parse_samples(server, pod="dns-api-server-0")
 
 
 @pytest.fixture(scope="module")
@@ -67,37 +67,41 @@ def scraped(lived: tuple[Cluster, Vector]) -> Vector:
 
 
 def test_nothing_that_the_programs_ask_for_is_refused(cluster: Cluster) -> None:
-    assert set(map(str, cluster.manager_gate.refused)) == set()
-    assert set(map(str, cluster.server_gate.refused)) == set()
+    assert set(map(str, cluster.manager_proxy.refused)) == set()
+    assert set(map(str, cluster.server_proxy.refused)) == set()
 
 
 def test_no_right_is_there_for_nothing(cluster: Cluster) -> None:
     unused = {
         f"{account}: {right}"
-        for account, gate in (("dns-api-manager", cluster.manager_gate), ("dns-api-server", cluster.server_gate))
-        for right in cluster.rights(account) - gate.used
+        for account, gate in (("dns-api-manager", cluster.manager_proxy), ("dns-api-server", cluster.server_proxy))
+        for right in cluster.permissions(account) - gate.used
     }
     assert unused - BY_CHANCE.keys() == NOT_NEEDED_HERE.keys()
-    assert BY_CHANCE.keys() <= {f"dns-api-manager: {right}" for right in cluster.rights("dns-api-manager")}
+    assert BY_CHANCE.keys() <= {f"dns-api-manager: {right}" for right in cluster.permissions("dns-api-manager")}
 
 
 @pytest.mark.parametrize(
     ("method", "target", "needed"),
     [
-        ("GET", "/api/v1/namespaces?limit=500", Right("", "namespaces", "list")),
-        ("GET", "/api/v1/namespaces/a", Right("", "namespaces", "get", None, "a")),
-        ("GET", "/apis/g/v1/namespaces/a/things/b", Right("g", "things", "get", "a", "b")),
-        ("GET", "/apis/g/v1/things?watch=1", Right("g", "things", "watch")),
-        ("PATCH", "/apis/g/v1/namespaces/a/things/b/status?force=true", Right("g", "things/status", "patch", "a", "b")),
-        ("DELETE", "/apis/g/v1/namespaces/a/things", Right("g", "things", "deletecollection", "a")),
-        ("POST", "/apis/g/v1/namespaces/a/things", Right("g", "things", "create", "a")),
-        ("PUT", "/apis/g/v1/namespaces/a/things/b", Right("g", "things", "update", "a", "b")),
+        ("GET", "/api/v1/namespaces?limit=500", Permission("", "namespaces", "list")),
+        ("GET", "/api/v1/namespaces/a", Permission("", "namespaces", "get", None, "a")),
+        ("GET", "/apis/g/v1/namespaces/a/things/b", Permission("g", "things", "get", "a", "b")),
+        ("GET", "/apis/g/v1/things?watch=1", Permission("g", "things", "watch")),
+        (
+            "PATCH",
+            "/apis/g/v1/namespaces/a/things/b/status?force=true",
+            Permission("g", "things/status", "patch", "a", "b"),
+        ),
+        ("DELETE", "/apis/g/v1/namespaces/a/things", Permission("g", "things", "deletecollection", "a")),
+        ("POST", "/apis/g/v1/namespaces/a/things", Permission("g", "things", "create", "a")),
+        ("PUT", "/apis/g/v1/namespaces/a/things/b", Permission("g", "things", "update", "a", "b")),
         ("GET", "/apis", None),
         ("GET", "/apis/g/v1", None),
     ],
 )
-def test_requests_are_judged_as_a_cluster_does(method: str, target: str, needed: Right | None) -> None:
-    assert right_needed(method, target) == needed
+def test_requests_are_judged_as_a_cluster_does(method: str, target: str, needed: Permission | None) -> None:
+    assert required_permission(method, target) == needed
 
 
 def test_alerts_and_panels_ask_for_labels_that_series_have(scraped: Vector) -> None:
@@ -119,18 +123,18 @@ def test_alerts_and_panels_ask_for_labels_that_series_have(scraped: Vector) -> N
 
 
 def test_every_panel_shows_something_of_a_product_that_has_lived(scraped: Vector) -> None:
-    history = lasting(scraped)
+    history = build_history(scraped)
     empty = {title for title, expression, _ in panels() if not evaluate(parse(expression), history, PASSED_S)}
     assert empty <= {"Failed reconciles", "Repaired drift", "Listings, restarted and failed watches"}
 
 
 def test_no_alert_fires_while_all_is_well(scraped: Vector) -> None:
-    assert [alert.name for alert in alerts() if alert.fires(lasting(scraped))] == []
+    assert [alert.name for alert in alerts() if alert.fires(build_history(scraped))] == []
     for what, events in EVERYDAY.items():
-        assert [alert.name for alert in alerts() if alert.fires(lasting(scraped, *events))] == [], what
+        assert [alert.name for alert in alerts() if alert.fires(build_history(scraped, *events))] == [], what
 
 
 def test_every_alert_fires_at_the_fault_that_it_is_for_and_no_other_does(scraped: Vector) -> None:
     assert {alert.name for alert in alerts()} == FAULTS.keys()
     for name, faults in FAULTS.items():
-        assert [alert.name for alert in alerts() if alert.fires(lasting(scraped, *faults))] == [name], name
+        assert [alert.name for alert in alerts() if alert.fires(build_history(scraped, *faults))] == [name], name

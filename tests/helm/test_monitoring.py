@@ -11,7 +11,7 @@ import yaml
 
 from tests.helm.monitoring import ALERTS, DASHBOARDS, expressions
 from tests.helm.promql import PromqlError, parse
-from tests.helm.promql_value import evaluate
+from tests.helm.promql_eval import evaluate
 
 
 @pytest.mark.parametrize("path", [*DASHBOARDS, *ALERTS], ids=lambda path: path.name)

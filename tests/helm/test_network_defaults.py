@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.helm.chart import container, one, render
+from tests.helm.chart import container, find_object, render
 
 LOOPBACK = ["127.0.0.0/8", "::1/128"]
 
@@ -30,7 +30,7 @@ def test_private_networks_are_not_exempt_behind_source_nat(settings: list[str], 
 
 def test_the_grace_period_covers_the_drain_delay() -> None:
     manifests = render("manager.drainDelaySeconds=60")
-    pod = one(manifests, "Deployment", "dns-api-manager")["spec"]["template"]["spec"]
+    pod = find_object(manifests, "Deployment", "dns-api-manager")["spec"]["template"]["spec"]
 
     assert "--drain-delay=60" in container(manifests, "manager")["args"]
     assert pod["terminationGracePeriodSeconds"] >= 60 + 15

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.helm.chart import Manifest, one, only, render
+from tests.helm.chart import Manifest, find_object, only_providers, render
 
 ON = "networkPolicy.enabled=true"
 LABELS = {
@@ -32,7 +32,7 @@ ANYBODY = Peer()
 
 def allowed(manifests: list[Manifest], component: str, way: str, peer: Peer, port: int, protocol: str) -> bool:
     """Say whether a packet passes the policies of a component; `way` is `ingress` or `egress`."""
-    policy = one(manifests, "NetworkPolicy", f"dns-api-{component}")["spec"]
+    policy = find_object(manifests, "NetworkPolicy", f"dns-api-{component}")["spec"]
     assert policy["podSelector"]["matchLabels"].items() <= LABELS[component].items()
     assert set(policy["policyTypes"]) == {"Ingress", "Egress"}
     return any(_passes(rule, "from" if way == "ingress" else "to", peer, port, protocol) for rule in policy[way])
@@ -55,52 +55,52 @@ def _is(selector: dict[str, Any], peer: Peer) -> bool:
 
 @pytest.mark.parametrize("protocol", ["UDP", "TCP"])
 def test_managers_ask_name_servers_of_their_own_over_both_transports(protocol: str) -> None:
-    manifests = render(*only("hosted"), ON)
+    manifests = render(*only_providers("hosted"), ON)
     assert allowed(manifests, "manager", "egress", Peer(component="server"), 5353, protocol)
     assert not allowed(manifests, "manager", "egress", ANYBODY, 5353, protocol)
-    on_nodes = render(*only("hosted"), ON, "providers.hosted.server.hostNetwork=true")
+    on_nodes = render(*only_providers("hosted"), ON, "providers.hosted.server.hostNetwork=true")
     assert allowed(on_nodes, "manager", "egress", ANYBODY, 5353, protocol), "the addresses are those of nodes"
 
 
 @pytest.mark.parametrize("protocol", ["UDP", "TCP"])
 @pytest.mark.parametrize("component", ["manager", "server"])
 def test_dns_is_asked_anywhere(component: str, protocol: str) -> None:
-    assert allowed(render(*only("hosted"), ON), component, "egress", ANYBODY, 53, protocol)
+    assert allowed(render(*only_providers("hosted"), ON), component, "egress", ANYBODY, 53, protocol)
 
 
 @pytest.mark.parametrize("address", AWS)
 def test_credentials_of_aws_are_reached_when_route53_is_on(address: str) -> None:
-    assert allowed(render(*only("route53"), ON), "manager", "egress", Peer(address), 80, "TCP")
-    assert not allowed(render(*only("cloudflare"), ON), "manager", "egress", Peer(address), 80, "TCP")
-    assert not allowed(render(*only("route53"), ON), "manager", "egress", ANYBODY, 80, "TCP")
+    assert allowed(render(*only_providers("route53"), ON), "manager", "egress", Peer(address), 80, "TCP")
+    assert not allowed(render(*only_providers("cloudflare"), ON), "manager", "egress", Peer(address), 80, "TCP")
+    assert not allowed(render(*only_providers("route53"), ON), "manager", "egress", ANYBODY, 80, "TCP")
 
 
 def test_apis_of_providers_are_reached_when_there_are_any() -> None:
     direct = ("networkPolicy.apiServerPorts={6443}", ON)
     for name in ("route53", "cloudflare"):
-        assert allowed(render(*only(name), *direct), "manager", "egress", ANYBODY, 443, "TCP")
-    none = render(*only("hosted", "external"), *direct)
+        assert allowed(render(*only_providers(name), *direct), "manager", "egress", ANYBODY, 443, "TCP")
+    none = render(*only_providers("hosted", "external"), *direct)
     assert not allowed(none, "manager", "egress", ANYBODY, 443, "TCP")
     for component in ("manager", "server"):
         assert allowed(none, component, "egress", ANYBODY, 6443, "TCP"), "the API server is always"
 
 
 def test_everybody_may_ask_name_servers_and_the_api_server_the_webhook() -> None:
-    manifests = render(*only("hosted"), ON, "providers.hosted.server.tls.enabled=true")
+    manifests = render(*only_providers("hosted"), ON, "providers.hosted.server.tls.enabled=true")
     for port, protocol in ((5353, "UDP"), (5353, "TCP"), (8853, "TCP")):
         assert allowed(manifests, "server", "ingress", ANYBODY, port, protocol)
     assert allowed(manifests, "manager", "ingress", ANYBODY, 9443, "TCP")
     assert not allowed(render(ON, "webhook.service.enabled=false"), "manager", "ingress", ANYBODY, 9443, "TCP")
-    assert not allowed(render(*only("hosted"), ON), "server", "ingress", ANYBODY, 8853, "TCP")
+    assert not allowed(render(*only_providers("hosted"), ON), "server", "ingress", ANYBODY, 8853, "TCP")
 
 
 @pytest.mark.parametrize("component", ["manager", "server"])
 def test_metrics_are_for_whom_they_are_said_to_be(component: str) -> None:
     narrowed = "networkPolicy.metricsFrom[0].ipBlock.cidr=198.51.100.0/24"
-    manifests = render(*only("hosted"), ON, narrowed)
+    manifests = render(*only_providers("hosted"), ON, narrowed)
     assert allowed(manifests, component, "ingress", Peer("198.51.100.7"), 8080, "TCP")
     assert not allowed(manifests, component, "ingress", ANYBODY, 8080, "TCP")
-    assert allowed(render(*only("hosted"), ON), component, "ingress", ANYBODY, 8080, "TCP")
+    assert allowed(render(*only_providers("hosted"), ON), component, "ingress", ANYBODY, 8080, "TCP")
 
 
 @pytest.mark.parametrize("component", ["manager", "server"])
@@ -115,7 +115,7 @@ def test_more_can_be_let_through(component: str) -> None:
         f"{own}.extraIngress[0].ports[0].port=7777",
         f"{own}.extraIngress[0].ports[0].protocol=TCP",
     )
-    manifests = render(*only("hosted"), ON, *settings)
+    manifests = render(*only_providers("hosted"), ON, *settings)
     assert allowed(manifests, component, "egress", ANYBODY, 5300, "UDP")
     assert allowed(manifests, component, "egress", Peer("198.51.100.7"), 4317, "TCP")
     assert not allowed(manifests, component, "egress", ANYBODY, 4317, "TCP")

@@ -17,10 +17,10 @@ import dns.message
 import dns.query
 import pytest
 
-from tests.cli.command import Process, started
-from tests.helm.chart import EVERYTHING, container, one, render
-from tests.server.beside import ZONES
+from tests.cli.command import Process, spawn
+from tests.helm.chart import ALL_ENABLED, container, find_object, render
 from tests.server.process import free_port
+from tests.server.threaded_server import ZONES
 
 # `buildah run` ignores ENTRYPOINT and has no read-only mode, so the image is entered directly.
 ENTER = """
@@ -45,7 +45,7 @@ class Image:
     def run(self, *arguments: str) -> Iterator[Process]:
         """Run the default command with extra arguments, then check that SIGTERM stops it cleanly."""
         config = self.config
-        command = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", self.root, self.volume, config["User"]]
+        command = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", str(self.root), str(self.volume), config["User"]]
         command += ["env", "-i", "-C", config["WorkingDir"], *config["Env"]]
         command += [*config["Entrypoint"], *config["Cmd"], *arguments]
         process = Process(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
@@ -53,7 +53,7 @@ class Image:
             yield process
         finally:
             process.stop()
-        assert process.ended() == 0, process.stderr.rest()
+        assert process.wait() == 0, process.stderr.read_all()
 
 
 def buildah(*arguments: str) -> str:
@@ -75,8 +75,8 @@ def image(target: str, tmp_path: Path) -> Iterator[Image]:
 
 @pytest.mark.parametrize("target", ["server", "manager"])
 def test_image_matches_the_chart(image: Image, target: str) -> None:
-    chart = render(*EVERYTHING)
-    security = one(chart, "Deployment", f"dns-api-{target}")["spec"]["template"]["spec"]["securityContext"]
+    chart = render(*ALL_ENABLED)
+    security = find_object(chart, "Deployment", f"dns-api-{target}")["spec"]["template"]["spec"]["securityContext"]
     assert image.config["User"] == f"{security['runAsUser']}:{security['runAsGroup']}"
     assert image.config["Cmd"][0] == container(chart, target)["args"][0]
 
@@ -95,7 +95,7 @@ def test_server_answers_with_the_native_data_plane(image: Image) -> None:
     port, http = free_port(), free_port()
     image.config["Cmd"] = [{":5353": f":{port}", ":8080": f":{http}"}.get(word, word) for word in image.config["Cmd"]]
     with image.run("--zonefile", "/mnt/ent.test.zone") as server:
-        server.stderr.until("name server answers")
+        server.stderr.read_until("name server answers")
         query = dns.message.make_query("short.ent.test.", "A")
         assert dns.query.udp(query, "127.0.0.1", 30, port).answer
         assert dns.query.tcp(query, "::1", 30, port).answer
@@ -108,8 +108,8 @@ def test_server_answers_with_the_native_data_plane(image: Image) -> None:
 def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path) -> None:
     # The embedded API server uses TLS only on an address other than loopback.
     up = ["up", "--data-dir", str(tmp_path / "data"), "--api", "0.0.0.0:0", "--dns", "127.0.0.1:0"]
-    with started(*up, environment={"HOME": str(tmp_path)}) as api:
-        api.stdout.until("Ctrl-C")
+    with spawn(*up, environment={"HOME": str(tmp_path)}) as api:
+        api.stdout.read_until("Ctrl-C")
         kubeconfig = (tmp_path / "data/kubeconfig").read_text()
         # Pass the CA as a file, as in a pod. Inline certificate data needs a writable temporary directory.
         (image.volume / "ca.crt").write_bytes((tmp_path / "data/ca.crt").read_bytes())
@@ -119,5 +119,5 @@ def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path)
         port = free_port()
         providers = [f"--{name}-controller-enabled=true" for name in ("hosted", "external", "route53", "cloudflare")]
         with image.run("--kubeconfig=/mnt/kubeconfig", f"--metrics-listen=127.0.0.1:{port}", *providers) as manager:
-            manager.stderr.until("caches are complete")
+            manager.stderr.read_until("caches are complete")
             assert get(port, "/readyz")

@@ -17,7 +17,7 @@ import orjson
 from aiohttp import web
 
 Json = dict[str, Any]
-Fault = Callable[["Request"], web.StreamResponse | None]
+Interceptor = Callable[["Request"], web.StreamResponse | None]
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ def status(code: int, reason: str, message: str = "", **details: Any) -> Json:
     }
 
 
-def refuse(
+def error_response(
     code: int, reason: str, message: str = "", headers: Mapping[str, str] | None = None, **details: Any
 ) -> web.Response:
     return web.json_response(status(code, reason, message, **details), status=code, headers=headers)
@@ -77,7 +77,7 @@ class FakeApi:
         self._version = 100
         self._uids = itertools.count(1)
         self._watchers: set[_Watcher] = set()
-        self._faults: list[Fault] = []
+        self._interceptors: list[Interceptor] = []
         self._snapshots: dict[str, tuple[int, list[Json]]] = {}
         self._runner: web.AppRunner | None = None
         self._seen: weakref.WeakSet[asyncio.Transport] = weakref.WeakSet()
@@ -101,9 +101,9 @@ class FakeApi:
     async def stop(self) -> None:
         self.end_watches()
         if self._runner is not None:
-            await _let_sockets_settle()  # connections that are being accepted become known to the runner
+            await _drain_event_loop()  # connections that are being accepted become known to the runner
             await self._runner.cleanup()
-            await _let_sockets_settle()
+            await _drain_event_loop()
             self._runner = None
 
     @property
@@ -127,9 +127,9 @@ class FakeApi:
     def remove(self, collection: str, namespace: str, name: str) -> Json:
         obj = self._objects[collection].pop((namespace, name))
         self._version += 1
-        gone = {**obj, "metadata": obj["metadata"] | {"resourceVersion": str(self._version)}}
-        self._record("DELETED", collection, gone)
-        return gone
+        deleted = {**obj, "metadata": obj["metadata"] | {"resourceVersion": str(self._version)}}
+        self._record("DELETED", collection, deleted)
+        return deleted
 
     def stored(self, collection: str, namespace: str, name: str) -> Json:
         return self._objects[collection][namespace, name]
@@ -147,21 +147,21 @@ class FakeApi:
 
     # faults
 
-    def fault(self, fault: Fault) -> Callable[[], None]:
+    def intercept(self, interceptor: Interceptor) -> Callable[[], None]:
         """Let `fault` answer requests before the server does; the result takes it away again."""
-        self._faults.append(fault)
-        return lambda: self._faults.remove(fault)
+        self._interceptors.append(interceptor)
+        return lambda: self._interceptors.remove(interceptor)
 
     def fail_next(
         self, answer: Callable[[], web.Response], *, when: Callable[[Request], bool] = lambda _: True
     ) -> None:
-        def fault(request: Request) -> web.Response | None:
+        def interceptor(request: Request) -> web.Response | None:
             if not when(request):
                 return None
-            self._faults.remove(fault)
+            self._interceptors.remove(interceptor)
             return answer()
 
-        self._faults.append(fault)
+        self._interceptors.append(interceptor)
 
     def compact(self) -> None:
         """Forget the history: watches from older versions are answered 410."""
@@ -171,7 +171,7 @@ class FakeApi:
 
     def send(self, kind: str, obj: Json) -> None:
         """Put an event into every open watch."""
-        self.send_raw(_line(kind, obj))
+        self.send_raw(_encode_event(kind, obj))
 
     def send_raw(self, line: bytes) -> None:
         for watcher in self._watchers:
@@ -188,21 +188,21 @@ class FakeApi:
         for watcher in self._watchers:
             watcher.lines.put_nowait(None)
 
-    def cut_watches(self) -> None:
+    def abort_watches(self) -> None:
         """Break the connection of every open watch."""
         for watcher in self._watchers:
             if watcher.transport is not None:
                 watcher.transport.abort()
 
     @property
-    def watching(self) -> int:
+    def watch_count(self) -> int:
         return len(self._watchers)
 
     # serving
 
     def _record(self, kind: str, collection: str, obj: Json) -> None:
         self._history.append((self._version, collection, {"type": kind, "object": obj}))
-        line = _line(kind, obj)
+        line = _encode_event(kind, obj)
         for watcher in self._watchers:
             if watcher.collection == collection:
                 watcher.lines.put_nowait(line)
@@ -214,10 +214,10 @@ class FakeApi:
             raw.method, raw.path, dict(raw.query), dict(raw.headers), orjson.loads(body) if body else None
         )
         self.requests.append(request)
-        for fault in list(self._faults):
-            if (answer := fault(request)) is not None:
+        for interceptor in list(self._interceptors):
+            if (answer := interceptor(request)) is not None:
                 return answer
-        collection, namespace, name = _split(request.path)
+        collection, namespace, name = _split_path(request.path)
         if request.is_watch:
             return await self._watch(raw, request, collection)
         if not name:
@@ -226,7 +226,7 @@ class FakeApi:
                 if request.method == "GET"
                 else self._create(request, collection)
             )
-        return self._object(request, collection, namespace, name)
+        return self._handle_object(request, collection, namespace, name)
 
     def _count_connection(self, raw: web.Request) -> None:
         if raw.transport is not None and raw.transport not in self._seen:
@@ -237,7 +237,7 @@ class FakeApi:
         limit = int(request.query.get("limit", "0"))
         if token := request.query.get("continue"):
             if token not in self._snapshots:
-                return refuse(410, "Expired", "the continue token is too old")
+                return error_response(410, "Expired", "the continue token is too old")
             version, rest = self._snapshots.pop(token)
         else:
             version = self._version
@@ -254,7 +254,7 @@ class FakeApi:
     async def _watch(self, raw: web.Request, request: Request, collection: str) -> web.StreamResponse:
         version = int(request.query["resourceVersion"])
         if version < self._compacted:
-            return refuse(410, "Expired", "too old resource version")
+            return error_response(410, "Expired", "too old resource version")
         watcher = _Watcher(collection, transport=raw.transport)
         for at, where, event in self._history:
             if at > version and where == collection:
@@ -276,37 +276,37 @@ class FakeApi:
         metadata = request.body["metadata"]
         key = (metadata.get("namespace", ""), metadata["name"])
         if key in self._objects.get(collection, {}):
-            return refuse(409, "AlreadyExists", f"{key[1]} already exists", name=key[1])
+            return error_response(409, "AlreadyExists", f"{key[1]} already exists", name=key[1])
         return web.json_response(self.put(collection, request.body), status=201)
 
-    def _object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
+    def _handle_object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
         old = self._objects.get(collection, {}).get((namespace, name))
         if old is None:
-            return refuse(404, "NotFound", f"{name} not found", name=name)
+            return error_response(404, "NotFound", f"{name} not found", name=name)
         if request.method == "GET":
             return web.json_response(old)
         if request.method == "DELETE":
-            wanted = (request.body or {}).get("preconditions", {})
-            if any(old["metadata"][field_] != value for field_, value in wanted.items()):
-                return refuse(409, "Conflict", "precondition failed", name=name)
+            preconditions = (request.body or {}).get("preconditions", {})
+            if any(old["metadata"][field_] != value for field_, value in preconditions.items()):
+                return error_response(409, "Conflict", "precondition failed", name=name)
             return web.json_response(self.remove(collection, namespace, name))
         new = request.body if request.method == "PUT" else _merge(old, request.body)
         version = new["metadata"].get("resourceVersion")
         if version and version != old["metadata"]["resourceVersion"]:
-            return refuse(409, "Conflict", "the object has been modified", name=name)
+            return error_response(409, "Conflict", "the object has been modified", name=name)
         return web.json_response(self.put(collection, new))
 
 
-async def _let_sockets_settle() -> None:
+async def _drain_event_loop() -> None:
     for _ in range(5):
         await asyncio.sleep(0)
 
 
-def _line(kind: str, obj: Json) -> bytes:
+def _encode_event(kind: str, obj: Json) -> bytes:
     return orjson.dumps({"type": kind, "object": obj}) + b"\n"
 
 
-def _split(path: str) -> tuple[str, str, str]:
+def _split_path(path: str) -> tuple[str, str, str]:
     """Collection without namespace, namespace, name."""
     parts = path.strip("/").split("/")
     head = 3 if parts[0] == "apis" else 2

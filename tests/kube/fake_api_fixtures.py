@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from kube.access import Access
 from kube.client import Client
+from kube.transport import ClientConfig
 from tests.kube.fake_api import FakeApi
 
 __all__ = ["api", "client"]
@@ -21,5 +21,5 @@ async def api() -> AsyncIterator[FakeApi]:
 
 @pytest.fixture
 async def client(api: FakeApi) -> AsyncIterator[Client]:
-    async with Client(Access(api.url), field_manager="tester") as opened:
+    async with Client(ClientConfig(api.url), field_manager="tester") as opened:
         yield opened

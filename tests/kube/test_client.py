@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from kube.access import Access, with_token
-from kube.client import Client, Propagation
+from kube.client import Client, PropagationPolicy, WatchEvent, WatchEventType
 from kube.errors import (
     AlreadyExists,
     ConfigError,
@@ -22,10 +21,10 @@ from kube.errors import (
     Unauthorized,
     Unavailable,
 )
-from kube.leadership import leading_while
-from kube.resource import ResourceRef
-from kube.watch import WatchEvent, WatchType
-from tests.kube.fake_api import FakeApi, Request, refuse
+from kube.fencing import set_leader_check
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig, config_with_token
+from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.virtual_loop import eventually
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
@@ -68,7 +67,7 @@ async def test_writes_say_who_writes_and_how(api: FakeApi, client: Client) -> No
     await client.create(THINGS, thing("a"), dry_run=True, field_validation="Strict")
     await client.update(THINGS, thing("a"), field_manager="other")
     await client.patch_merge(THINGS, {"spec": {}}, namespace="ns", name="a")
-    api.fault(lambda request: web.json_response({}) if request.method in ("PATCH", "DELETE", "POST") else None)
+    api.intercept(lambda request: web.json_response({}) if request.method in ("PATCH", "DELETE", "POST") else None)
     await client.patch_json(
         THINGS, [{"op": "test", "path": "/spec", "value": {}}], namespace="ns", name="a", subresource="status"
     )
@@ -81,7 +80,7 @@ async def test_writes_say_who_writes_and_how(api: FakeApi, client: Client) -> No
         name="a",
         uid="u",
         resource_version="7",
-        propagation=Propagation.FOREGROUND,
+        propagation=PropagationPolicy.FOREGROUND,
         dry_run=True,
     )
     wire = [(r.method, r.path, dict(r.query), r.headers.get("Content-Type"), r.body) for r in api.requests]
@@ -157,7 +156,7 @@ async def test_list_is_narrowed_to_a_namespace(api: FakeApi, client: Client) -> 
 async def test_a_listing_that_expires_between_pages_is_no_result(api: FakeApi, client: Client) -> None:
     for number in range(3):
         api.put(COLLECTION, thing(f"t{number}"))
-    pages = client.pages(THINGS, limit=2)
+    pages = client.list_pages(THINGS, limit=2)
     async with aclosing(pages):
         await anext(pages)
         api.compact()
@@ -166,11 +165,11 @@ async def test_a_listing_that_expires_between_pages_is_no_result(api: FakeApi, c
 
 
 async def test_server_messages_and_delays_reach_the_caller(api: FakeApi, client: Client) -> None:
-    api.fail_next(lambda: refuse(429, "TooManyRequests", "slow down", headers={"Retry-After": "9"}))
+    api.fail_next(lambda: error_response(429, "TooManyRequests", "slow down", headers={"Retry-After": "9"}))
     with pytest.raises(TooManyRequests, match="slow down") as caught:
         await client.list(THINGS)
     assert caught.value.retry_after_s == 9.0
-    api.fail_next(lambda: refuse(504, "Timeout", "request did not complete"))
+    api.fail_next(lambda: error_response(504, "Timeout", "request did not complete"))
     with pytest.raises(ServerTimeout):
         await client.list(THINGS)
 
@@ -196,8 +195,8 @@ async def test_no_server_is_unavailable_and_says_where(api: FakeApi, client: Cli
 
 
 async def test_a_silent_server_is_given_up(api: FakeApi, client: Client) -> None:
-    async with Client(Access(api.url), timeout_s=5) as hasty:
-        api.fault(lambda request: Never())
+    async with Client(ClientConfig(api.url), timeout_s=5) as hasty:
+        api.intercept(lambda request: Never())
         before = asyncio.get_running_loop().time()
         with pytest.raises(Unavailable, match="no answer in time"):
             await hasty.list(THINGS)
@@ -213,7 +212,7 @@ class Never(web.StreamResponse):
 
 async def test_connections_are_reused(api: FakeApi, client: Client) -> None:
     peers = set()
-    api.fault(lambda request: peers.add(request.headers.get("Host")))
+    api.intercept(lambda request: peers.add(request.headers.get("Host")))
     for _ in range(5):
         await client.list(THINGS)
     assert api.connections == 1
@@ -233,7 +232,7 @@ async def test_warnings_of_the_server_do_not_disturb(api: FakeApi, client: Clien
 
 async def test_a_client_is_used_inside_async_with(api: FakeApi) -> None:
     with pytest.raises(RuntimeError, match="async with"):
-        await Client(Access(api.url)).list(THINGS)
+        await Client(ClientConfig(api.url)).list(THINGS)
 
 
 async def test_a_client_is_opened_once(client: Client) -> None:
@@ -245,7 +244,7 @@ async def test_a_client_is_opened_once(client: Client) -> None:
 
 
 async def test_token_is_sent_with_every_request(api: FakeApi) -> None:
-    async with Client(with_token(api.url + "/", "secret")) as client:
+    async with Client(config_with_token(api.url + "/", "secret")) as client:
         await client.list(THINGS)
         await client.create(THINGS, thing("a"))
     assert [request.headers["Authorization"] for request in api.requests] == ["Bearer secret"] * 2
@@ -257,11 +256,11 @@ class Rotating:
 
     def __init__(self, api: FakeApi) -> None:
         self.renewals = 0
-        api.fault(self._check)
+        api.intercept(self._check)
 
     def _check(self, request: Request) -> web.Response | None:
         good = self.renewals > 0 and request.headers.get("Authorization") == f"Bearer {self.renewals}"
-        return None if good else refuse(401, "Unauthorized")
+        return None if good else error_response(401, "Unauthorized")
 
     async def authorization(self) -> str:
         return f"Bearer {self.renewals}"
@@ -274,14 +273,14 @@ class Rotating:
 
 async def test_refused_credentials_are_renewed_once_for_all_requests(api: FakeApi) -> None:
     rotating = Rotating(api)
-    access = Access(api.url, authorization=rotating.authorization, renew=rotating.renew)
+    access = ClientConfig(api.url, authorization=rotating.authorization, renew=rotating.renew)
     async with Client(access) as client:
         await asyncio.gather(*(client.list(THINGS) for _ in range(10)))
         assert rotating.renewals == 1
 
 
 async def test_credentials_that_stay_refused_are_an_error(api: FakeApi, client: Client) -> None:
-    api.fault(lambda request: refuse(401, "Unauthorized", "who are you"))
+    api.intercept(lambda request: error_response(401, "Unauthorized", "who are you"))
     with pytest.raises(Unauthorized, match="who are you"):
         await client.list(THINGS)
     assert len(api.requests) == 1
@@ -297,10 +296,10 @@ async def test_what_was_refused_is_not_sent_again_for_a_leader_whose_time_is_up(
         return await rotating.renew()
 
     async def lead() -> None:
-        leading_while(lambda: leads)
+        set_leader_check(lambda: leads)
         await client.create(THINGS, thing("a"))
 
-    async with Client(Access(api.url, authorization=rotating.authorization, renew=renew)) as client:
+    async with Client(ClientConfig(api.url, authorization=rotating.authorization, renew=renew)) as client:
         with pytest.raises(asyncio.CancelledError):
             await asyncio.create_task(lead())
     assert [each.method for each in api.requests] == ["POST"]
@@ -314,12 +313,12 @@ async def test_a_write_that_gets_its_connection_when_the_time_is_up_does_not_go_
             pass
 
     async def lead(write: Awaitable[object]) -> None:
-        leading_while(lambda: leads)
+        set_leader_check(lambda: leads)
         await write
 
-    async with Client(Access(api.url), connections=1) as client:
+    async with Client(ClientConfig(api.url), connections=1) as client:
         busy = asyncio.create_task(follow())
-        await eventually(lambda: api.watching == 1)
+        await eventually(lambda: api.watch_count == 1)
         waiting = [
             asyncio.create_task(lead(client.create(THINGS, thing("a")))),
             asyncio.create_task(lead(client.list(THINGS))),
@@ -338,8 +337,8 @@ async def test_a_failing_renewal_is_an_error_of_ours(api: FakeApi) -> None:
     async def renew() -> bool:
         raise ConfigError("the credential plugin failed")
 
-    api.fault(lambda request: refuse(401, "Unauthorized"))
-    async with Client(Access(api.url, renew=renew)) as client:
+    api.intercept(lambda request: error_response(401, "Unauthorized"))
+    async with Client(ClientConfig(api.url, renew=renew)) as client:
         for _ in range(2):
             with pytest.raises(ConfigError, match="plugin failed"):
                 await client.list(THINGS)
@@ -347,8 +346,8 @@ async def test_a_failing_renewal_is_an_error_of_ours(api: FakeApi) -> None:
 
 
 async def test_access_may_be_found_out_when_the_client_opens(api: FakeApi) -> None:
-    async def source() -> Access:
-        return Access(api.url)
+    async def source() -> ClientConfig:
+        return ClientConfig(api.url)
 
     async with Client(source) as client:
         assert (await client.list(THINGS)).items == []
@@ -367,14 +366,14 @@ async def events(api: FakeApi, client: Client) -> AsyncIterator[AsyncGenerator[W
 async def test_watch_tells_what_happens_after_the_version(api: FakeApi, events: AsyncGenerator[WatchEvent]) -> None:
     api.put(COLLECTION, thing("a", size=1))
     added = await anext(events)
-    assert (added.type, added.object["spec"]) == (WatchType.ADDED, {"size": 1})
+    assert (added.type, added.object["spec"]) == (WatchEventType.ADDED, {"size": 1})
     api.put(COLLECTION, thing("a", size=2))
-    assert (await anext(events)).type is WatchType.MODIFIED
+    assert (await anext(events)).type is WatchEventType.MODIFIED
     gone = api.remove(COLLECTION, "ns", "a")
     deleted = await anext(events)
-    assert (deleted.type, deleted.resource_version) == (WatchType.DELETED, gone["metadata"]["resourceVersion"])
+    assert (deleted.type, deleted.resource_version) == (WatchEventType.DELETED, gone["metadata"]["resourceVersion"])
     api.bookmark()
-    assert (await anext(events)).type is WatchType.BOOKMARK
+    assert (await anext(events)).type is WatchEventType.BOOKMARK
     query = api.requests[-1].query
     assert query == {
         "watch": "true",
@@ -408,7 +407,7 @@ async def test_cut_connection_and_silence_are_unavailable(
 ) -> None:
     api.put(COLLECTION, thing("a"))
     await anext(events)
-    api.cut_watches()
+    api.abort_watches()
     with pytest.raises(Unavailable):
         await anext(events)
     before = asyncio.get_running_loop().time()
@@ -427,13 +426,13 @@ async def test_leaving_a_watch_closes_its_connection(api: FakeApi, client: Clien
     api.put(COLLECTION, thing("a"))
     async with aclosing(client.watch(THINGS, resource_version="100")) as stream:
         await anext(stream)
-        assert api.watching == 1
-    await eventually(lambda: api.watching == 0)
+        assert api.watch_count == 1
+    await eventually(lambda: api.watch_count == 0)
 
 
 async def test_the_watcher_learns_when_the_server_has_accepted(api: FakeApi, client: Client) -> None:
     accepted = asyncio.Event()
-    async with aclosing(client.watch(THINGS, resource_version="100", opened=accepted.set)) as stream:
+    async with aclosing(client.watch(THINGS, resource_version="100", on_open=accepted.set)) as stream:
         waiting = asyncio.ensure_future(anext(stream))
         await accepted.wait()
         waiting.cancel()

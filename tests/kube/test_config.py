@@ -21,8 +21,8 @@ from cryptography.x509.oid import NameOID
 
 from kube.config import InCluster, KubeconfigFiles, connect, find_source
 from kube.errors import ConfigError, Unauthorized, Unavailable
-from kube.resource import ResourceRef
-from tests.kube.fake_api import FakeApi, Request, refuse
+from kube.objects import ResourceRef
+from tests.kube.fake_api import FakeApi, Request, error_response
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 
@@ -198,7 +198,9 @@ print(json.dumps({{"apiVersion": "client.authentication.k8s.io/v1", "kind": "Exe
 """
     file = kubeconfig(tmp_path / "config", api.url, plugin(tmp_path, body))
     expired = {"Bearer token-1"}
-    api.fault(lambda request: refuse(401, "Unauthorized") if request.headers["Authorization"] in expired else None)
+    api.intercept(
+        lambda request: error_response(401, "Unauthorized") if request.headers["Authorization"] in expired else None
+    )
     async with connect(file) as client:
         await client.list(THINGS)
         await client.list(THINGS)

@@ -11,8 +11,7 @@ from typing import Any
 import pytest
 
 from controllers.runtime.recorder import EVENTS, EventRecorder, EventType
-from kube.access import Access
-from kube.client import Client
+from kube.client import Client, WatchEventType
 from kube.errors import (
     AlreadyExists,
     BadRequest,
@@ -24,10 +23,9 @@ from kube.errors import (
     TooLarge,
 )
 from kube.informer import Informer
-from kube.lease import LEASES, LeaseElector
-from kube.object import ObjectKey, ObjectMeta, ObjectReference
-from kube.resource import ResourceRef
-from kube.watch import WatchType
+from kube.leader_election import LEASES, LeaderElector
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from tests.standalone.insecure import InsecureApiServer
 
@@ -79,7 +77,7 @@ async def server(tmp_path: Path) -> AsyncIterator[ApiServer]:
 
 @pytest.fixture
 async def client(server: ApiServer) -> AsyncIterator[Client]:
-    async with Client(Access(server.url), field_manager="tester") as opened:
+    async with Client(ClientConfig(server.url), field_manager="tester") as opened:
         yield opened
 
 
@@ -209,14 +207,14 @@ async def test_watch(client: Client) -> None:
     async with aclosing(client.watch(CONFIG_MAPS, resource_version=version, timeout_s=5)) as events:
         created = await client.create(CONFIG_MAPS, config("a"))
         event = await anext(events)
-        assert (event.type, event.object) == (WatchType.ADDED, created)
+        assert (event.type, event.object) == (WatchEventType.ADDED, created)
 
 
 async def test_informer_follows_through_a_restart(tmp_path: Path) -> None:
     first = InsecureApiServer(tmp_path)
     await first.start()
     port = first.port
-    async with Client(Access(first.url)) as client:
+    async with Client(ClientConfig(first.url)) as client:
         informer = Informer(client, CONFIG_MAPS, ObjectMeta.parse, namespace="default")
         async with background(informer.run()):
             await client.create(CONFIG_MAPS, config("a"))
@@ -253,7 +251,7 @@ async def test_lease_passes_from_one_process_to_another(client: Client) -> None:
             leaders.append(name)
             await asyncio.Event().wait()
 
-        elector = LeaseElector(
+        elector = LeaderElector(
             client, "default", "manager", name, lease_duration_s=2.0, renew_deadline_s=1.0, retry_period_s=0.05
         )
         return elector.run(body)
@@ -272,12 +270,12 @@ async def test_lease_passes_from_one_process_to_another(client: Client) -> None:
 
 async def test_events_are_found_by_what_they_are_about(client: Client) -> None:
     created = await client.create(CONFIG_MAPS, config("a"))
-    regarding = ObjectReference.of(CONFIG_MAPS, ObjectMeta.parse(created))
+    regarding = ObjectReference.from_meta(CONFIG_MAPS, ObjectMeta.parse(created))
     recorder = EventRecorder(client, "composer")
     async with background(recorder.run()):
         for _ in range(2):
             recorder.event(regarding, EventType.NORMAL, "Programmed", "served")
-            await until(lambda: holds(lambda: recorder.waiting == 0))
+            await until(lambda: holds(lambda: recorder.pending == 0))
 
         async def counted() -> bool:
             found = await client.list(

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from kube import errors
-from kube.errors import Cause, KubeError
+from kube.errors import KubeError, StatusCause
 
 
 def body(code: int, reason: str, message: str = "m", **details: Any) -> bytes:
@@ -58,8 +58,8 @@ def test_causes_of_a_refusal_are_kept() -> None:
     cause = {"field": "spec.ttl", "reason": "FieldValueInvalid", "message": "must be positive"}
     error = errors.from_response(422, body(422, "Invalid", causes=[cause, {"field": "spec.name"}]))
     assert error.causes == (
-        Cause("spec.ttl", "FieldValueInvalid", "must be positive"),
-        Cause("spec.name", "", ""),
+        StatusCause("spec.ttl", "FieldValueInvalid", "must be positive"),
+        StatusCause("spec.name", "", ""),
     )
 
 

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from controllers.core.admission.certificate import ServingCertificate
-from kube.http_listener import HttpLimits, HttpListener
-from tests.controllers.core.admission.authority import Authority, ServingPair
+from controllers.core.webhook.server import ServingCertificate
+from kube.http_server import HttpLimits, HttpListener
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 
 LIMITS = HttpLimits(connections=16, buffered_bytes=1_000_000, shutdown_s=30)
 HEAD = b"POST / HTTP/1.1\r\nHost: x\r\n"
@@ -42,7 +42,7 @@ class Harness:
     """A TLS listener and its clients."""
 
     def __init__(self, directory: Path) -> None:
-        authority, pair = Authority(), ServingPair(directory)
+        authority, pair = CertificateAuthority(), KeyPairFiles(directory)
         authority.write(pair, serial=1)
         self._tls = authority.client_context()
         context = ServingCertificate(pair.certificate, pair.key).context

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube.http_time import AT_MOST_S, http_date, retry_after_s
+from kube.timestamp import MAX_RETRY_AFTER_S, parse_http_date, parse_retry_after
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
 
@@ -21,13 +21,13 @@ NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
         (" 7 ", 7.0),
         (7, 7.0),
         ("1.5", 1.5),
-        ("86400", AT_MOST_S),
-        ("9" * 400, AT_MOST_S),
+        ("86400", MAX_RETRY_AFTER_S),
+        ("9" * 400, MAX_RETRY_AFTER_S),
         ("Wed, 02 Jan 2030 03:04:15 GMT", 10.0),
         ("Wed, 02 Jan 2030 03:04:15 -0000", 10.0),
         ("Wednesday, 02-Jan-30 03:04:15 GMT", 10.0),
         ("Wed, 02 Jan 2030 03:04:00 GMT", 0.0),
-        ("Thu, 03 Jan 2030 03:04:05 GMT", AT_MOST_S),
+        ("Thu, 03 Jan 2030 03:04:05 GMT", MAX_RETRY_AFTER_S),
         (None, None),
         ("", None),
         ("-1", None),
@@ -40,20 +40,20 @@ NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
     ],
 )
 def test_it_is_read_in_both_forms_and_bounded(value: object, seconds: float | None) -> None:
-    assert retry_after_s(value, NOW) == seconds
+    assert parse_retry_after(value, NOW) == seconds
 
 
 @given(st.text())
 def test_whatever_stands_there_is_read_or_left(text: str) -> None:
-    found = retry_after_s(text, NOW)
-    assert found is None or 0.0 <= found <= AT_MOST_S
+    found = parse_retry_after(text, NOW)
+    assert found is None or 0.0 <= found <= MAX_RETRY_AFTER_S
 
 
 @pytest.mark.parametrize(
     "text", ["Wed, 02 Jan 2030 03:04:05 GMT", "Wed, 02 Jan 2030 03:04:05 -0000", "Wed, 02 Jan 2030 04:04:05 +0100"]
 )
 def test_a_date_always_has_its_zone(text: str) -> None:
-    found = http_date(text)
+    found = parse_http_date(text)
     assert found is not None
     assert found.tzinfo is not None
     assert found == NOW
@@ -61,4 +61,4 @@ def test_a_date_always_has_its_zone(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["", "now", "2030-01-02T03:04:05Z", "Wed, 02 Jan 2030 25:04:05 GMT"])
 def test_what_is_no_date_is_none(text: str) -> None:
-    assert http_date(text) is None
+    assert parse_http_date(text) is None

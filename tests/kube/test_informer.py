@@ -15,20 +15,18 @@ from aiohttp import web
 from prometheus_client import REGISTRY
 from structlog.testing import capture_logs
 
-from kube.backoff import Backoff
 from kube.client import Client
-from kube.informer import Informer, WatchPolicy
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
-from kube.store import Change
-from tests.kube.fake_api import FakeApi, refuse
+from kube.informer import Change, Informer, WatchPolicy
+from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import Backoff
+from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.virtual_loop import eventually
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 COLLECTION = "/apis/x.io/v1/things"
 POLICY = WatchPolicy(
-    shortest_s=300,
-    longest_s=400,
+    min_timeout_s=300,
+    max_timeout_s=400,
     idle_timeout_s=100,
     page_limit=3,
     backoff=Backoff(first_s=0.1, base_s=0.2, cap_s=10.0),
@@ -98,7 +96,7 @@ async def follower(api: FakeApi, client: Client) -> AsyncIterator[Follower]:
     for name in "abc":
         api.put(COLLECTION, thing(name))
     async with following(client) as found:
-        await eventually(lambda: api.watching == 1)
+        await eventually(lambda: api.watch_count == 1)
         found.taken()
         yield found
 
@@ -125,7 +123,7 @@ async def test_first_listing_is_stored_and_told_before_synced(api: FakeApi, clie
 
 
 async def test_a_first_listing_that_fails_is_told(api: FakeApi, client: Client) -> None:
-    back = api.fault(lambda request: refuse(503, "ServiceUnavailable"))
+    back = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     async with following(client, wait=False) as follower:
         await follower.informer.attempted.wait()
         assert not follower.informer.synced.is_set()
@@ -161,12 +159,12 @@ def expire_in_stream(api: FakeApi) -> None:
 def expire_by_status(api: FakeApi) -> None:
     api.put("/apis/x.io/v1/others", thing("z"))  # the history goes on without an event of ours
     api.compact()
-    api.cut_watches()
+    api.abort_watches()
 
 
 @pytest.mark.parametrize("expire", [expire_in_stream, expire_by_status])
 async def test_expired_history_is_bridged_by_a_diff(api: FakeApi, follower: Follower, expire: Expiry) -> None:
-    undo = api.fault(lambda request: web.Response(status=500) if request.is_list else None)
+    undo = api.intercept(lambda request: web.Response(status=500) if request.is_list else None)
     version_before = watch_versions(api)[-1]
     expire(api)
     await eventually(lambda: lists(api) > 1)
@@ -181,7 +179,7 @@ async def test_expired_history_is_bridged_by_a_diff(api: FakeApi, follower: Foll
     await eventually(lambda: len(follower.changes) == 3)
     assert follower.taken() == [("b", 1, None), ("c", 1, 3), ("d", None, 4)]
     assert follower.sizes_seen == {3}
-    await eventually(lambda: watch_versions(api)[-1] > version_before and api.watching == 1)
+    await eventually(lambda: watch_versions(api)[-1] > version_before and api.watch_count == 1)
     assert watch_versions(api)[-1] == api.stored(COLLECTION, "ns", "d")["metadata"]["resourceVersion"]
     api.put(COLLECTION, thing("a", 9))
     await eventually(lambda: follower.taken() == [("a", 1, 9)])
@@ -189,7 +187,7 @@ async def test_expired_history_is_bridged_by_a_diff(api: FakeApi, follower: Foll
 
 async def test_a_history_that_always_expires_is_no_hot_loop(api: FakeApi, client: Client) -> None:
     api.put(COLLECTION, thing("a"))
-    api.fault(lambda request: refuse(410, "Expired") if request.is_watch else None)
+    api.intercept(lambda request: error_response(410, "Expired") if request.is_watch else None)
     async with following(client) as follower:
         await asyncio.sleep(600)
         assert 30 < lists(api) < 130
@@ -197,7 +195,7 @@ async def test_a_history_that_always_expires_is_no_hot_loop(api: FakeApi, client
 
 
 async def test_a_server_that_ends_watches_at_once_is_no_hot_loop(api: FakeApi, client: Client) -> None:
-    api.fault(lambda request: web.Response() if request.is_watch else None)
+    api.intercept(lambda request: web.Response() if request.is_watch else None)
     async with following(client):
         await asyncio.sleep(600)
         assert 30 < len(watch_versions(api)) < 130
@@ -207,7 +205,7 @@ async def test_a_server_that_ends_watches_at_once_is_no_hot_loop(api: FakeApi, c
 async def test_a_cut_watch_goes_on_where_it_was(api: FakeApi, follower: Follower) -> None:
     api.put(COLLECTION, thing("a", 2))
     await eventually(lambda: follower.taken() == [("a", 1, 2)])
-    api.cut_watches()
+    api.abort_watches()
     api.put(COLLECTION, thing("b", 5))
     await eventually(lambda: follower.taken() == [("b", 1, 5)])
     assert lists(api) == 1
@@ -229,8 +227,8 @@ async def test_bookmarks_move_the_point_to_resume_from(api: FakeApi, follower: F
     api.compact()
     api.bookmark()
     await asyncio.sleep(1)
-    api.cut_watches()
-    await eventually(lambda: len(watch_versions(api)) == 2 and api.watching == 1)
+    api.abort_watches()
+    await eventually(lambda: len(watch_versions(api)) == 2 and api.watch_count == 1)
     assert lists(api) == 1
     assert follower.taken() == []
 
@@ -261,7 +259,7 @@ async def test_an_absent_server_is_waited_for_with_back_off(api: FakeApi, follow
 
 
 async def test_contact_age_tells_how_current_the_copy_is(api: FakeApi, client: Client) -> None:
-    silent = api.fault(lambda request: web.Response(status=503))
+    silent = api.intercept(lambda request: web.Response(status=503))
     async with following(client, wait=False) as follower:
         await asyncio.sleep(30)
         assert follower.informer.contact_age_s() == math.inf
@@ -275,7 +273,7 @@ async def test_contact_age_tells_how_current_the_copy_is(api: FakeApi, client: C
 
 
 async def test_retry_after_is_obeyed(api: FakeApi, client: Client) -> None:
-    api.fail_next(lambda: refuse(429, "TooManyRequests", headers={"Retry-After": "120"}))
+    api.fail_next(lambda: error_response(429, "TooManyRequests", headers={"Retry-After": "120"}))
     async with following(client, wait=False) as follower:
         await asyncio.sleep(115)
         assert len(api.requests) == 1
@@ -287,20 +285,20 @@ async def test_a_listing_that_fails_half_way_changes_nothing(api: FakeApi, follo
     api.put(COLLECTION, thing("e", 5))
     await eventually(lambda: len(follower.changes) == 2)
     follower.taken()
-    undo = api.fault(lambda request: web.Response(status=502) if "continue" in request.query else None)
+    undo = api.intercept(lambda request: web.Response(status=502) if "continue" in request.query else None)
     expire_in_stream(api)
     await eventually(lambda: lists(api) > 4)
     assert follower.taken() == []
     assert len(follower.state) == 5
     undo()
-    await eventually(lambda: api.watching == 1)
+    await eventually(lambda: api.watch_count == 1)
     assert follower.taken() == []
 
 
 async def test_a_listing_that_expires_between_pages_is_made_in_one_piece(api: FakeApi, client: Client) -> None:
     for number in range(7):
         api.put(COLLECTION, thing(f"t{number}", number))
-    api.fault(lambda request: refuse(410, "Expired") if "continue" in request.query else None)
+    api.intercept(lambda request: error_response(410, "Expired") if "continue" in request.query else None)
     async with following(client) as follower:
         assert len(follower.state) == 7
         assert [request.query.get("limit") for request in api.requests if request.is_list] == ["3", "3", None]
@@ -321,7 +319,7 @@ async def test_what_cannot_be_decoded_is_unknown_but_not_gone(api: FakeApi, foll
     assert follower.state == {"a": 1, "b": 2, "c": 1}
 
     expire_in_stream(api)
-    await eventually(lambda: lists(api) == 2 and api.watching == 1)
+    await eventually(lambda: lists(api) == 2 and api.watch_count == 1)
     assert follower.taken() == []
     assert follower.informer.undecodable == {key("a"): fault, key("n"): fault}
     assert shown_undecodable() == 2
@@ -340,9 +338,9 @@ async def test_an_undecodable_object_that_is_deleted_is_gone(api: FakeApi, follo
 
 
 async def test_a_recreated_object_is_a_change(api: FakeApi, follower: Follower) -> None:
-    undo = api.fault(lambda request: web.Response(status=500) if request.is_watch else None)
-    api.cut_watches()
-    await eventually(lambda: api.watching == 0)
+    undo = api.intercept(lambda request: web.Response(status=500) if request.is_watch else None)
+    api.abort_watches()
+    await eventually(lambda: api.watch_count == 0)
     api.remove(COLLECTION, "ns", "a")
     api.put(COLLECTION, thing("a", 7))
     api.compact()
@@ -365,7 +363,7 @@ async def test_a_server_that_lost_its_data_is_read_anew(api: FakeApi, follower: 
     api.wipe()
     api.put(COLLECTION, thing("a", 8))
     await api.start(port)
-    await eventually(lambda: api.watching == 1)
+    await eventually(lambda: api.watch_count == 1)
     api.bookmark()  # its version is lower than where the watch began
     await eventually(lambda: len(follower.changes) == 3)
     assert follower.taken() == [("b", 1, None), ("c", 1, None), ("a", 1, 8)]
@@ -373,9 +371,9 @@ async def test_a_server_that_lost_its_data_is_read_anew(api: FakeApi, follower: 
 
 async def test_objects_without_identity_break_the_watch_and_nothing_else(api: FakeApi, follower: Follower) -> None:
     api.send("ADDED", {"metadata": {"resourceVersion": "999"}})
-    await eventually(lambda: len(watch_versions(api)) == 2 and api.watching == 1)
+    await eventually(lambda: len(watch_versions(api)) == 2 and api.watch_count == 1)
     api.send_raw(b"not json\n")
-    await eventually(lambda: len(watch_versions(api)) == 3 and api.watching == 1)
+    await eventually(lambda: len(watch_versions(api)) == 3 and api.watch_count == 1)
     api.put(COLLECTION, thing("a", 2))
     await eventually(lambda: follower.taken() == [("a", 1, 2)])
     assert lists(api) == 1
@@ -396,7 +394,7 @@ async def test_a_failing_subscriber_does_not_keep_the_others_from_following(api:
 
 async def test_scope_is_passed_on_to_every_request(api: FakeApi, client: Client) -> None:
     async with following(client, namespace="ns", label_selector="a=b", field_selector="metadata.name=a"):
-        await eventually(lambda: api.watching == 1)
+        await eventually(lambda: api.watch_count == 1)
     assert [request.path for request in api.requests] == ["/apis/x.io/v1/namespaces/ns/things"] * 2
     assert [request.query["labelSelector"] for request in api.requests] == ["a=b"] * 2
     assert [request.query["fieldSelector"] for request in api.requests] == ["metadata.name=a"] * 2
@@ -432,11 +430,11 @@ async def test_only_what_differs_is_decoded_again(api: FakeApi, client: Client) 
         api.put(COLLECTION, thing(name))
     informer = Informer(client, THINGS, counting, policy=POLICY)
     task = asyncio.create_task(informer.run())
-    await eventually(lambda: api.watching == 1)
+    await eventually(lambda: api.watch_count == 1)
     decoded.clear()
-    undo = api.fault(lambda request: web.Response(status=500) if request.is_watch else None)
-    api.cut_watches()
-    await eventually(lambda: api.watching == 0)
+    undo = api.intercept(lambda request: web.Response(status=500) if request.is_watch else None)
+    api.abort_watches()
+    await eventually(lambda: api.watch_count == 0)
     api.put(COLLECTION, thing("b", 2))
     api.compact()
     undo()
@@ -461,13 +459,13 @@ async def test_an_outage_is_told_once_by_all_then_rarely_and_when_it_is_over(api
             await asyncio.sleep(30)
             assert told() == [("warning", "following failed, will retry")] * 2
             await api.start(port)
-            await eventually(lambda: api.watching == 2)
+            await eventually(lambda: api.watch_count == 2)
             assert told()[2:] == [("info", "the api answers again")]
             assert len([each for each in logs if each["log_level"] == "debug"]) > 50
 
 
 async def test_a_resource_that_is_refused_is_told_for_itself(api: FakeApi, client: Client) -> None:
-    api.fault(lambda request: refuse(403, "Forbidden", request.path))
+    api.intercept(lambda request: error_response(403, "Forbidden", request.path))
     with capture_logs() as logs:
         other = Informer(client, ResourceRef("x.io", "v1", "others", "Other"), decode, policy=POLICY)
         async with following(client, wait=False), asyncio.TaskGroup() as group:

@@ -10,21 +10,23 @@ from typing import Any
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from kube.access import Access
-from kube.backoff import Backoff
 from kube.client import Client
-from kube.informer import Informer, WatchPolicy
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
-from kube.store import Change
+from kube.informer import Change, Informer, WatchPolicy
+from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import Backoff
+from kube.transport import ClientConfig
 from tests.effort import effort
-from tests.kube.fake_api import FakeApi, refuse
+from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.virtual_loop import VirtualTimeLoop, eventually
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 COLLECTION = "/apis/x.io/v1/things"
 POLICY = WatchPolicy(
-    shortest_s=20, longest_s=40, idle_timeout_s=10, page_limit=2, backoff=Backoff(first_s=0.1, base_s=0.2, cap_s=2.0)
+    min_timeout_s=20,
+    max_timeout_s=40,
+    idle_timeout_s=10,
+    page_limit=2,
+    backoff=Backoff(first_s=0.1, base_s=0.2, cap_s=2.0),
 )
 
 NAMES = st.sampled_from("abcdef")
@@ -86,23 +88,23 @@ class Scenario:
             if (
                 name == "lose data"
             ):  # nobody can tell a history that has come as far as the lost one before he looks again
-                await eventually(lambda: api.watching > 0)
+                await eventually(lambda: api.watch_count > 0)
         elif name == "fail list":
-            api.fail_next(lambda: refuse(500, "InternalError"), when=lambda request: request.is_list)
+            api.fail_next(lambda: error_response(500, "InternalError"), when=lambda request: request.is_list)
         elif name == "fail watch":
-            api.fail_next(lambda: refuse(503, "ServiceUnavailable"), when=lambda request: request.is_watch)
+            api.fail_next(lambda: error_response(503, "ServiceUnavailable"), when=lambda request: request.is_watch)
         elif name == "double":
             for obj in api.all(COLLECTION)[-1:]:
                 api.send("MODIFIED", obj)
         else:
-            {"cut": api.cut_watches, "end": api.end_watches, "compact": api.compact, "bookmark": api.bookmark}[name]()
+            {"cut": api.abort_watches, "end": api.end_watches, "compact": api.compact, "bookmark": api.bookmark}[name]()
 
     def expected(self) -> dict[ObjectKey, int]:
         return {ObjectKey.parse(obj): decode(obj) for obj in self.api.all(COLLECTION)}
 
 
 async def play(steps: list[tuple[str, str]]) -> None:
-    async with FakeApi() as api, Client(Access(api.url)) as client:
+    async with FakeApi() as api, Client(ClientConfig(api.url)) as client:
         informer = Informer(client, THINGS, decode, policy=POLICY)
         informer.add_index("parity", lambda size: [size % 2])
         ledger = Ledger()
@@ -114,7 +116,7 @@ async def play(steps: list[tuple[str, str]]) -> None:
 
         def settled() -> bool:
             api.bookmark()
-            return dict(informer.items()) == scenario.expected() and api.watching > 0
+            return dict(informer.items()) == scenario.expected() and api.watch_count > 0
 
         await eventually(settled)
         assert ledger.state == scenario.expected()

@@ -6,12 +6,12 @@ import os
 import time
 from pathlib import Path
 
-from kube.log_stream import UnhurriedStream
+from kube.log_stream import NonBlockingStream
 
 
 def test_lines_that_nobody_takes_are_left_out_and_counted() -> None:
     reading, writing = os.pipe()
-    stream, lines = UnhurriedStream(writing), [f"{number:05} {'x' * 90}\n" for number in range(2000)]
+    stream, lines = NonBlockingStream(writing), [f"{number:05} {'x' * 90}\n" for number in range(2000)]
     for line in lines:
         stream.write(line)
     taken = os.read(reading, 1_000_000).decode().splitlines(keepends=True)
@@ -26,7 +26,7 @@ def test_lines_that_nobody_takes_are_left_out_and_counted() -> None:
 
 def test_a_slow_reader_is_not_waited_for_again_and_again() -> None:
     reading, writing = os.pipe()
-    stream = UnhurriedStream(writing)
+    stream = NonBlockingStream(writing)
     begun_s = time.monotonic()
     for _ in range(40):
         stream.write("x" * 100_000 + "\n")
@@ -38,7 +38,7 @@ def test_a_slow_reader_is_not_waited_for_again_and_again() -> None:
 
 def test_a_line_that_is_cut_short_ends_before_the_next() -> None:
     reading, writing = os.pipe()
-    stream = UnhurriedStream(writing)
+    stream = NonBlockingStream(writing)
     stream.write("x" * 1_000_000 + "\n")
     assert set(os.read(reading, 1_000_000)) == {ord("x")}
     stream.write("next\n")
@@ -49,5 +49,5 @@ def test_a_line_that_is_cut_short_ends_before_the_next() -> None:
 
 def test_a_file_takes_everything(tmp_path: Path) -> None:
     with (tmp_path / "log").open("wb") as file:
-        UnhurriedStream(file.fileno()).write("x" * 1_000_000 + "\n")
+        NonBlockingStream(file.fileno()).write("x" * 1_000_000 + "\n")
     assert (tmp_path / "log").stat().st_size == 1_000_001

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 import pytest
 from aiohttp import web
 
-from kube.monitoring import MOST_CONNECTIONS, MonitoringServer
+from kube.http_server import MAX_CONNECTIONS, MonitoringServer
 
 ASK = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
@@ -60,12 +60,12 @@ def clients(server: MonitoringServer) -> Iterator[Clients]:
 async def test_strangers_push_out_only_each_other(clients: Clients) -> None:
     watching = await clients.connect("127.0.0.2")
     assert b" 200 " in await ask(watching)
-    strangers = [await clients.connect("127.0.0.3") for _ in range(2 * MOST_CONNECTIONS)]
+    strangers = [await clients.connect("127.0.0.3") for _ in range(2 * MAX_CONNECTIONS)]
     assert b" 200 " in await ask(watching)
     assert b" 200 " in await ask(await clients.connect("127.0.0.4"))
     replies = [await ask(stranger) for stranger in strangers]
-    assert replies[: MOST_CONNECTIONS + 2] == [b""] * (MOST_CONNECTIONS + 2)
-    assert all(b" 200 " in reply for reply in replies[MOST_CONNECTIONS + 2 :])
+    assert replies[: MAX_CONNECTIONS + 2] == [b""] * (MAX_CONNECTIONS + 2)
+    assert all(b" 200 " in reply for reply in replies[MAX_CONNECTIONS + 2 :])
 
 
 async def test_what_is_no_http_is_refused_and_not_logged(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:

@@ -4,8 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube.object import ObjectKey, ObjectMeta, ObjectReference
-from kube.resource import ResourceRef
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 MANIFEST: dict[str, Any] = {
     "metadata": {
@@ -73,5 +72,5 @@ def test_keys_read_as_kubectl_prints_them() -> None:
 
 def test_reference_leaves_out_what_is_empty() -> None:
     ref = ResourceRef("x.io", "v1", "things", "Thing", namespaced=False)
-    reference = ObjectReference.of(ref, ObjectMeta(name="p", uid="u"))
+    reference = ObjectReference.from_meta(ref, ObjectMeta(name="p", uid="u"))
     assert reference.dump() == {"apiVersion": "x.io/v1", "kind": "Thing", "name": "p", "uid": "u"}

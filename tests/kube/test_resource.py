@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 
 ZONES = ResourceRef("dns.example.io", "v1", "zones", "Zone")
 CORE_EVENTS = ResourceRef("", "v1", "events", "Event")

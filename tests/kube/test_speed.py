@@ -10,10 +10,8 @@ from typing import Any
 import orjson
 
 from kube.client import Client
-from kube.informer import Informer
-from kube.object import ObjectMeta
-from kube.resource import ResourceRef
-from kube.store import Change
+from kube.informer import Change, Informer
+from kube.objects import ObjectMeta, ResourceRef
 from tests.cost import CallCounter
 from tests.kube.fake_api import FakeApi
 from tests.kube.virtual_loop import eventually
@@ -70,7 +68,7 @@ async def test_the_informer_does_bounded_work_per_event(api: FakeApi, client: Cl
 
     informer.subscribe(note)
     task = asyncio.create_task(informer.run())
-    await eventually(lambda: api.watching == 1)
+    await eventually(lambda: api.watch_count == 1)
 
     events = []
     for number in range(COUNT):

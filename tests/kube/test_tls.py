@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 from controllers.api.group import ZONES
-from kube.access import Access
 from kube.client import Client
-from tests.controllers.core.admission.authority import Authority, ServingPair
+from kube.transport import ClientConfig
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 
 EVENT = b'{"type":"ADDED","object":{"metadata":{"name":"zone","resourceVersion":"2"}}}\n'
 ANSWER = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n" % (
@@ -27,9 +27,9 @@ ANSWER = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encodin
 
 
 @pytest.fixture
-def stubborn(tmp_path: Path) -> Iterator[Access]:
+def stubborn(tmp_path: Path) -> Iterator[ClientConfig]:
     """A server that answers with one event and then does not care for what a client says."""
-    authority, pair = Authority(), ServingPair(tmp_path)
+    authority, pair = CertificateAuthority(), KeyPairFiles(tmp_path)
     authority.write(pair, 2, "127.0.0.1")
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.load_cert_chain(pair.certificate, pair.key)
@@ -45,12 +45,12 @@ def stubborn(tmp_path: Path) -> Iterator[Access]:
 
         thread = threading.Thread(target=answer, daemon=True)
         thread.start()
-        yield Access(f"https://127.0.0.1:{listener.getsockname()[1]}", authority.client_context())
+        yield ClientConfig(f"https://127.0.0.1:{listener.getsockname()[1]}", authority.client_context())
         ended.set()
         thread.join(30)
 
 
-def test_a_watch_that_nobody_follows_any_more_leaves_no_connection_behind(stubborn: Access) -> None:
+def test_a_watch_that_nobody_follows_any_more_leaves_no_connection_behind(stubborn: ClientConfig) -> None:
     async def see_one() -> str:
         async with Client(stubborn) as client, aclosing(client.watch(ZONES, resource_version="1")) as events:
             return str((await anext(events)).object["metadata"]["name"])

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kube.client import LineSplitter, WatchEvent, WatchEventType, parse_watch_event
 from kube.errors import Gone, Invalid, Unavailable
-from kube.watch import LineSplitter, WatchEvent, WatchType, parse
 
 LINES = st.lists(st.binary(max_size=20).map(lambda line: line.replace(b"\n", b".")), max_size=12)
 
@@ -34,10 +34,10 @@ def event(kind: str, obj: object) -> bytes:
     return orjson.dumps({"type": kind, "object": obj})
 
 
-@pytest.mark.parametrize("kind", list(WatchType))
-def test_events_are_parsed(kind: WatchType) -> None:
+@pytest.mark.parametrize("kind", list(WatchEventType))
+def test_events_are_parsed(kind: WatchEventType) -> None:
     obj = {"metadata": {"name": "a", "resourceVersion": "12"}}
-    found = parse(event(kind, obj))
+    found = parse_watch_event(event(kind, obj))
     assert found == WatchEvent(kind, obj)
     assert found.resource_version == "12"
 
@@ -45,9 +45,9 @@ def test_events_are_parsed(kind: WatchType) -> None:
 def test_an_error_event_becomes_the_error_it_describes() -> None:
     status = {"kind": "Status", "code": 410, "reason": "Expired", "message": "too old resource version: 1 (7)"}
     with pytest.raises(Gone, match="too old resource version"):
-        parse(event("ERROR", status))
+        parse_watch_event(event("ERROR", status))
     with pytest.raises(Invalid):
-        parse(event("ERROR", {"kind": "Status", "code": 422}))
+        parse_watch_event(event("ERROR", {"kind": "Status", "code": 422}))
 
 
 @pytest.mark.parametrize(
@@ -67,4 +67,4 @@ def test_an_error_event_becomes_the_error_it_describes() -> None:
 )
 def test_what_is_no_event_breaks_the_watch_with_a_retryable_error(line: bytes) -> None:
     with pytest.raises(Unavailable):
-        parse(line)
+        parse_watch_event(line)

@@ -10,10 +10,10 @@ import asyncio
 import selectors
 from collections.abc import Callable
 
-_QUIET_S = 0.001
+_IDLE_POLL_S = 0.001
 
 
-class _JumpingSelector(selectors.DefaultSelector):
+class _VirtualTimeSelector(selectors.DefaultSelector):
     def __init__(self) -> None:
         super().__init__()
         self.jump: Callable[[float], None] = lambda _: None
@@ -21,7 +21,7 @@ class _JumpingSelector(selectors.DefaultSelector):
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if timeout is None or timeout <= 0:
             return super().select(timeout)
-        events = super().select(min(timeout, _QUIET_S))
+        events = super().select(min(timeout, _IDLE_POLL_S))
         if not events:
             self.jump(timeout)
         return events
@@ -31,7 +31,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
     """Starts at an arbitrary moment, as a machine's monotonic clock does."""
 
     def __init__(self) -> None:
-        selector = _JumpingSelector()
+        selector = _VirtualTimeSelector()
         selector.jump = self._jump
         self._now = 5000.0
         super().__init__(selector)

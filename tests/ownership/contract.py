@@ -6,23 +6,23 @@ Subclass `BackendContract` in a test module and give it a fixture `backend`: an 
 from __future__ import annotations
 
 from ownership.backends.protocol import Backend
-from ownership.entry import Entry, claim, sorted_entries
-from ownership.error import ConflictError
-from ownership.legacy import migrate, read_markers, restore
+from ownership.entry import Entry, build_entry, sorted_entries
+from ownership.errors import ConflictError
+from ownership.legacy import migrate, parse_markers, restore
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name, shared_state_name
 from ownership.publish import Publisher
 from ownership.state import read_state
-from ownership.view import Holder, read_ownership
+from ownership.view import OwnerKind, read_ownership
 from tests.ownership import golden
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
 
 
-def some(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry, ...]:
+def sample_entries(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry, ...]:
     def one(number: int) -> Entry:
-        return claim(
+        return build_entry(
             owner, Fqdn(f"host-{number:03}.{backend.zone}"), Member(MemberType.TXT, golden.sha(b"%d" % number))
         )
 
@@ -86,31 +86,31 @@ class BackendContract:
         assert list(await backend.list_markers()) == []
 
     async def test_owners_publish_withdraw_and_are_asked(self, backend: Backend) -> None:
-        await Publisher(backend, PROD).claim(some(backend, PROD, 60))
-        await Publisher(backend, TEST).claim(some(backend, TEST, 5))
-        commit = await Publisher(backend, PROD).withdraw(some(backend, PROD, 50))
-        assert commit.clean_up.left == ""
+        await Publisher(backend, PROD).add(sample_entries(backend, PROD, 60))
+        await Publisher(backend, TEST).add(sample_entries(backend, TEST, 5))
+        commit = await Publisher(backend, PROD).remove(sample_entries(backend, PROD, 50))
+        assert commit.cleanup.incomplete_reason == ""
         view = await read_ownership(backend, PROD)
         assert view.may_delete
-        assert view.of(Fqdn(f"host-055.{backend.zone}"), MemberType.TXT).holder is Holder.ME
-        assert view.of(Fqdn(f"host-001.{backend.zone}"), MemberType.TXT).others == (TEST,)
-        assert view.of(Fqdn(f"host-020.{backend.zone}"), MemberType.TXT).holder is Holder.NOBODY
+        assert view.lookup(Fqdn(f"host-055.{backend.zone}"), MemberType.TXT).owner_kind is OwnerKind.SELF
+        assert view.lookup(Fqdn(f"host-001.{backend.zone}"), MemberType.TXT).other_owners == (TEST,)
+        assert view.lookup(Fqdn(f"host-020.{backend.zone}"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED
 
     async def test_markers_come_and_go(self, backend: Backend) -> None:
-        wild = claim(PROD, Fqdn(f"*.apps.{backend.zone}"), Member(MemberType.CNAME, "ingress.example.net"))
-        entries = (wild, *some(backend, PROD, 4))
+        wild = build_entry(PROD, Fqdn(f"*.apps.{backend.zone}"), Member(MemberType.CNAME, "ingress.example.net"))
+        entries = (wild, *sample_entries(backend, PROD, 4))
         for entry in entries:
             await backend.add_txt(Fqdn(entry.name), entry.value.encode(), ())
-        done = await migrate(backend, PROD, read_markers(await backend.list_markers()))
-        assert (done.deleted, done.left) == (5, "")
+        done = await migrate(backend, PROD, parse_markers(await backend.list_markers()))
+        assert (done.deleted, done.incomplete_reason) == (5, "")
         assert list(await backend.list_markers()) == []
         assert (await read_state(backend, (PROD,))).owners[PROD].snapshot.entries == sorted_entries(entries)
-        assert (await restore(backend, PROD)).left == ""
+        assert (await restore(backend, PROD)).incomplete_reason == ""
         assert list(await backend.list_states((PROD,))) == []
         assert {text.value for text in await backend.list_markers()} == {entry.value.encode() for entry in entries}
 
     async def test_nothing_longer_than_the_limit_is_written(self, backend: Backend) -> None:
-        commit = await Publisher(backend, PROD).publish(some(backend, PROD, 150))
+        commit = await Publisher(backend, PROD).publish(sample_entries(backend, PROD, 150))
         assert commit.snapshot is not None
         for page in commit.snapshot.pages:
             assert len(page.value) <= backend.txt_value_bytes

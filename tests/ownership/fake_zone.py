@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, TypeVar
 
-from ownership.backends.protocol import StoredText
-from ownership.codec.envelope import VALUE_MAX_BYTES
-from ownership.error import ConflictError, OutcomeUnknownError, UnavailableError
+from ownership.backends.protocol import TxtRecord
+from ownership.codec.encoding import MAX_VALUE_BYTES
+from ownership.errors import ConflictError, OutcomeUnknownError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, owner_state_name, shared_state_name, state_hash
 from zonemodel.name import Fqdn
 
@@ -20,7 +20,7 @@ T = TypeVar("T")
 ZONE = Fqdn("example.com")
 
 
-class Fate(Enum):
+class CallOutcome(Enum):
     """What becomes of a call."""
 
     DONE = "done"
@@ -31,7 +31,7 @@ class Fate(Enum):
 
 
 @types.coroutine
-def turn() -> Generator[None, None, None]:
+def yield_control() -> Generator[None, None, None]:
     """Let whoever drives the coroutine run something else, or end it here."""
     yield
 
@@ -42,13 +42,13 @@ class FakeZone:
 
     texts: dict[Fqdn, set[bytes]] = field(default_factory=lambda: defaultdict(set))
     calls: int = 0
-    under_way: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
+    in_flight: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
     """Writes that happen by themselves once there have been so many calls."""
 
-    def arrive(self) -> None:
+    def apply_delayed_writes(self) -> None:
         """Let those writes happen whose time has come."""
-        for due in [each for each in self.under_way if each[0] <= self.calls]:
-            self.under_way.remove(due)
+        for due in [each for each in self.in_flight if each[0] <= self.calls]:
+            self.in_flight.remove(due)
             with contextlib.suppress(ConflictError):
                 due[1]()
 
@@ -69,18 +69,18 @@ class FakeBackend:
     content: FakeZone = field(default_factory=FakeZone)
     enumerates: bool = True
     conditional: bool = True
-    txt_value_bytes: int = VALUE_MAX_BYTES
+    txt_value_bytes: int = MAX_VALUE_BYTES
     zone: Fqdn = ZONE
-    fate: Callable[[int], Fate] = lambda _: Fate.DONE
+    outcome: Callable[[int], CallOutcome] = lambda _: CallOutcome.DONE
     delay: int = 3
 
-    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[StoredText]:
+    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         names = {shared_state_name(self.zone), *(owner_state_name(self.zone, owner) for owner in owners)}
         if self.enumerates:
             names = {name for name in self.content.texts if state_hash(name, self.zone) is not None}
         return await self._read(lambda: self._texts(names))
 
-    async def list_markers(self) -> Sequence[StoredText]:
+    async def list_markers(self) -> Sequence[TxtRecord]:
         names = {name for name in self.content.texts if is_marker_name(name, self.zone)}
         return await self._read(lambda: self._texts(names))
 
@@ -99,35 +99,35 @@ class FakeBackend:
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         await self._write(lambda: self.content.texts[name].discard(value))
 
-    def _texts(self, names: Collection[Fqdn]) -> list[StoredText]:
-        return [StoredText(name, value) for name in names for value in self.content.texts.get(name, ())]
+    def _texts(self, names: Collection[Fqdn]) -> list[TxtRecord]:
+        return [TxtRecord(name, value) for name in names for value in self.content.texts.get(name, ())]
 
     async def _read(self, read: Callable[[], T]) -> T:
-        await turn()
-        self.content.arrive()
+        await yield_control()
+        self.content.apply_delayed_writes()
         found = read()
-        await turn()
-        if self._next() is not Fate.DONE:
+        await yield_control()
+        if self._next() is not CallOutcome.DONE:
             raise UnavailableError("no answer to a read")
         return found
 
     async def _write(self, write: Callable[[], None]) -> None:
-        await turn()
+        await yield_control()
         fate = self._next()
-        if fate is Fate.LATE:
-            self.content.under_way.append((self.content.calls + self.delay, write))
-        if fate in {Fate.DONE, Fate.LOST}:
+        if fate is CallOutcome.LATE:
+            self.content.in_flight.append((self.content.calls + self.delay, write))
+        if fate in {CallOutcome.DONE, CallOutcome.LOST}:
             write()
-        await turn()
-        if fate is Fate.CONFLICT:
+        await yield_control()
+        if fate is CallOutcome.CONFLICT:
             raise ConflictError("nobody knows why")
-        if fate is not Fate.DONE:
+        if fate is not CallOutcome.DONE:
             raise OutcomeUnknownError("no answer to a write")
 
-    def _next(self) -> Fate:
-        self.content.arrive()
+    def _next(self) -> CallOutcome:
+        self.content.apply_delayed_writes()
         self.content.calls += 1
-        return self.fate(self.content.calls - 1)
+        return self.outcome(self.content.calls - 1)
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:

@@ -108,21 +108,21 @@ class Primary:
     def backend(self, key: dns.tsig.Key | None = KEY, port: int | None = None) -> Rfc2136Backend:
         return Rfc2136Backend(ZONE, HOST, self.port if port is None else port, key)
 
-    async def ask(self, name: str, kind: str = "TXT") -> list[bytes]:
+    async def query(self, name: str, kind: str = "TXT") -> list[bytes]:
         """The TXT values of a name by a plain query, without a signature."""
         reply = await dns.asyncquery.tcp(dns.message.make_query(name, kind), HOST, 5.0, self.port)
         return [b"".join(rdata.strings) for rrset in reply.answer for rdata in rrset]
 
 
 @asynccontextmanager
-async def running_primary(kind: str, folder: Path, zone_text: str = ZONE_TEXT) -> AsyncIterator[Primary]:
+async def run_primary(kind: str, folder: Path, zone_text: str = ZONE_TEXT) -> AsyncIterator[Primary]:
     daemon = KINDS[kind](folder, Role(ZONE), free_port())
     daemon.start(zone_text)
     try:
         await _until_served(daemon)
         yield Primary(daemon.port, daemon)
     finally:
-        await asyncio.to_thread(daemon.end)
+        await asyncio.to_thread(daemon.stop)
 
 
 async def _until_served(daemon: Daemon) -> None:
@@ -136,7 +136,7 @@ async def _until_served(daemon: Daemon) -> None:
     raise AssertionError(f"no answer: {daemon.log_file.read_text()}")
 
 
-class LossyLink:
+class LossyProxy:
     """Passes messages on to a server and loses what `loses` chooses: answers, or requests before they arrive."""
 
     def __init__(self, port: int, loses: Callable[[bytes], str | None]) -> None:
@@ -164,8 +164,8 @@ class LossyLink:
 
 
 @asynccontextmanager
-async def lossy(port: int, loses: Callable[[bytes], str | None]) -> AsyncIterator[tuple[LossyLink, int]]:
-    link = LossyLink(port, loses)
+async def lossy(port: int, loses: Callable[[bytes], str | None]) -> AsyncIterator[tuple[LossyProxy, int]]:
+    link = LossyProxy(port, loses)
     server = await asyncio.start_server(link.serve, HOST, 0)
     async with server:
         yield link, server.sockets[0].getsockname()[1]

@@ -8,14 +8,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ownership.chain import BrokenChain, Chain, ChainFault, select, unused_pages
-from ownership.codec.envelope import Digest
-from ownership.codec.manifest import Manifest, SealedManifest, decode_manifest, encode_manifest
+from ownership.codec.encoding import Digest
+from ownership.codec.snapshot import EncodedManifest, Manifest, decode_manifest, encode_manifest
 from ownership.naming import OwnerID
+from ownership.state import BrokenChain, BrokenChainReason, Chain, select_chain, unused_pages
 from tests.ownership import golden
 
 
-def follow(previous: SealedManifest | None, note: str = "", step: int = 1) -> SealedManifest:
+def follow(previous: EncodedManifest | None, note: str = "", step: int = 1) -> EncodedManifest:
     """The next revision; `note` tells rivals apart."""
     pages = (Digest(golden.sha(note.encode())),) if note else ()
     revision = (previous.manifest.revision if previous else 0) + step
@@ -28,42 +28,42 @@ TWO = follow(ONE)
 THREE = follow(TWO)
 
 BROKEN = {
-    "two children": ([ONE, follow(ONE, "a"), follow(ONE, "b")], ChainFault.COMPETING_CHILDREN),
-    "two children whose parent is gone": ([follow(ONE, "a"), follow(ONE, "b")], ChainFault.COMPETING_CHILDREN),
-    "two children of different revisions": ([ONE, TWO, follow(ONE, "a", step=2)], ChainFault.COMPETING_CHILDREN),
-    "two beginnings": ([follow(None, "a"), follow(None, "b")], ChainFault.UNRELATED_HISTORIES),
+    "two children": ([ONE, follow(ONE, "a"), follow(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
+    "two children whose parent is gone": ([follow(ONE, "a"), follow(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
+    "two children of different revisions": ([ONE, TWO, follow(ONE, "a", step=2)], BrokenChainReason.COMPETING_CHILDREN),
+    "two beginnings": ([follow(None, "a"), follow(None, "b")], BrokenChainReason.UNRELATED_HISTORIES),
     "two histories of one age": (
         [follow(follow(None, "a")), follow(follow(None, "b"))],
-        ChainFault.UNRELATED_HISTORIES,
+        BrokenChainReason.UNRELATED_HISTORIES,
     ),
-    "a second revision of another first one": ([follow(None, "a"), TWO], ChainFault.UNRELATED_HISTORIES),
-    "a revision missing": ([ONE, THREE], ChainFault.REVISION_GAP),
-    "a leap": ([ONE, follow(ONE, step=2)], ChainFault.REVISION_GAP),
-    "far apart": ([ONE, follow(follow(THREE))], ChainFault.REVISION_GAP),
-    "a child no newer than its parent": ([TWO, follow(TWO, "a", step=0)], ChainFault.REVISION_GAP),
+    "a second revision of another first one": ([follow(None, "a"), TWO], BrokenChainReason.UNRELATED_HISTORIES),
+    "a revision missing": ([ONE, THREE], BrokenChainReason.REVISION_GAP),
+    "a leap": ([ONE, follow(ONE, step=2)], BrokenChainReason.REVISION_GAP),
+    "far apart": ([ONE, follow(follow(THREE))], BrokenChainReason.REVISION_GAP),
+    "a child no newer than its parent": ([TWO, follow(TWO, "a", step=0)], BrokenChainReason.REVISION_GAP),
 }
 
 
 @pytest.mark.parametrize(("manifests", "fault"), BROKEN.values(), ids=BROKEN)
-def test_what_is_no_single_history_is_ambiguous(manifests: list[SealedManifest], fault: ChainFault) -> None:
+def test_what_is_no_single_history_is_ambiguous(manifests: list[EncodedManifest], fault: BrokenChainReason) -> None:
     for order in permutations(manifests):
-        found = select(order)
+        found = select_chain(order)
         assert isinstance(found, BrokenChain)
-        assert found.fault is fault
+        assert found.reason is fault
         assert "revision" in found.detail
 
 
 def test_nothing_is_no_chain() -> None:
-    assert select([]) is None
+    assert select_chain([]) is None
 
 
 def test_a_manifest_alone_holds_whatever_its_revision() -> None:
-    assert select([THREE]) == Chain(THREE)
+    assert select_chain([THREE]) == Chain(THREE)
 
 
 def test_predecessors_come_oldest_first() -> None:
-    assert select([TWO, THREE, ONE]) == Chain(THREE, (ONE, TWO))
-    assert select([THREE, TWO]) == Chain(THREE, (TWO,))
+    assert select_chain([TWO, THREE, ONE]) == Chain(THREE, (ONE, TWO))
+    assert select_chain([THREE, TWO]) == Chain(THREE, (TWO,))
 
 
 def test_pages_that_the_selected_snapshot_uses_are_not_unused() -> None:
@@ -74,13 +74,13 @@ def test_pages_that_the_selected_snapshot_uses_are_not_unused() -> None:
 
 @given(st.integers(1, 12), st.data())
 def test_any_end_of_a_history_holds_and_any_hole_in_it_does_not(length: int, data: st.DataObject) -> None:
-    history: list[SealedManifest] = []
+    history: list[EncodedManifest] = []
     for _ in range(length):
         history.append(follow(history[-1] if history else None))
     visible = data.draw(st.sets(st.integers(0, length - 1), min_size=1))
-    found = select(data.draw(st.permutations([history[at] for at in visible])))
+    found = select_chain(data.draw(st.permutations([history[at] for at in visible])))
     if len(visible) == max(visible) - min(visible) + 1:
         assert found == Chain(history[max(visible)], tuple(history[at] for at in sorted(visible)[:-1]))
     else:
         assert isinstance(found, BrokenChain)
-        assert found.fault is ChainFault.REVISION_GAP
+        assert found.reason is BrokenChainReason.REVISION_GAP

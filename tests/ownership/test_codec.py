@@ -10,12 +10,20 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ownership.codec.envelope import DIGEST_DIGITS, Digest, wrap, wrapped_bytes
-from ownership.codec.manifest import Manifest, decode_manifest, encode_manifest
-from ownership.codec.page import EXPANDED_MAX_BYTES, decode_page, encode_page
-from ownership.codec.snapshot import Snapshot, assemble, succeed
-from ownership.entry import Entry, claim, claims, sorted_entries
-from ownership.error import FormatError, SnapshotTooLargeError
+from ownership.codec.encoding import DIGEST_DIGITS, Digest, wrap, wrapped_size
+from ownership.codec.snapshot import (
+    MAX_DECOMPRESSED_BYTES,
+    Manifest,
+    Snapshot,
+    assemble_snapshot,
+    decode_manifest,
+    decode_page,
+    encode_manifest,
+    encode_page,
+    next_snapshot,
+)
+from ownership.entry import Entry, build_entries, build_entry, sorted_entries
+from ownership.errors import FormatError, SnapshotTooLargeError
 from ownership.member import Https, Member, MemberType, Srv
 from ownership.naming import OwnerID
 from tests.effort import effort
@@ -43,15 +51,15 @@ METADATA = METADATA.filter(lambda found: not {"instance", "heritage"} & found.ke
 
 def decoded(snapshot: Snapshot) -> Snapshot:
     values = {page.digest: page.value for page in snapshot.pages}
-    return assemble(decode_manifest(snapshot.sealed.value), values)
+    return assemble_snapshot(decode_manifest(snapshot.sealed.value), values)
 
 
 @st.composite
 def snapshots(draw: st.DrawFn) -> Snapshot:
     owner = draw(OWNERS)
-    made = st.builds(claim, st.just(owner), FQDNS, MEMBERS, METADATA)
-    first = succeed(None, owner, draw(st.lists(made, max_size=30)), draw(st.sampled_from([1200, 2000, 3500])))
-    return draw(st.sampled_from([first, succeed(first, owner, draw(st.lists(made, max_size=30)), 3500)]))
+    made = st.builds(build_entry, st.just(owner), FQDNS, MEMBERS, METADATA)
+    first = next_snapshot(None, owner, draw(st.lists(made, max_size=30)), draw(st.sampled_from([1200, 2000, 3500])))
+    return draw(st.sampled_from([first, next_snapshot(first, owner, draw(st.lists(made, max_size=30)), 3500)]))
 
 
 @given(snapshots())
@@ -61,7 +69,7 @@ def test_a_snapshot_is_read_back_as_it_was(snapshot: Snapshot) -> None:
 
 @given(OWNERS, FQDNS, MEMBERS, METADATA)
 def test_a_claim_keeps_every_field(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: dict[str, str]) -> None:
-    entry = claim(owner, fqdn, member, metadata)
+    entry = build_entry(owner, fqdn, member, metadata)
     assert (entry.owner, entry.fqdn, entry.marker.member) == (owner, fqdn, member)
     assert dict(entry.marker.metadata) == metadata
 
@@ -86,7 +94,7 @@ def test_no_octet_of_a_page_can_change(snapshot: Snapshot, data: st.DataObject) 
         return
     values = {each.digest: each.value for each in snapshot.pages} | {page.digest: changed}
     with pytest.raises(FormatError):
-        assemble(snapshot.sealed, values)
+        assemble_snapshot(snapshot.sealed, values)
 
 
 def test_no_octet_of_a_manifest_can_change_without_its_being_another_one() -> None:
@@ -110,12 +118,12 @@ def test_every_octet_of_a_page_counts() -> None:
     for at in range(len(golden.ONE_PAGE)):
         changed = golden.ONE_PAGE[:at] + bytes([golden.ONE_PAGE[at] ^ 1]) + golden.ONE_PAGE[at + 1 :]
         with pytest.raises(FormatError):
-            assemble(sealed, {digest: changed})
+            assemble_snapshot(sealed, {digest: changed})
 
 
 def many(count: int, target: str = "ingress.example.net") -> list[Entry]:
     member = Member(MemberType.CNAME, target)
-    return [claim(PROD, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
+    return [build_entry(PROD, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
 
 
 def test_encoding_is_the_same_in_another_process_and_another_order() -> None:
@@ -126,7 +134,7 @@ print(succeed(None, PROD, many(900)[::-1], 3500).sealed.digest)
 """
     command = [sys.executable, "-W", "error", "-c", script]
     done = subprocess.run(command, capture_output=True, text=True, check=True, env={"PYTHONHASHSEED": "7"})
-    assert done.stdout.strip() == succeed(None, PROD, many(900), 3500).sealed.digest
+    assert done.stdout.strip() == next_snapshot(None, PROD, many(900), 3500).sealed.digest
 
 
 def test_pages_are_written_without_a_trace_of_the_process() -> None:
@@ -138,25 +146,25 @@ def test_pages_are_written_without_a_trace_of_the_process() -> None:
 
 
 def test_pages_of_the_greatest_length_are_read() -> None:
-    content = b"[" + b" " * (EXPANDED_MAX_BYTES - 2) + b"]"
+    content = b"[" + b" " * (MAX_DECOMPRESSED_BYTES - 2) + b"]"
     assert decode_page(golden.page_of(content)).entries == ()
 
 
 @pytest.mark.parametrize(("limit", "count"), [(700, 600), (2000, 600), (3500, 600), (3800, 1400)])
 def test_nothing_that_is_written_is_longer_than_the_backend_and_readers_allow(limit: int, count: int) -> None:
-    snapshot = succeed(None, PROD, many(count), limit)
+    snapshot = next_snapshot(None, PROD, many(count), limit)
     assert max(len(page.value) for page in snapshot.pages) <= min(limit, 3500)
     assert len(snapshot.sealed.value) <= limit
     assert decoded(snapshot) == snapshot
 
 
 def test_what_a_value_will_take_is_known_before() -> None:
-    assert [wrapped_bytes(b"p:", size) for size in range(9)] == [len(wrap(b"p:", bytes(size))) for size in range(9)]
+    assert [wrapped_size(b"p:", size) for size in range(9)] == [len(wrap(b"p:", bytes(size))) for size in range(9)]
 
 
 def test_a_page_holds_no_more_than_readers_expand() -> None:
     """However well it compresses."""
-    snapshot = succeed(None, PROD, many(80, "x" * 4000), 3500)
+    snapshot = next_snapshot(None, PROD, many(80, "x" * 4000), 3500)
     assert len(snapshot.pages) > 1
     assert decoded(snapshot) == snapshot
 
@@ -164,78 +172,83 @@ def test_a_page_holds_no_more_than_readers_expand() -> None:
 def test_a_claim_that_takes_all_of_a_page_is_written() -> None:
     noise = random.Random(1).randbytes(4000).hex()
     texts = (
-        claim(PROD, Fqdn("large.example.com"), Member(MemberType.TXT, noise[:size])) for size in range(0, 4000, 50)
+        build_entry(PROD, Fqdn("large.example.com"), Member(MemberType.TXT, noise[:size]))
+        for size in range(0, 4000, 50)
     )
     large = next(each for each in texts if len(encode_page([each]).value) > 3200)
-    assert succeed(None, PROD, [large], 3500).entries == (large,)
+    assert next_snapshot(None, PROD, [large], 3500).entries == (large,)
     larger = next(each for each in texts if len(encode_page([each]).value) > 3500)
     with pytest.raises(SnapshotTooLargeError, match="more than the 3500 octets of a page"):
-        succeed(None, PROD, [larger], 3800)
+        next_snapshot(None, PROD, [larger], 3800)
 
 
 def test_nothing_follows_the_last_revision() -> None:
     last = encode_manifest(Manifest(PROD, 2**63 - 1, Digest("ab" * 32), (), 0))
     with pytest.raises(SnapshotTooLargeError, match="the last revision"):
-        succeed(Snapshot(last, (), ()), PROD, many(1), 3500)
+        next_snapshot(Snapshot(last, (), ()), PROD, many(1), 3500)
 
 
 def test_the_greatest_snapshot_is_written_and_read() -> None:
-    snapshot = succeed(None, PROD, many(16_384), 3500)
+    snapshot = next_snapshot(None, PROD, many(16_384), 3500)
     assert decoded(snapshot) == snapshot
     with pytest.raises(SnapshotTooLargeError, match="16385 claims, allowed are 16384"):
-        succeed(None, PROD, many(16_385), 3500)
+        next_snapshot(None, PROD, many(16_385), 3500)
 
 
 def test_claims_that_no_manifest_can_list_are_refused() -> None:
     chance = random.Random(1)
     entries = [
-        claim(
+        build_entry(
             PROD, Fqdn(f"{chance.randbytes(20).hex()}.example.com"), Member(MemberType.TXT, chance.randbytes(60).hex())
         )
         for _ in range(2_000)
     ]
     with pytest.raises(SnapshotTooLargeError, match="more than a manifest of 3500 octets names"):
-        succeed(None, PROD, entries, 3500)
+        next_snapshot(None, PROD, entries, 3500)
 
 
 def test_a_claim_that_no_page_can_hold_is_refused_by_name() -> None:
-    huge = claim(PROD, Fqdn("huge.example.com"), Member(MemberType.TXT, random.Random(1).randbytes(4000).hex()))
+    huge = build_entry(PROD, Fqdn("huge.example.com"), Member(MemberType.TXT, random.Random(1).randbytes(4000).hex()))
     with pytest.raises(SnapshotTooLargeError, match=r"_dnsweaver\.huge\.example\.com"):
-        succeed(None, PROD, [*many(3), huge], 3500)
+        next_snapshot(None, PROD, [*many(3), huge], 3500)
 
 
 def test_half_a_surrogate_pair_is_refused() -> None:
     for member, metadata in ((Member(MemberType.TXT, "\ud800"), {}), (Member(MemberType.TXT, ""), {"note": "\udc00"})):
         with pytest.raises(FormatError, match="surrogate"):
-            claim(PROD, Fqdn("www.example.com"), member, metadata)
+            build_entry(PROD, Fqdn("www.example.com"), member, metadata)
 
 
 def test_the_claims_of_others_are_refused() -> None:
     with pytest.raises(FormatError, match="a marker of 'prod' in a snapshot of 'test'"):
-        succeed(None, OwnerID("test"), many(1), 3500)
+        next_snapshot(None, OwnerID("test"), many(1), 3500)
 
 
 @pytest.mark.parametrize("at", [0, 700, 9_000, 16_383])
 def test_one_change_in_a_great_snapshot_makes_one_new_page(at: int) -> None:
     entries = many(16_384)
-    before = succeed(None, PROD, entries, 3500)
-    changed = [*entries[:at], claim(PROD, entries[at].fqdn, Member(MemberType.A, "192.0.2.7")), *entries[at + 1 :]]
-    after = succeed(before, PROD, changed, 3500)
+    before = next_snapshot(None, PROD, entries, 3500)
+    changed = [
+        *entries[:at],
+        build_entry(PROD, entries[at].fqdn, Member(MemberType.A, "192.0.2.7")),
+        *entries[at + 1 :],
+    ]
+    after = next_snapshot(before, PROD, changed, 3500)
     assert len({page.digest for page in after.pages} - {page.digest for page in before.pages}) == 1
     assert after.sealed.manifest.previous == before.sealed.digest
 
 
 def test_a_page_that_overflows_becomes_two_and_others_stay() -> None:
-    before = succeed(None, PROD, many(4_000), 3500)
+    before = next_snapshot(None, PROD, many(4_000), 3500)
     more = [
-        claim(
+        build_entry(
             PROD,
             Fqdn(f"host-01500-{golden.sha(bytes([number]))[:20]}.apps.example.com"),
             Member(MemberType.A, "192.0.2.7"),
         )
         for number in range(40)
     ]
-    after = succeed(before, PROD, [*before.entries, *more], 3500)
+    after = next_snapshot(before, PROD, [*before.entries, *more], 3500)
     assert len(after.pages) == len(before.pages) + 1
     halves = set(after.pages) - set(before.pages)
     assert len(halves) == 2
@@ -245,8 +258,8 @@ def test_a_page_that_overflows_becomes_two_and_others_stay() -> None:
 
 def test_the_pages_of_other_programs_stay_as_they_are() -> None:
     values = {Digest(golden.sha(each)): each for each in golden.MANY_PAGES}
-    before = assemble(decode_manifest(golden.MANY), values)
-    after = succeed(before, PROD, before.entries[:-1], 3500)
+    before = assemble_snapshot(decode_manifest(golden.MANY), values)
+    after = next_snapshot(before, PROD, before.entries[:-1], 3500)
     assert after.pages[:-1] == before.pages[:-1]
     assert len(after.pages) == len(before.pages)
 
@@ -256,11 +269,11 @@ def test_the_pages_of_other_programs_stay_as_they_are() -> None:
 def test_any_history_of_changes_keeps_every_claim(changes: list[list[int]], limit: int) -> None:
     everything = many(401)
     held: set[Entry] = set(everything[::9])
-    snapshot = succeed(None, PROD, held, limit)
+    snapshot = next_snapshot(None, PROD, held, limit)
     for change in changes:
         held ^= {everything[number] for number in change}
         try:
-            snapshot = succeed(snapshot, PROD, held, limit)
+            snapshot = next_snapshot(snapshot, PROD, held, limit)
         except SnapshotTooLargeError:
             assert limit == 400
             return
@@ -271,10 +284,10 @@ def test_any_history_of_changes_keeps_every_claim(changes: list[list[int]], limi
 
 def test_too_many_small_pages_are_packed_anew() -> None:
     everything = many(2_000)
-    snapshot = succeed(None, PROD, [], 1200)
+    snapshot = next_snapshot(None, PROD, [], 1200)
     for start in range(0, 2_000, 60):
-        snapshot = succeed(snapshot, PROD, [*snapshot.entries, *everything[start : start + 60]], 1200)
-        snapshot = succeed(snapshot, PROD, [each for each in snapshot.entries if each.name[18:20] != "77"], 1200)
+        snapshot = next_snapshot(snapshot, PROD, [*snapshot.entries, *everything[start : start + 60]], 1200)
+        snapshot = next_snapshot(snapshot, PROD, [each for each in snapshot.entries if each.name[18:20] != "77"], 1200)
     assert len(snapshot.sealed.value) <= 1200
     assert snapshot.entries == sorted_entries(each for each in everything if each.name[18:20] != "77")
 
@@ -285,7 +298,7 @@ def test_record_sets_are_claimed_record_by_record() -> None:
         mx=MXBody(records=(MXRecord(preference=10, exchange="mail.example.com"),)),
         caa=CAABody(records=(CAARecord(flags=0, tag="issue", value="ca.example.net; x=1, y=2"),)),
     )
-    found = [(each.type, each.marker.member.target) for each in claims(PROD, Fqdn("example.com"), bodies)]
+    found = [(each.type, each.marker.member.target) for each in build_entries(PROD, Fqdn("example.com"), bodies)]
     assert sorted(found) == [
         ("A", "192.0.2.1"),
         ("A", "192.0.2.2"),
@@ -295,4 +308,4 @@ def test_record_sets_are_claimed_record_by_record() -> None:
 
 
 def test_digests_have_the_length_that_everything_relies_on() -> None:
-    assert len(succeed(None, PROD, (), 3500).sealed.digest) == DIGEST_DIGITS
+    assert len(next_snapshot(None, PROD, (), 3500).sealed.digest) == DIGEST_DIGITS

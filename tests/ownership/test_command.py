@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from ownership.backends.zone_file import open_zone_file
-from ownership.entry import claim
+from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from tests.cli.command import Cli
 from tests.ownership import golden
-from tests.ownership.primary import ZONE, running_primary
+from tests.ownership.primary import ZONE, run_primary
 from tests.ownership.test_zone_file import TEXT, some
 from tests.server.transfer.daemon import HOST, KEY_LINE
 from zonemodel.name import Fqdn
@@ -36,8 +36,10 @@ def path(tmp_path: Path) -> Path:
 async def published(path: Path) -> Path:
     backend = open_zone_file(path)
     await Publisher(backend, PROD).publish(some(PROD, 3))
-    shared = claim(TEST, Fqdn("host-1.example.com"), Member(MemberType.A, "192.0.2.1"))
-    await Publisher(backend, TEST).publish([shared, claim(TEST, Fqdn("t.example.com"), Member(MemberType.TXT, "a b"))])
+    shared = build_entry(TEST, Fqdn("host-1.example.com"), Member(MemberType.A, "192.0.2.1"))
+    await Publisher(backend, TEST).publish(
+        [shared, build_entry(TEST, Fqdn("t.example.com"), Member(MemberType.TXT, "a b"))]
+    )
     return path
 
 
@@ -107,7 +109,7 @@ def test_verify_tells_what_is_shared_and_fails_on_what_is_unclear(published: Pat
 def test_verify_tells_of_a_claim_that_no_record_can_be_meant_by(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(TEXT.split("_dnsweaver", 1)[0])
-    odd = claim(TEST, Fqdn("www.example.com"), Member(MemberType.A, "192.000.002.001"))
+    odd = build_entry(TEST, Fqdn("www.example.com"), Member(MemberType.A, "192.000.002.001"))
     asyncio.run(Publisher(open_zone_file(path), TEST).publish([odd]))
     result = CLI.run(*at(path, "verify"))
     assert result.code == 1
@@ -168,8 +170,8 @@ def test_names_of_elsewhere_are_refused(published: Path, words: tuple[str, ...])
 
 
 def test_what_others_claim_moves_no_cursor(published: Path) -> None:
-    hostile = claim(TEST, Fqdn("h.example.com"), Member(MemberType.TXT, "\x1b[2J\nprod 1"))
-    asyncio.run(Publisher(open_zone_file(published), TEST).claim([hostile]))
+    hostile = build_entry(TEST, Fqdn("h.example.com"), Member(MemberType.TXT, "\x1b[2J\nprod 1"))
+    asyncio.run(Publisher(open_zone_file(published), TEST).add([hostile]))
     shown = CLI.ok(*at(published, "show", "--claims"))
     assert "\x1b" not in shown
     assert "\\x1b[2J\\nprod 1" in shown
@@ -239,7 +241,7 @@ async def test_a_server_is_asked_and_updated(tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     keys.write_text(KEY_LINE)
     zone = TEXT.replace("4294967295", "1")
-    async with running_primary("bind", tmp_path / "bind", zone) as primary:
+    async with run_primary("bind", tmp_path / "bind", zone) as primary:
         where = ("--zone", str(ZONE), "--server", f"{HOST}:{primary.port}", "--tsig-keys", str(keys))
         done = await asyncio.to_thread(CLI.run, "ownership", "migrate", *where, "--owner", "prod")
         assert done.code == 1, done
@@ -249,5 +251,5 @@ async def test_a_server_is_asked_and_updated(tmp_path: Path) -> None:
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where)).code == 0
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where, "--markers")).code == 1
         assert (await asyncio.to_thread(CLI.run, "ownership", "restore", *where, "--owner", "prod")).code == 0
-        assert await primary.ask(golden.WWW[0]) == [golden.WWW[1].encode()]
-        assert await primary.ask(golden.SHARED_STATE) == []
+        assert await primary.query(golden.WWW[0]) == [golden.WWW[1].encode()]
+        assert await primary.query(golden.SHARED_STATE) == []

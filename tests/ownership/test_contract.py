@@ -11,7 +11,7 @@ from ownership.backends.protocol import Backend
 from ownership.backends.zone_file import open_zone_file
 from tests.ownership.contract import BackendContract
 from tests.ownership.fake_zone import FakeBackend
-from tests.ownership.primary import KINDS, ZONE_TEXT, running_primary
+from tests.ownership.primary import KINDS, ZONE_TEXT, run_primary
 
 
 class TestMasterFile(BackendContract):
@@ -25,7 +25,7 @@ class TestMasterFile(BackendContract):
 class TestDnsUpdate(BackendContract):
     @pytest.fixture(params=KINDS)
     async def backend(self, request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Backend]:
-        async with running_primary(request.param, tmp_path / "daemon") as primary:
+        async with run_primary(request.param, tmp_path / "daemon") as primary:
             yield primary.backend()
 
 

@@ -9,11 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ownership.codec.envelope import Digest
-from ownership.codec.manifest import decode_manifest
-from ownership.codec.page import decode_page
-from ownership.codec.snapshot import assemble
-from ownership.error import FormatError
+from ownership.codec.encoding import Digest
+from ownership.codec.snapshot import assemble_snapshot, decode_manifest, decode_page
+from ownership.errors import FormatError
 from tests.cli.command import Cli
 from tests.ownership import golden
 
@@ -48,7 +46,7 @@ def test_the_example_is_decoded() -> None:
     found = values()
     sealed = decode_manifest(found["_dnsweaver-state"])
     page = decode_page(found["_dw-p"])
-    (entry,) = assemble(sealed, {page.digest: page.value}).entries
+    (entry,) = assemble_snapshot(sealed, {page.digest: page.value}).entries
     assert (entry.name, entry.value) == golden.WWW
 
 
@@ -84,4 +82,4 @@ def test_every_octet_of_the_example_counts() -> None:
     digest = Digest(golden.sha(page))
     for at in range(len(page)):
         with pytest.raises(FormatError):
-            assemble(sealed, {digest: page[:at] + bytes([page[at] ^ 3]) + page[at + 1 :]})
+            assemble_snapshot(sealed, {digest: page[:at] + bytes([page[at] ^ 3]) + page[at + 1 :]})

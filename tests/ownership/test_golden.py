@@ -9,19 +9,17 @@ from typing import Any
 
 import pytest
 
-from ownership.chain import Chain, select
-from ownership.codec.envelope import Digest
-from ownership.codec.manifest import decode_manifest
-from ownership.codec.page import decode_page
-from ownership.codec.snapshot import Snapshot, assemble
-from ownership.error import FormatError
+from ownership.codec.encoding import Digest
+from ownership.codec.snapshot import Snapshot, assemble_snapshot, decode_manifest, decode_page
+from ownership.errors import FormatError
 from ownership.member import MemberType
+from ownership.state import Chain, select_chain
 from tests.ownership import golden
 from tests.ownership.golden import MAIL, ONE, ONE_PAGE, WWW, ZONE, manifest, manifest_of, marker, page, page_of, sha
 
 
 def read(value: bytes, *pages: bytes) -> Snapshot:
-    return assemble(decode_manifest(value), {Digest(sha(each)): each for each in pages})
+    return assemble_snapshot(decode_manifest(value), {Digest(sha(each)): each for each in pages})
 
 
 def pairs(snapshot: Snapshot) -> list[golden.Pair]:
@@ -54,7 +52,7 @@ def test_the_owner_of_old_has_no_name() -> None:
 def test_a_chain_of_three_selects_the_newest_in_any_order() -> None:
     one, second, third = map(decode_manifest, golden.CHAIN)
     for order in ([one, second, third], [third, one, second], [second, third, one], [third, second, one, one]):
-        assert select(order) == Chain(third, (one, second))
+        assert select_chain(order) == Chain(third, (one, second))
     assert pairs(read(golden.THIRD, golden.SECOND_PAGE)) == [MAIL]
 
 
@@ -232,4 +230,4 @@ def test_a_snapshot_that_does_not_fit_together_is_refused(value: bytes, pages: l
 
 def test_a_page_under_the_digest_of_another_is_refused() -> None:
     with pytest.raises(FormatError, match="found a page with the digest"):
-        assemble(decode_manifest(ONE), {Digest(sha(ONE_PAGE)): golden.SECOND_PAGE})
+        assemble_snapshot(decode_manifest(ONE), {Digest(sha(ONE_PAGE)): golden.SECOND_PAGE})

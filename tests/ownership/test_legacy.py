@@ -9,23 +9,23 @@ from dataclasses import dataclass, field
 import pytest
 
 from ownership.backends.protocol import LegacyDiscovery
-from ownership.entry import Entry, claim
-from ownership.error import (
-    AmbiguousError,
-    BackendError,
-    ConflictError,
-    FormatError,
-    OwnershipError,
-    UnavailableError,
+from ownership.entry import AmbiguousMarker, Entry, build_entry
+from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError, OwnershipError, UnavailableError
+from ownership.legacy import (
+    LegacyMarker,
+    fetch_markers,
+    migrate,
+    parse_markers,
+    plan_migration,
+    plan_restoration,
+    restore,
 )
-from ownership.legacy import LegacyMarker, markers_of, migrate, plan_migration, plan_restoration, read_markers, restore
-from ownership.marker import UnclearMarker
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
 from tests.ownership import golden
-from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, Fate, run, run_until
+from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
 from zonemodel.name import Fqdn
 
@@ -36,14 +36,14 @@ KINDS = [True, False]
 def told(zone: FakeZone, owner: OwnerID = PROD) -> set[tuple[str, str]]:
     """The claims that readers of either form know of."""
     backend = FakeBackend(zone)
-    snapshot = run(read_state(backend, (owner,))).snapshot_of(owner)
+    snapshot = run(read_state(backend, (owner,))).get_snapshot(owner)
     entries = list(snapshot.entries) if snapshot is not None else []
-    entries += [each.claim for each in all_markers(zone) if each.owner == owner and isinstance(each.claim, Entry)]
+    entries += [each.entry for each in all_markers(zone) if each.owner == owner and isinstance(each.entry, Entry)]
     return {(entry.name, entry.value) for entry in entries}
 
 
 def all_markers(zone: FakeZone) -> tuple[LegacyMarker, ...]:
-    return read_markers(run(FakeBackend(zone).list_markers()))
+    return parse_markers(run(FakeBackend(zone).list_markers()))
 
 
 def at(host: str) -> Fqdn:
@@ -81,8 +81,8 @@ def stored(zone: FakeZone) -> set[tuple[str, str]]:
 def test_exactly_the_owners_markers_are_moved(enumerates: bool) -> None:
     zone = marked_zone()
     done = run(migrate(FakeBackend(zone, enumerates), PROD, all_markers(zone)))
-    assert (done.deleted, done.left) == (3, "")
-    assert [each.text.name for each in done.migration.unclear] == [UNCLEAR[0]]
+    assert (done.deleted, done.incomplete_reason) == (3, "")
+    assert [each.record.name for each in done.migration.ambiguous] == [UNCLEAR[0]]
     assert stored(zone) == {UNCLEAR, *FOREIGN}
     assert told(zone) == OURS
 
@@ -101,7 +101,7 @@ def test_planning_writes_nothing() -> None:
     before = zone.copy()
     plan = plan_migration(all_markers(zone), PROD)
     assert len(plan.moved) == 3
-    assert [each.claim for each in plan.unclear] == [UnclearMarker(PROD, "it tells no record")]
+    assert [each.entry for each in plan.ambiguous] == [AmbiguousMarker(PROD, "it tells no record")]
     assert zone.texts == before.texts
 
 
@@ -109,8 +109,8 @@ def test_the_owner_of_old_has_its_own_markers() -> None:
     zone = marked_zone()
     zone.put(at("legacy"), marker("", "A", "192.0.2.9").encode())
     done = run(migrate(FakeBackend(zone), OwnerID(""), all_markers(zone)))
-    assert [each.text.name for each in done.migration.moved] == [at("legacy")]
-    assert [each.text.value for each in done.migration.unclear] == [b"heritage=dnsweaver"]
+    assert [each.record.name for each in done.migration.moved] == [at("legacy")]
+    assert [each.record.value for each in done.migration.ambiguous] == [b"heritage=dnsweaver"]
     assert told(zone, OwnerID("")) == {(at("legacy"), marker("", "A", "192.0.2.9"))}
     assert told(zone) == OURS
 
@@ -131,20 +131,20 @@ def test_a_migration_cut_off_at_every_await_loses_no_claim(enumerates: bool) -> 
     assert turns > 20
 
 
-@pytest.mark.parametrize("fate", [Fate.LOST, Fate.UNSENT])
-def test_a_migration_without_answers_loses_no_claim(fate: Fate) -> None:
+@pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT])
+def test_a_migration_without_answers_loses_no_claim(fate: CallOutcome) -> None:
     number = 0
     while True:
         zone = marked_zone()
         markers = all_markers(zone)
         zone.calls, wanted = 0, number
-        backend = FakeBackend(zone, fate=lambda call, wanted=wanted: fate if call == wanted else Fate.DONE)  # type: ignore[misc]
+        backend = FakeBackend(zone, outcome=lambda call, wanted=wanted: fate if call == wanted else CallOutcome.DONE)  # type: ignore[misc]
         try:
             done = run(migrate(backend, PROD, markers))
         except BackendError:
             pass
         else:
-            assert not done.left or stored(zone) >= {UNCLEAR, *FOREIGN}
+            assert not done.incomplete_reason or stored(zone) >= {UNCLEAR, *FOREIGN}
         assert told(zone) == OURS
         if zone.calls <= number:
             break
@@ -156,7 +156,7 @@ def test_no_marker_is_deleted_while_anything_in_the_zone_is_ambiguous() -> None:
     zone = marked_zone()
     zone.put(golden.state_at("test"), golden.manifest("test", 1, b"", [golden.ONE_PAGE], 1))
     done = run(migrate(FakeBackend(zone), PROD, all_markers(zone)))
-    assert "InvalidPages" in done.left
+    assert "InvalidPages" in done.incomplete_reason
     assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
 
 
@@ -168,7 +168,7 @@ def test_markers_that_cannot_be_read_stay() -> None:
     done = run(migrate(FakeBackend(zone), PROD, all_markers(zone)))
     assert done.migration.moved == ()
     assert [
-        "UTF-8" in each.claim.reason for each in done.migration.unclear if isinstance(each.claim, UnclearMarker)
+        "UTF-8" in each.entry.reason for each in done.migration.ambiguous if isinstance(each.entry, AmbiguousMarker)
     ] == [
         False,
         True,
@@ -179,7 +179,7 @@ def test_markers_that_cannot_be_read_stay() -> None:
 def test_the_markers_of_some_names_are_read_one_by_one() -> None:
     zone = marked_zone()
     too_long = Fqdn(".".join(["a" * 60] * 4) + f".{ZONE}"[:12])
-    found = run(markers_of(FakeBackend(zone, False), [Fqdn(f"www.{ZONE}"), too_long, Fqdn(f"www.{ZONE}")]))
+    found = run(fetch_markers(FakeBackend(zone, False), [Fqdn(f"www.{ZONE}"), too_long, Fqdn(f"www.{ZONE}")]))
     assert sorted(each.owner for each in found) == ["", "prod", "prod", "test"]
 
 
@@ -188,7 +188,7 @@ def migrated_zone(enumerates: bool = True) -> FakeZone:
     run(migrate(FakeBackend(zone, enumerates), PROD, all_markers(zone)))
     run(
         Publisher(FakeBackend(zone, enumerates), TEST).publish(
-            [claim(TEST, Fqdn(f"t.{ZONE}"), Member(MemberType.A, "x"))]
+            [build_entry(TEST, Fqdn(f"t.{ZONE}"), Member(MemberType.A, "x"))]
         )
     )
     return zone
@@ -200,7 +200,7 @@ def test_restoring_brings_every_marker_back_and_removes_the_snapshot(enumerates:
     others = told(zone, TEST)
     seen: list[tuple[str, int, int]] = []
     done = run(restore(FakeBackend(zone, enumerates), PROD, lambda *step: seen.append(step)))
-    assert (len(done.entries), done.left) == (3, "")
+    assert (len(done.entries), done.incomplete_reason) == (3, "")
     assert seen[-1] == ("markers written", 3, 3)
     assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
     assert set(run(read_state(FakeBackend(zone, enumerates), (PROD, TEST))).owners) == {TEST}
@@ -231,7 +231,7 @@ def test_the_compact_state_stays_until_every_marker_is_read_back() -> None:
     zone = migrated_zone()
     before = zone.copy()
     zone.calls = 0
-    backend = FakeBackend(zone, fate=lambda call: Fate.UNSENT if call > 8 else Fate.DONE)
+    backend = FakeBackend(zone, outcome=lambda call: CallOutcome.UNSENT if call > 8 else CallOutcome.DONE)
     with pytest.raises(BackendError):
         run(restore(backend, PROD))
     assert zone.texts[Fqdn(golden.state_at("prod"))] == before.texts[Fqdn(golden.state_at("prod"))]
@@ -250,7 +250,7 @@ def test_an_ambiguous_zone_is_not_restored() -> None:
 def test_a_claim_whose_marker_has_no_room_keeps_the_snapshot() -> None:
     zone = FakeZone()
     long = Fqdn(".".join(["a" * 60] * 3 + ["b" * 50]) + f".{ZONE}")
-    entry = claim(PROD, long, Member(MemberType.A, "192.0.2.1"))
+    entry = build_entry(PROD, long, Member(MemberType.A, "192.0.2.1"))
     run(Publisher(FakeBackend(zone), PROD).publish([entry]))
     state = run(read_state(FakeBackend(zone), (PROD,)))
     with pytest.raises(FormatError, match="no room for a marker"):
@@ -279,14 +279,14 @@ def test_discovery_is_restored_before_the_compact_state_goes() -> None:
         run(restore(backend, PROD))
     assert zone.texts[Fqdn(golden.state_at("prod"))]
     backend.broken = False
-    assert run(restore(backend, PROD)).left == ""
+    assert run(restore(backend, PROD)).incomplete_reason == ""
     assert backend.catalogue == {name for name, _ in OURS}
 
 
 def test_markers_stay_when_the_snapshot_loses_their_claims_again() -> None:
     """Another replica withdraws one of them at some await."""
     kept, turns, ended = 0, 0, False
-    rest = [each.claim for each in plan_migration(all_markers(marked_zone()), PROD).moved[1:]]
+    rest = [each.entry for each in plan_migration(all_markers(marked_zone()), PROD).moved[1:]]
     while not ended:
         zone = marked_zone()
         work = migrate(FakeBackend(zone), PROD, all_markers(zone))
@@ -298,7 +298,7 @@ def test_markers_stay_when_the_snapshot_loses_their_claims_again() -> None:
             except OwnershipError:
                 assert told(zone) == OURS
             else:
-                if "lost claims" in done.left:
+                if "lost claims" in done.incomplete_reason:
                     kept += 1
                     assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
         work.close()
@@ -330,16 +330,16 @@ def test_the_snapshot_stays_when_somebody_deletes_a_marker_again() -> None:
 
 def test_what_is_claimed_again_during_a_restoration_is_not_lost_with_the_snapshot() -> None:
     """At whichever await a replica claims it."""
-    extra = claim(PROD, Fqdn(f"extra.{ZONE}"), Member(MemberType.A, "192.0.2.1"))
+    extra = build_entry(PROD, Fqdn(f"extra.{ZONE}"), Member(MemberType.A, "192.0.2.1"))
     left, turns, ended = 0, 0, False
     while not ended:
         zone = migrated_zone()
         work = restore(FakeBackend(zone), PROD)
         ended = run_until(work, turns)
-        run(Publisher(FakeBackend(zone), PROD).claim([extra]))
+        run(Publisher(FakeBackend(zone), PROD).add([extra]))
         if not ended:
             with contextlib.suppress(OwnershipError):
-                left += "claims again" in run(work).left
+                left += "claims again" in run(work).incomplete_reason
         work.close()
         assert told(zone) == {*OURS, (extra.name, extra.value)}
         turns += 2
@@ -355,7 +355,7 @@ def test_the_last_manifest_stays_once_the_zone_is_ambiguous() -> None:
         zone.put(golden.state_at("third"), golden.manifest("third", 7, golden.ONE, [golden.ONE_PAGE], 1))
         if not ended:
             with contextlib.suppress(OwnershipError):
-                left += "or nothing may be deleted" in run(work).left
+                left += "or nothing may be deleted" in run(work).incomplete_reason
         work.close()
         assert told(zone) == OURS
         turns += 2
@@ -367,9 +367,12 @@ def test_the_empty_snapshot_stays_as_long_as_one_before_it_does() -> None:
     while True:
         zone = migrated_zone()
         zone.calls = 0
-        backend = FakeBackend(zone, fate=lambda call, at=number: Fate.UNSENT if call == at else Fate.DONE)  # type: ignore[misc]
+        backend = FakeBackend(
+            zone,
+            outcome=lambda call, at=number: CallOutcome.UNSENT if call == at else CallOutcome.DONE,  # type: ignore[misc]
+        )
         with contextlib.suppress(OwnershipError):
-            left += bool(run(restore(backend, PROD)).left)
+            left += bool(run(restore(backend, PROD)).incomplete_reason)
             held = run(read_state(FakeBackend(zone), (PROD,))).owners.get(PROD)
             assert held is None or held.snapshot.entries == ()
         if zone.calls <= number:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ownership.error import FormatError
-from ownership.marker import Marker, UnclearMarker, parse_marker, write_marker
+from ownership.entry import AmbiguousMarker, Marker, encode_marker, parse_marker
+from ownership.errors import FormatError
 from ownership.member import Https, Member, MemberType, Srv
 from ownership.naming import OwnerID, is_marker_name, state_hash
 from tests.ownership.golden import b64, marker
@@ -70,7 +70,7 @@ def test_other_texts_are_no_markers(value: str) -> None:
 )
 def test_a_marker_that_tells_no_record_is_ours_and_unclear(value: str, owner: str, reason: str) -> None:
     found = parse_marker(value)
-    assert isinstance(found, UnclearMarker)
+    assert isinstance(found, AmbiguousMarker)
     assert found.owner == owner
     assert reason in found.reason
 
@@ -80,7 +80,7 @@ def test_a_marker_that_tells_no_record_is_ours_and_unclear(value: str, owner: st
 )
 def test_metadata_that_would_read_as_something_else_is_refused(metadata: tuple[str, str]) -> None:
     with pytest.raises(FormatError, match="found the metadata"):
-        write_marker(Marker(OwnerID("prod"), Member(MemberType.A, "192.0.2.1"), (metadata,)))
+        encode_marker(Marker(OwnerID("prod"), Member(MemberType.A, "192.0.2.1"), (metadata,)))
 
 
 @pytest.mark.parametrize(

@@ -10,15 +10,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ownership.entry import Entry, claim, sorted_entries
-from ownership.error import AmbiguousError, BackendError, HistoryChangedError, OwnershipError, SnapshotTooLargeError
+from ownership.entry import Entry, build_entry, sorted_entries
+from ownership.errors import AmbiguousError, BackendError, HistoryChangedError, OwnershipError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, shared_state_name
-from ownership.publish import Commit, Publisher
-from ownership.state import StateFault, read_state
+from ownership.publish import CommitResult, Publisher
+from ownership.state import AmbiguityReason, read_state
 from tests.effort import effort
 from tests.ownership import golden
-from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, Fate, run, run_until
+from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
@@ -30,7 +30,7 @@ def some(owner: OwnerID, numbers: Iterable[int]) -> tuple[Entry, ...]:
     """Claims that compress badly."""
 
     def one(number: int) -> Entry:
-        return claim(owner, Fqdn(f"host-{number:03}.{ZONE}"), Member(MemberType.TXT, golden.sha(b"%d" % number)))
+        return build_entry(owner, Fqdn(f"host-{number:03}.{ZONE}"), Member(MemberType.TXT, golden.sha(b"%d" % number)))
 
     return sorted_entries(map(one, numbers))
 
@@ -42,15 +42,15 @@ LIMIT = 820
 
 
 def backend(
-    zone: FakeZone, setting: tuple[bool, bool], fate: Callable[[int], Fate] = lambda _: Fate.DONE
+    zone: FakeZone, setting: tuple[bool, bool], fate: Callable[[int], CallOutcome] = lambda _: CallOutcome.DONE
 ) -> FakeBackend:
     zone.calls = 0
-    return FakeBackend(zone, *setting, txt_value_bytes=LIMIT, fate=fate)
+    return FakeBackend(zone, *setting, txt_value_bytes=LIMIT, outcome=fate)
 
 
 def held(zone: FakeZone, owner: OwnerID = PROD) -> tuple[Entry, ...]:
     """What a reader is told; fails where it is told nothing."""
-    snapshot = run(read_state(FakeBackend(zone), (owner,))).snapshot_of(owner)
+    snapshot = run(read_state(FakeBackend(zone), (owner,))).get_snapshot(owner)
     assert snapshot is not None
     return snapshot.entries
 
@@ -70,7 +70,7 @@ def prepared(setting: tuple[bool, bool]) -> FakeZone:
 def expect_tidy(zone: FakeZone, owners: int = 2) -> None:
     """Nothing is there but one manifest for each owner and the pages that they name."""
     state = run(read_state(FakeBackend(zone)))
-    assert not state.faults
+    assert not state.ambiguities
     assert len(state.listing) == len(state.owners) == owners
     pages = sum(len(each.snapshot.pages) for each in state.owners.values())
     assert sum(map(len, zone.texts.values())) == owners + pages
@@ -93,7 +93,7 @@ def test_publishing_the_same_again_writes_nothing(setting: tuple[bool, bool]) ->
     zone = FakeZone()
     run(Publisher(backend(zone, setting), PROD).publish(OLD))
     before = zone.copy()
-    commit = run(Publisher(backend(zone, setting, lambda _: Fate.DONE), PROD).publish(reversed(OLD)))
+    commit = run(Publisher(backend(zone, setting, lambda _: CallOutcome.DONE), PROD).publish(reversed(OLD)))
     assert not commit.changed
     assert zone.texts == before.texts
 
@@ -101,12 +101,12 @@ def test_publishing_the_same_again_writes_nothing(setting: tuple[bool, bool]) ->
 def test_claims_are_added_and_withdrawn() -> None:
     zone = FakeZone()
     publisher = Publisher(FakeBackend(zone), PROD)
-    run(publisher.claim(OLD))
-    run(publisher.claim(some(PROD, [7, 100])))
+    run(publisher.add(OLD))
+    run(publisher.add(some(PROD, [7, 100])))
     assert held(zone) == some(PROD, [*range(24), 100])
-    run(publisher.withdraw(some(PROD, [*range(24), 500])))
+    run(publisher.remove(some(PROD, [*range(24), 500])))
     assert held(zone) == some(PROD, [100])
-    run(publisher.withdraw(some(PROD, [100])))
+    run(publisher.remove(some(PROD, [100])))
     assert held(zone) == ()
     assert zone.names() == [golden.state_at("prod")], "the empty snapshot keeps its manifest"
 
@@ -114,7 +114,7 @@ def test_claims_are_added_and_withdrawn() -> None:
 def test_claims_are_exchanged_in_one_revision() -> None:
     zone = FakeZone()
     run(Publisher(FakeBackend(zone), PROD).publish(OLD))
-    commit = run(Publisher(FakeBackend(zone), PROD).change(some(PROD, [3, 90]), some(PROD, range(20))))
+    commit = run(Publisher(FakeBackend(zone), PROD).update(some(PROD, [3, 90]), some(PROD, range(20))))
     assert held(zone) == some(PROD, [3, *range(20, 24), 90])
     assert commit.snapshot is not None
     assert commit.snapshot.sealed.manifest.revision == 2
@@ -122,14 +122,14 @@ def test_claims_are_exchanged_in_one_revision() -> None:
 
 def test_withdrawing_where_nothing_was_ever_claimed_writes_nothing() -> None:
     zone = FakeZone()
-    assert run(Publisher(FakeBackend(zone), PROD).withdraw(OLD)) == Commit(None)
+    assert run(Publisher(FakeBackend(zone), PROD).remove(OLD)) == CommitResult(None)
     assert zone.names() == []
 
 
 def test_a_change_keeps_the_pages_that_it_can() -> None:
     zone = FakeZone()
     run(Publisher(backend(zone, (True, True)), PROD).publish(OLD))
-    commit = run(Publisher(backend(zone, (True, True)), PROD).withdraw(OLD[-1:]))
+    commit = run(Publisher(backend(zone, (True, True)), PROD).remove(OLD[-1:]))
     assert commit.pages_written == 1
     assert commit.pages_kept == len(commit.snapshot.pages) - 1 if commit.snapshot else False
     assert commit.pages_kept > 2
@@ -183,13 +183,13 @@ def test_cut_off_at_every_await_with_another_owner_at_work(setting: tuple[bool, 
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
-@pytest.mark.parametrize("fate", [Fate.LOST, Fate.UNSENT, Fate.CONFLICT])
-def test_every_answer_lost_or_wrong_once(setting: tuple[bool, bool], fate: Fate) -> None:
+@pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT, CallOutcome.CONFLICT])
+def test_every_answer_lost_or_wrong_once(setting: tuple[bool, bool], fate: CallOutcome) -> None:
     origin = prepared(setting)
     total = 0
     while True:
         zone = origin.copy()
-        one = backend(zone, setting, lambda number, at=total: fate if number == at else Fate.DONE)  # type: ignore[misc]
+        one = backend(zone, setting, lambda number, at=total: fate if number == at else CallOutcome.DONE)  # type: ignore[misc]
         try:
             run(Publisher(one, PROD).publish(NEW))
         except BackendError:
@@ -211,10 +211,10 @@ def test_a_write_whose_answer_is_lost_is_not_repeated() -> None:
     zone = FakeZone()
     writes: list[int] = []
 
-    def fate(number: int) -> Fate:
-        return Fate.LOST if number in writes else Fate.DONE
+    def fate(number: int) -> CallOutcome:
+        return CallOutcome.LOST if number in writes else CallOutcome.DONE
 
-    one = FakeBackend(zone, fate=fate)
+    one = FakeBackend(zone, outcome=fate)
     plain_add = one.add_txt
 
     async def add(name: Fqdn, value: bytes, seen: Iterable[bytes]) -> None:
@@ -238,15 +238,15 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
     for delay in range(0, 48, 4):
         for number in range(12):
             zone = origin.copy()
-            late = lambda call, at=number: Fate.LATE if call == at else Fate.DONE  # noqa: E731
+            late = lambda call, at=number: CallOutcome.LATE if call == at else CallOutcome.DONE  # noqa: E731
             one = backend(zone, (enumerates, True), late)
             one.delay = delay
             deletes = one.delete_txt
 
             async def delete(name: Fqdn, value: bytes, one: FakeBackend = one, plain: Any = deletes) -> None:
-                fate, one.fate = one.fate, lambda _: Fate.DONE
+                fate, one.outcome = one.outcome, lambda _: CallOutcome.DONE
                 await plain(name, value)
-                one.fate = fate
+                one.outcome = fate
 
             one.delete_txt = delete  # type: ignore[method-assign]  # additions alone are late
             for claims in (NEW, other):
@@ -257,7 +257,7 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
                     except BackendError:
                         arrived += 1
             zone.calls += delay
-            zone.arrive()
+            zone.apply_delayed_writes()
             assert held(zone) == other
             assert held(zone, TEST) == THEIRS
     assert arrived
@@ -267,11 +267,11 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
 @given(
     st.lists(st.integers(0, 2), max_size=400),
     st.sampled_from(SETTINGS),
-    st.dictionaries(st.integers(0, 120), st.sampled_from(Fate), max_size=6),
+    st.dictionaries(st.integers(0, 120), st.sampled_from(CallOutcome), max_size=6),
     st.sets(st.integers(0, 400), max_size=4),
 )
 def test_three_owners_interleaved_at_random(
-    schedule: list[int], setting: tuple[bool, bool], fates: dict[int, Fate], cuts: set[int]
+    schedule: list[int], setting: tuple[bool, bool], fates: dict[int, CallOutcome], cuts: set[int]
 ) -> None:
     zone = FakeZone()
     owners = [OwnerID("a"), OwnerID("b"), OwnerID("")]
@@ -280,7 +280,9 @@ def test_three_owners_interleaved_at_random(
     for owner, claims in zip(owners, first, strict=True):
         run(Publisher(backend(zone, setting), owner).publish(claims))
     zone.calls = 0
-    shared = FakeBackend(zone, *setting, txt_value_bytes=LIMIT, fate=lambda number: fates.get(number, Fate.DONE))
+    shared = FakeBackend(
+        zone, *setting, txt_value_bytes=LIMIT, outcome=lambda number: fates.get(number, CallOutcome.DONE)
+    )
     writers = [Publisher(shared, owner).publish(claims) for owner, claims in zip(owners, second, strict=True)]
     for step, at in enumerate(schedule):
         if step in cuts:
@@ -316,15 +318,17 @@ def test_a_failed_clean_up_is_told_and_made_up_for() -> None:
     run(Publisher(FakeBackend(count), PROD).publish(NEW))
     zone.calls = 0
     # The last four calls delete and read back: the old page, then the old manifest.
-    one = FakeBackend(zone, fate=lambda number: Fate.UNSENT if number == count.calls - 4 else Fate.DONE)
+    one = FakeBackend(
+        zone, outcome=lambda number: CallOutcome.UNSENT if number == count.calls - 4 else CallOutcome.DONE
+    )
     commit = run(Publisher(one, PROD).publish(NEW))
     assert commit.changed
-    assert "revision 1" in commit.clean_up.left
+    assert "revision 1" in commit.cleanup.incomplete_reason
     assert held(zone) == NEW
     assert len(zone.texts[Fqdn(golden.state_at("prod"))]) == 2
     again = run(Publisher(FakeBackend(zone), PROD).publish(NEW))
     assert not again.changed
-    assert (again.clean_up.manifests, again.clean_up.left) == (1, "")
+    assert (again.cleanup.manifests, again.cleanup.incomplete_reason) == (1, "")
     expect_tidy(zone, 1)
 
 
@@ -346,7 +350,7 @@ def test_the_snapshot_of_another_program_is_continued() -> None:
     zone.put(golden.SHARED_STATE, *golden.CHAIN)
     for each in (golden.ONE_PAGE, golden.SECOND_PAGE):
         zone.put(golden.page_at("prod", each), each)
-    commit = run(Publisher(FakeBackend(zone), PROD).claim(some(PROD, [1])))
+    commit = run(Publisher(FakeBackend(zone), PROD).add(some(PROD, [1])))
     assert commit.snapshot is not None
     assert commit.snapshot.sealed.manifest.revision == 4
     assert commit.snapshot.sealed.manifest.previous == golden.sha(golden.THIRD)
@@ -355,22 +359,22 @@ def test_the_snapshot_of_another_program_is_continued() -> None:
 
 
 RIVALS = {
-    StateFault.COMPETING_CHILDREN: (
+    AmbiguityReason.COMPETING_CHILDREN: (
         golden.ONE,
         golden.SECOND,
         golden.manifest("prod", 2, golden.ONE, [golden.ONE_PAGE], 1),
     ),
-    StateFault.REVISION_GAP: (golden.ONE, golden.THIRD),
-    StateFault.UNRELATED_HISTORIES: (golden.ONE, golden.EMPTY),
-    StateFault.INVALID_MANIFEST: (golden.ONE, b"dnsweaver-state=v2:e30"),
-    StateFault.INVALID_PAGES: (golden.manifest("prod", 1, b"", [golden.LEGACY_PAGE], 1),),
+    AmbiguityReason.REVISION_GAP: (golden.ONE, golden.THIRD),
+    AmbiguityReason.UNRELATED_HISTORIES: (golden.ONE, golden.EMPTY),
+    AmbiguityReason.INVALID_MANIFEST: (golden.ONE, b"dnsweaver-state=v2:e30"),
+    AmbiguityReason.INVALID_PAGES: (golden.manifest("prod", 1, b"", [golden.LEGACY_PAGE], 1),),
 }
 
 
 @pytest.mark.parametrize(("fault", "manifests"), RIVALS.items(), ids=RIVALS)
 @pytest.mark.parametrize("enumerates", [True, False])
 def test_an_ambiguous_owner_cannot_publish_and_nobody_deletes(
-    fault: StateFault, manifests: tuple[bytes, ...], enumerates: bool
+    fault: AmbiguityReason, manifests: tuple[bytes, ...], enumerates: bool
 ) -> None:
     zone = FakeZone()
     own = FakeBackend(zone, enumerates)
@@ -380,21 +384,21 @@ def test_an_ambiguous_owner_cannot_publish_and_nobody_deletes(
         zone.put(golden.page_at("prod", each), each)
     before = zone.copy()
     state = run(read_state(own, (PROD,)))
-    assert {each.reason for each in state.faults} == {fault}
+    assert {each.reason for each in state.ambiguities} == {fault}
     assert not state.may_delete
     with pytest.raises(AmbiguousError, match=fault.value):
         run(Publisher(own, PROD).publish(NEW))
     assert zone.texts == before.texts
-    if fault is StateFault.INVALID_MANIFEST and not enumerates:
+    if fault is AmbiguityReason.INVALID_MANIFEST and not enumerates:
         return  # it may be anybody's
     commit = run(Publisher(own, TEST).publish(some(TEST, [1])))
     assert held_among(own) == some(TEST, [1])
-    assert "nothing is deleted" in commit.clean_up.left
+    assert "nothing is deleted" in commit.cleanup.incomplete_reason
     assert all(values <= zone.texts[name] for name, values in before.texts.items())
 
 
 def held_among(one: FakeBackend) -> tuple[Entry, ...]:
-    snapshot = run(read_state(one, (TEST,))).snapshot_of(TEST)
+    snapshot = run(read_state(one, (TEST,))).get_snapshot(TEST)
     return snapshot.entries if snapshot is not None else ()
 
 
@@ -459,7 +463,7 @@ def test_texts_of_strangers_beside_a_page_hide_nothing_and_stay() -> None:
     (page,) = commit.snapshot.pages
     zone.put(golden.page_at("prod", page.value), b"a stranger's", b"zzz")
     assert held(zone) == OLD
-    assert run(Publisher(FakeBackend(zone), PROD).publish([])).clean_up.pages == 1
+    assert run(Publisher(FakeBackend(zone), PROD).publish([])).cleanup.pages == 1
     assert zone.texts[Fqdn(golden.page_at("prod", page.value))] == {b"a stranger's", b"zzz"}
 
 
@@ -477,12 +481,12 @@ def test_a_listing_with_as_many_manifests_is_another_one() -> None:
     zone = FakeZone()
     zone.put(golden.SHARED_STATE, golden.manifest("one", 1, b"", [], 0))
 
-    def fate(number: int) -> Fate:
+    def fate(number: int) -> CallOutcome:
         if number == 0:
             zone.texts[Fqdn(golden.SHARED_STATE)] = {golden.manifest("two", 1, b"", [], 0)}
-        return Fate.DONE
+        return CallOutcome.DONE
 
-    assert set(run(read_state(FakeBackend(zone, fate=fate))).owners) == {"two"}
+    assert set(run(read_state(FakeBackend(zone, outcome=fate))).owners) == {"two"}
 
 
 def test_claims_that_do_not_fit_are_refused_before_anything_is_written() -> None:
@@ -497,12 +501,12 @@ def test_a_listing_that_never_holds_still_is_no_state() -> None:
     one = FakeBackend(zone)
     number = 0
 
-    def fate(_: int) -> Fate:
+    def fate(_: int) -> CallOutcome:
         nonlocal number
         number += 1
         zone.put(shared_state_name(ZONE), golden.manifest(f"owner-{number}", 1, b"", [], 0))
-        return Fate.DONE
+        return CallOutcome.DONE
 
-    one.fate = fate
+    one.outcome = fate
     with pytest.raises(BackendError, match="came or went"):
         run(read_state(one))

@@ -6,16 +6,16 @@ import contextlib
 
 import pytest
 
-from ownership.entry import Entry, claim
-from ownership.error import AmbiguousError, BackendError, FormatError, OwnershipError, UnknownOwnerError
-from ownership.legacy import read_markers
+from ownership.entry import Entry, build_entry
+from ownership.errors import AmbiguousError, BackendError, FormatError, OwnershipError, UnknownOwnerError
+from ownership.legacy import parse_markers
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
-from ownership.release import plan_release, rehearse_release, release
+from ownership.release import plan_release, preview_release, release
 from ownership.state import read_state
 from tests.ownership import golden
-from tests.ownership.fake_zone import ZONE, FakeBackend, FakeZone, Fate, run, run_until
+from tests.ownership.fake_zone import ZONE, CallOutcome, FakeBackend, FakeZone, run, run_until
 from tests.ownership.golden import marker
 from tests.ownership.test_legacy import all_markers, told
 from zonemodel.name import Fqdn
@@ -26,7 +26,7 @@ KINDS = [True, False]
 
 
 def a(owner: OwnerID, host: str, address: str = "192.0.2.1") -> Entry:
-    return claim(owner, Fqdn(f"{host}.{ZONE}"), Member(MemberType.A, address), {"note": "kept"})
+    return build_entry(owner, Fqdn(f"{host}.{ZONE}"), Member(MemberType.A, address), {"note": "kept"})
 
 
 def a_zone(enumerates: bool = True) -> FakeZone:
@@ -56,8 +56,8 @@ def test_an_owner_that_ends_claims_nothing_and_others_claim_what_they_did(enumer
     zone = a_zone(enumerates)
     before = held(zone, NEW)
     done = run(release(FakeBackend(zone, enumerates), OLD, all_markers(zone)))
-    assert (done.deleted, done.left) == (1, "")
-    assert ([entry.fqdn for entry in done.release.entries], len(done.release.unclear)) == (
+    assert (done.deleted, done.incomplete_reason) == (1, "")
+    assert ([entry.fqdn for entry in done.plan.entries], len(done.plan.ambiguous)) == (
         [f"api.{ZONE}", f"www.{ZONE}"],
         1,
     )
@@ -67,7 +67,7 @@ def test_an_owner_that_ends_claims_nothing_and_others_claim_what_they_did(enumer
     state = run(read_state(FakeBackend(zone, enumerates), (OLD,)))
     assert state.owners[OLD].chain.selected.manifest.revision == 2, "its history goes on, empty"
     assert len([name for name in zone.names() if name.startswith("_dw-p.")]) == 2, "its page is gone"
-    assert run(release(FakeBackend(zone, enumerates), OLD, all_markers(zone))).release.claims == ()
+    assert run(release(FakeBackend(zone, enumerates), OLD, all_markers(zone))).plan.all_entries == ()
 
 
 @pytest.mark.parametrize(("enumerates", "step"), [(True, 2), (False, 3)])
@@ -92,14 +92,14 @@ def test_claims_that_change_hands_are_never_nobodys(enumerates: bool, step: int)
     assert {entry.marker.metadata for entry in snapshot.entries} == {(("note", "kept"),)}
 
 
-@pytest.mark.parametrize("fate", [Fate.LOST, Fate.UNSENT])
-def test_claims_that_change_hands_without_answers_are_never_nobodys(fate: Fate) -> None:
+@pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT])
+def test_claims_that_change_hands_without_answers_are_never_nobodys(fate: CallOutcome) -> None:
     number = 0
     while True:
         zone = a_zone()
         markers = all_markers(zone)
         zone.calls = 0
-        backend = FakeBackend(zone, fate=lambda call, at=number: fate if call == at else Fate.DONE)  # type: ignore[misc]
+        backend = FakeBackend(zone, outcome=lambda call, at=number: fate if call == at else CallOutcome.DONE)  # type: ignore[misc]
         with contextlib.suppress(BackendError):
             run(release(backend, OLD, markers, NEW))
         calls = zone.calls
@@ -125,7 +125,7 @@ def test_an_heir_that_loses_the_claims_again_inherits_nothing() -> None:
             except OwnershipError:
                 assert held(zone, OLD) == had
             else:
-                if "lost claims" in done.left:
+                if "lost claims" in done.incomplete_reason:
                     kept += 1
                     assert held(zone, OLD) == had
         work.close()
@@ -151,7 +151,7 @@ def test_a_name_of_nobody_is_no_success() -> None:
     with pytest.raises(FormatError, match="'old' twice"):
         run(release(FakeBackend(zone), OLD, all_markers(zone), OLD))
     with pytest.raises(UnknownOwnerError, match="but of none"):
-        plan_release(run(read_state(FakeBackend())), read_markers(()), OLD)
+        plan_release(run(read_state(FakeBackend())), parse_markers(()), OLD)
     assert zone.texts == before.texts
 
 
@@ -159,7 +159,7 @@ def test_a_rehearsal_looks_at_the_heir_too() -> None:
     zone = a_zone(enumerates=False)
     zone.put(owner_state_name(ZONE, NEW), b"no manifest")
     backend = FakeBackend(zone, enumerates=False)
-    assert len(run(rehearse_release(backend, OLD, all_markers(zone))).claims) == 3
-    for work in (rehearse_release, release):
+    assert len(run(preview_release(backend, OLD, all_markers(zone))).all_entries) == 3
+    for work in (preview_release, release):
         with pytest.raises(AmbiguousError, match="InvalidManifest"):
             run(work(backend, OLD, all_markers(zone), NEW))

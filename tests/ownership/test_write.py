@@ -6,8 +6,8 @@ from collections.abc import Collection
 
 import pytest
 
-from ownership.error import OutcomeUnknownError, RefusedError, UnavailableError
-from ownership.write import put, remove
+from ownership.backends.protocol import add_and_verify, delete_and_verify
+from ownership.errors import OutcomeUnknownError, RejectedError, UnavailableError
 from tests.ownership.test_zone_file import TEXT
 from zonemodel.name import Fqdn
 
@@ -36,12 +36,12 @@ class DeafZone:
 
 
 @pytest.mark.parametrize(
-    "trouble", [UnavailableError("no answer"), RefusedError("not for you")], ids=["silence", "refusal"]
+    "trouble", [UnavailableError("no answer"), RejectedError("not for you")], ids=["silence", "refusal"]
 )
 async def test_a_failed_read_back_is_no_failed_write(trouble: Exception) -> None:
     zone = DeafZone(trouble)
     with pytest.raises(OutcomeUnknownError, match="not read back"):
-        await put(zone, NAME, b"value", ())  # type: ignore[arg-type] # all of a backend that a write needs
+        await add_and_verify(zone, NAME, b"value", ())  # type: ignore[arg-type] # all of a backend that a write needs
     with pytest.raises(OutcomeUnknownError, match="not read back"):
-        await remove(zone, NAME, b"value")  # type: ignore[arg-type] # all of a backend that a write needs
+        await delete_and_verify(zone, NAME, b"value")  # type: ignore[arg-type] # all of a backend that a write needs
     assert zone.written == [b"value", b"value"]

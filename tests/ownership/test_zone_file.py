@@ -11,16 +11,16 @@ from typing import Any, TypeVar
 import pytest
 
 from ownership.backends.zone_file import open_zone_file
-from ownership.entry import Entry, claim, sorted_entries
-from ownership.error import ConflictError, RefusedError, UnavailableError
-from ownership.legacy import migrate, read_markers, restore
+from ownership.entry import Entry, build_entry, sorted_entries
+from ownership.errors import ConflictError, RejectedError, UnavailableError
+from ownership.legacy import migrate, parse_markers, restore
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
 from tests.ownership import golden
 from zonemodel.name import Fqdn
-from zonemodel.zonefile import read_zone_file
+from zonemodel.zonefile.codec import read_zone_file
 
 T = TypeVar("T")
 PROD = OwnerID("prod")
@@ -49,7 +49,7 @@ def path(tmp_path: Path) -> Path:
 
 def some(owner: OwnerID, count: int) -> tuple[Entry, ...]:
     member = Member(MemberType.A, "192.0.2.1")
-    return sorted_entries(claim(owner, Fqdn(f"host-{number}.example.com"), member) for number in range(count))
+    return sorted_entries(build_entry(owner, Fqdn(f"host-{number}.example.com"), member) for number in range(count))
 
 
 def test_snapshots_are_kept_in_the_file(path: Path) -> None:
@@ -89,8 +89,8 @@ async def test_owners_write_at_once(path: Path) -> None:
 
 def test_markers_are_migrated_and_restored(path: Path) -> None:
     backend = open_zone_file(path)
-    done = run(migrate(backend, PROD, read_markers(run(backend.list_markers()))))
-    assert (done.deleted, len(done.migration.unclear)) == (1, 1)
+    done = run(migrate(backend, PROD, parse_markers(run(backend.list_markers()))))
+    assert (done.deleted, len(done.migration.ambiguous)) == (1, 1)
     assert "_dnsweaver.www" not in path.read_text()
     run(restore(backend, PROD))
     assert [each.value for each in run(backend.list_markers()) if each.name.startswith("_dnsweaver.www")] == [
@@ -112,7 +112,7 @@ def test_a_signed_zone_is_read_and_not_written(path: Path) -> None:
     path.write_text(TEXT + signature)
     backend = open_zone_file(path)
     assert len(run(backend.list_markers())) == 2
-    with pytest.raises(RefusedError, match="signed"):
+    with pytest.raises(RejectedError, match="signed"):
         run(Publisher(backend, PROD).publish(some(PROD, 1)))
     assert path.read_text() == TEXT + signature
 

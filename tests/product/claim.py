@@ -57,7 +57,7 @@ class Claim:
         return f"{domain}." if self.owner == "@" else f"{self.owner}.{domain}."
 
     def records(self, domain: str, owner: str | None = None) -> set[Record]:
-        """The records as `tests.server.question.records` names them, at `owner` when a wildcard answers for it."""
+        """The records as `tests.server.client.records` names them, at `owner` when a wildcard answers for it."""
         name = owner or self.fqdn(domain)
         return {(name, self.ttl, self.type, _rdata(self.type, value).to_digestable().hex()) for value in self.values}
 

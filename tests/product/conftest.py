@@ -13,17 +13,17 @@ import pytest
 from controllers.api.group import NAMESPACES
 from kube.client import Client
 from kube.config import connect
+from tests.product.harness import Harness
 from tests.product.product import Product
-from tests.product.run import running
-from tests.product.stage import Stage
+from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
 
 
 @pytest.fixture(scope="session")
 def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
-    with running(tmp_path_factory.mktemp("product")) as product:
+    with run_product(tmp_path_factory.mktemp("product")) as product:
         yield product
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 @pytest.fixture
@@ -31,9 +31,9 @@ def fragile(tmp_path: Path) -> Iterator[Product]:
     """A product of the test's own, which it may kill."""
     folder = tmp_path / "product"
     folder.mkdir()
-    with running(folder) as product:
+    with run_product(folder) as product:
         yield product
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 @pytest.fixture
@@ -52,18 +52,18 @@ def cluster(product: Product, tmp_path_factory: pytest.TempPathFactory) -> Comma
 
 
 @pytest.fixture
-def kubectl(cluster: Command, stage: Stage) -> Command:
+def kubectl(cluster: Command, stage: Harness) -> Command:
     """kubectl in the test's namespace."""
-    return cluster.within(stage.namespace)
+    return cluster.with_namespace(stage.namespace)
 
 
 @pytest.fixture
-async def stage(product: Product, client: Client) -> Stage:
+async def stage(product: Product, client: Client) -> Harness:
     """A fresh namespace."""
-    return await fresh_stage(product, client)
+    return await new_harness(product, client)
 
 
-async def fresh_stage(product: Product, client: Client) -> Stage:
+async def new_harness(product: Product, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
     await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    return Stage(client, product.dns, name, f"{name}.test")
+    return Harness(client, product.dns, name, f"{name}.test")

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO
 
-from tests.server.question import Target
+from tests.server.client import DnsClient
 
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
@@ -29,7 +29,7 @@ class Product:
         self.data_dir = folder / "data"
         self.log = folder / "up.log"
         self.api_port = free_port()
-        self.dns = Target("127.0.0.1", free_port())
+        self.dns = DnsClient("127.0.0.1", free_port())
         self._options = tuple(options)
         self._process: subprocess.Popen[str] | None = None
 
@@ -46,7 +46,7 @@ class Product:
         assert self._process is not None
         return self._process.pid
 
-    def launch(self) -> Lines:
+    def launch(self) -> LineReader:
         """Start the process and return its output; it is not ready yet."""
         command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(self.data_dir)]
         command += ["--api", f"127.0.0.1:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}"]
@@ -55,7 +55,7 @@ class Product:
                 [*command, *self._options], cwd=ROOT, stdout=subprocess.PIPE, stderr=log, text=True
             )
         assert self._process.stdout is not None
-        return Lines(self._process.stdout)
+        return LineReader(self._process.stdout)
 
     def start(self) -> None:
         """Start the process and wait until it says that everything runs."""
@@ -69,7 +69,7 @@ class Product:
         """End the process in order, if it runs."""
         self._end("terminate")
 
-    def complaints(self) -> str:
+    def logged_errors(self) -> str:
         """Return what the process logged about faults of its own."""
         return "\n".join(line for line in self.log.read_text().splitlines() if "Traceback" in line or "[error" in line)
 
@@ -86,7 +86,7 @@ class Product:
             raise
 
 
-class Lines:
+class LineReader:
     """Reads a pipe to its end, so that the writer never has to wait."""
 
     def __init__(self, pipe: IO[str]) -> None:

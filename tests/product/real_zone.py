@@ -20,7 +20,7 @@ import dns.rrset
 import dns.zone
 from dns.rdatatype import CNAME, DNAME, DS, NS, TXT
 
-from tests.server.question import Record, Target, records
+from tests.server.client import DnsClient, Record, records
 
 PROBE = "probe-that-does-not-exist"
 
@@ -53,60 +53,60 @@ class RealZone:
                 found = each
         return found
 
-    def redirection(self, name: dns.name.Name) -> dns.rrset.RRset | None:
+    def find_dname(self, name: dns.name.Name) -> dns.rrset.RRset | None:
         """The DNAME that a name stands below."""
         above = [*_ancestors(name, self.origin), self.origin] if name != self.origin else []
         return next((found for each in above if (found := self.find(each, DNAME))), None)
 
 
 @dataclass(frozen=True, slots=True)
-class Examiner:
+class AnswerChecker:
     """Asks a server and holds its replies against a zone file; with `joined` a text may be cut into strings elsewhere."""
 
     zone: RealZone
-    server: Target
+    server: DnsClient
     joined: bool = False
 
-    def examine(self, rrset: dns.rrset.RRset) -> None:
+    def check(self, rrset: dns.rrset.RRset) -> None:
         """Hold the reply to a record set's name and type against the file."""
-        reply = self.ask(rrset.name, rrset.rdtype)
+        reply = self.query(rrset.name, rrset.rdtype)
         assert reply.rcode() in (dns.rcode.NOERROR, dns.rcode.YXDOMAIN), reply
         if cut := self.zone.cut(rrset.name, rrset.rdtype):
-            self._examine_referral(reply, cut)
-        elif dname := self.zone.redirection(rrset.name):
+            self._check_referral(reply, cut)
+        elif dname := self.zone.find_dname(rrset.name):
             assert self.content([reply.answer[0]]) == self.content([dname])
         else:
             assert reply.flags & dns.flags.AA, reply
             assert self.content([reply.answer[0]]) == self.content([rrset])
 
-    def examine_alias(self, rrset: dns.rrset.RRset) -> None:
+    def check_cname(self, rrset: dns.rrset.RRset) -> None:
         """Hold the reply to another type at a CNAME against the file: the alias comes first."""
-        if rrset.rdtype != CNAME or self.zone.cut(rrset.name, CNAME) or self.zone.redirection(rrset.name):
+        if rrset.rdtype != CNAME or self.zone.cut(rrset.name, CNAME) or self.zone.find_dname(rrset.name):
             return
-        reply = self.ask(rrset.name, dns.rdatatype.A)
+        reply = self.query(rrset.name, dns.rdatatype.A)
         assert self.content([reply.answer[0]]) == self.content([rrset])
 
-    def examine_wildcard(self, rrset: dns.rrset.RRset) -> None:
+    def check_wildcard(self, rrset: dns.rrset.RRset) -> None:
         """Hold the reply to a name that only a wildcard has against the file (RFC 4592)."""
         if rrset.name.labels[0] != b"*" or self.zone.cut(rrset.name, rrset.rdtype):
             return
         probe = dns.name.Name((PROBE.encode(), *rrset.name.labels[1:]))
-        reply = self.ask(probe, rrset.rdtype)
+        reply = self.query(probe, rrset.rdtype)
         expected = dns.rrset.from_rdata_list(probe, rrset.ttl, list(rrset))
         assert self.content([reply.answer[0]]) == self.content([expected])
 
-    def examine_non_terminal(self, name: dns.name.Name) -> None:
+    def check_non_terminal(self, name: dns.name.Name) -> None:
         """Hold the reply to a name without records, but with names below it, against the file."""
-        if self.zone.cut(name, TXT) or self.zone.redirection(name) or name == self.zone.origin:
+        if self.zone.cut(name, TXT) or self.zone.find_dname(name) or name == self.zone.origin:
             return
-        reply = self.ask(name, TXT)
+        reply = self.query(name, TXT)
         assert (reply.rcode(), reply.answer) == (dns.rcode.NOERROR, []), reply
         assert reply.flags & dns.flags.AA
 
-    def ask(self, name: dns.name.Name, rdtype: dns.rdatatype.RdataType) -> dns.message.Message:
+    def query(self, name: dns.name.Name, rdtype: dns.rdatatype.RdataType) -> dns.message.Message:
         kind = dns.rdatatype.to_text(rdtype)
-        reply = self.server.ask(name.to_text(), kind)
-        return self.server.ask(name.to_text(), kind, tcp=True) if reply.flags & dns.flags.TC else reply
+        reply = self.server.query(name.to_text(), kind)
+        return self.server.query(name.to_text(), kind, tcp=True) if reply.flags & dns.flags.TC else reply
 
     def content(self, section: list[dns.rrset.RRset]) -> set[Record]:
         if not self.joined:
@@ -119,7 +119,7 @@ class Examiner:
             for text in [b"".join(getattr(rdata, "strings", ())).hex()]
         }
 
-    def _examine_referral(self, reply: dns.message.Message, cut: dns.name.Name) -> None:
+    def _check_referral(self, reply: dns.message.Message, cut: dns.name.Name) -> None:
         servers = self.zone.find(cut, NS)
         assert servers is not None
         assert not reply.flags & dns.flags.AA, reply

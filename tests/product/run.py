@@ -7,10 +7,10 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from kube.access import Access
 from kube.client import Client
+from kube.transport import ClientConfig
 from standalone.up.install import install
-from tests.cluster.control_plane import programs
+from tests.cluster.control_plane import binary_dir
 from tests.cluster.product import ClusterProduct
 from tests.product.product import Product
 from tests.standalone.insecure import InsecureApiServer
@@ -19,13 +19,13 @@ Before = Callable[[Client], Awaitable[None]]
 
 
 @contextmanager
-def running(folder: Path, *options: str, before: Before | None = None) -> Iterator[Product]:
+def run_product(folder: Path, *options: str, before: Before | None = None) -> Iterator[Product]:
     """Run the product on a data directory below `folder`.
 
     `before` writes to an API on which everything is installed but admission, before anything of the product has run.
     """
     product: Product
-    if (real := programs()) is not None:
+    if (real := binary_dir()) is not None:
         product = ClusterProduct(folder, real, options=options, before=before)
     else:
         product = Product(folder, options=options)
@@ -39,6 +39,6 @@ def running(folder: Path, *options: str, before: Before | None = None) -> Iterat
 
 
 async def _write(data_dir: Path, before: Before) -> None:
-    async with InsecureApiServer(data_dir) as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(data_dir) as api, Client(ClientConfig(api.url)) as client:
         await install(client)
         await before(client)

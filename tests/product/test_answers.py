@@ -9,8 +9,8 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import Invalid
 from tests.product.claim import NAME_SERVERS, ZONE, ZONE_CLASS, claim, records_of, zone, zone_class
-from tests.product.stage import Stage, condition, is_programmed
-from tests.server.question import records
+from tests.product.harness import Harness, condition, is_programmed
+from tests.server.client import records
 
 TEXT = 'v=spf1 include:_spf.example.net -all; "quoted" \\ backslash'
 
@@ -27,7 +27,7 @@ ONE_OF_EACH = [
 ]
 
 
-async def test_what_is_programmed_is_answered_at_once(stage: Stage) -> None:
+async def test_what_is_programmed_is_answered_at_once(stage: Harness) -> None:
     await stage.set_up()
     for each in ONE_OF_EACH:
         await stage.apply(each.manifest())
@@ -43,27 +43,27 @@ async def test_what_is_programmed_is_answered_at_once(stage: Stage) -> None:
     stage.assert_answered(ONE_OF_EACH)
 
 
-async def test_the_zone_speaks_of_its_name_servers(stage: Stage) -> None:
+async def test_the_zone_speaks_of_its_name_servers(stage: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(zone(stage.domain))
     obj = await stage.until_programmed(ZONES, ZONE)
     assert obj["status"]["nameServers"] == list(NAME_SERVERS)
     answered = {data for _, _, _, data in stage.answer("@", "NS")}
     assert answered == {data for _, _, _, data in claim("@", "NS", *NAME_SERVERS).records(stage.domain)}
-    soa = stage.ask("@", "SOA").answer[0][0]
+    soa = stage.query("@", "SOA").answer[0][0]
     assert (soa.mname.to_text(), soa.minimum) == (f"{NAME_SERVERS[0]}.", 30)
 
 
-async def test_a_zone_without_records_says_that_names_do_not_exist(stage: Stage) -> None:
+async def test_a_zone_without_records_says_that_names_do_not_exist(stage: Harness) -> None:
     await stage.set_up()
-    reply = stage.ask("nothing", "A")
+    reply = stage.query("nothing", "A")
     assert reply.rcode() == dns.rcode.NXDOMAIN
     assert reply.flags & dns.flags.AA
     (soa,) = reply.authority
     assert (soa.name.to_text(), soa.ttl) == (f"{stage.domain}.", 30)
 
 
-async def test_a_wildcard_answers_for_names_that_do_not_exist(stage: Stage) -> None:
+async def test_a_wildcard_answers_for_names_that_do_not_exist(stage: Harness) -> None:
     wild, below = claim("*.app", "A", "192.0.2.30"), claim("taken.app", "TXT", "here")
     await stage.set_up(wild, below)
     for name in ("blue.app", "a.b.app", "*.app"):
@@ -73,25 +73,25 @@ async def test_a_wildcard_answers_for_names_that_do_not_exist(stage: Stage) -> N
     assert stage.rcode("below.taken.app", "A") == "NXDOMAIN"
 
 
-async def test_an_empty_non_terminal_exists_as_long_as_something_is_below_it(stage: Stage) -> None:
+async def test_an_empty_non_terminal_exists_as_long_as_something_is_below_it(stage: Harness) -> None:
     deep = claim("leaf.of.tree", "A", "192.0.2.1")
     await stage.set_up(deep)
     assert stage.answer("of.tree", "A") == set()
     assert stage.answer("tree", "TXT") == set()
     assert stage.rcode("other.tree", "A") == "NXDOMAIN"
     await stage.delete(RECORD_SETS, deep.name)
-    await stage.until_gone(RECORD_SETS, deep.name)
+    await stage.until_deleted(RECORD_SETS, deep.name)
     assert stage.rcode("of.tree", "A") == "NXDOMAIN"
     assert stage.rcode("tree", "A") == "NXDOMAIN"
 
 
-async def test_a_delegation_refers_with_its_glue(stage: Stage) -> None:
+async def test_a_delegation_refers_with_its_glue(stage: Harness) -> None:
     inside, outside = f"ns1.lab.{stage.domain}", "ns.example.org"
     cut = claim("lab", "NS", inside, outside, ttl=3600)
     glue = claim("ns1.lab", "A", "192.0.2.40"), claim("ns1.lab", "AAAA", "2001:db8::40")
     await stage.set_up(cut, *glue)
     for name in ("lab", "www.lab", "ns1.lab"):
-        reply = stage.ask(name, "A")
+        reply = stage.query(name, "A")
         assert reply.rcode() == dns.rcode.NOERROR
         assert not reply.flags & dns.flags.AA
         assert reply.answer == []
@@ -99,7 +99,7 @@ async def test_a_delegation_refers_with_its_glue(stage: Stage) -> None:
         assert records(reply.additional) == records_of(glue, stage.domain)
 
 
-async def test_an_alias_is_followed_inside_its_zone(stage: Stage) -> None:
+async def test_an_alias_is_followed_inside_its_zone(stage: Harness) -> None:
     chain = [
         claim("www", "CNAME", f"front.{stage.domain}"),
         claim("front", "CNAME", f"host.{stage.domain}", ttl=30),
@@ -112,11 +112,11 @@ async def test_an_alias_is_followed_inside_its_zone(stage: Stage) -> None:
     assert stage.answer("www", "CNAME") == chain[0].records(stage.domain)
     assert stage.answer("www", "AAAA") == records_of(chain[:2], stage.domain)
     assert stage.answer("out", "A") == out.records(stage.domain)
-    reply = stage.ask("dangling", "A")
+    reply = stage.query("dangling", "A")
     assert (reply.rcode(), records(reply.answer)) == (dns.rcode.NXDOMAIN, dangling.records(stage.domain))
 
 
-async def test_an_edit_is_programmed_only_when_it_is_answered(stage: Stage) -> None:
+async def test_an_edit_is_programmed_only_when_it_is_answered(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     serial = stage.serial()
     for number in range(2, 12):
@@ -127,7 +127,7 @@ async def test_an_edit_is_programmed_only_when_it_is_answered(stage: Stage) -> N
         serial = stage.serial()
 
 
-async def test_an_edit_that_changes_no_answer_is_programmed_as_well(stage: Stage) -> None:
+async def test_an_edit_that_changes_no_answer_is_programmed_as_well(stage: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     serial = stage.serial()
@@ -150,7 +150,7 @@ async def test_an_edit_that_changes_no_answer_is_programmed_as_well(stage: Stage
     stage.assert_answered([www])
 
 
-async def test_many_edits_in_a_row_end_with_the_last_one(stage: Stage) -> None:
+async def test_many_edits_in_a_row_end_with_the_last_one(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     for number in range(2, 42):
         await stage.apply(claim("www", "A", f"192.0.2.{number}").manifest())
@@ -161,7 +161,7 @@ async def test_many_edits_in_a_row_end_with_the_last_one(stage: Stage) -> None:
 @pytest.mark.parametrize(
     ("kind", "reason"), [("none", "ZoneNotResolved"), ("class", "ZoneClassNotResolved")], ids=lambda each: each
 )
-async def test_what_is_missing_is_told_and_waited_for(stage: Stage, kind: str, reason: str) -> None:
+async def test_what_is_missing_is_told_and_waited_for(stage: Harness, kind: str, reason: str) -> None:
     wanted = claim("www", "A", "192.0.2.1")
     await stage.apply(wanted.manifest())
     if kind == "class":
@@ -176,23 +176,23 @@ async def test_what_is_missing_is_told_and_waited_for(stage: Stage, kind: str, r
     stage.assert_answered([wanted])
 
 
-async def test_a_class_edit_reaches_the_answers(stage: Stage) -> None:
+async def test_a_class_edit_reaches_the_answers(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     before = stage.serial()
     servers = [{"name": "ns9.example.net"}, {"name": f"ns.{stage.domain}", "addresses": ["192.0.2.9", "2001:db8::9"]}]
     await stage.apply(zone_class(nameServers=servers, negativeTTL=7))
-    obj = await stage.until_there(ZONES, ZONE, lambda obj: obj["status"]["nameServers"][0] == "ns9.example.net")
+    obj = await stage.until_exists(ZONES, ZONE, lambda obj: obj["status"]["nameServers"][0] == "ns9.example.net")
     assert obj["status"]["nameServers"] == ["ns9.example.net", f"ns.{stage.domain}"]
-    await stage.until_there(ZONES, ZONE, is_programmed)
-    reply = stage.ask("@", "NS")
+    await stage.until_exists(ZONES, ZONE, is_programmed)
+    reply = stage.query("@", "NS")
     assert {rdata.to_text() for rdata in reply.answer[0]} == {"ns9.example.net.", f"ns.{stage.domain}."}
     assert {data for rrset in reply.additional for data in map(str, rrset)} == {"192.0.2.9", "2001:db8::9"}
-    assert stage.ask("nothing", "A").authority[0].ttl == 7
+    assert stage.query("nothing", "A").authority[0].ttl == 7
     assert stage.serial() > before
-    await stage.until_there(ZONE_CLASSES, ZONE_CLASS, lambda obj: condition(obj, "Accepted") is not None)
+    await stage.until_exists(ZONE_CLASSES, ZONE_CLASS, lambda obj: condition(obj, "Accepted") is not None)
 
 
-async def test_events_tell_how_a_claim_got_on(stage: Stage) -> None:
+async def test_events_tell_how_a_claim_got_on(stage: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     for obj, reason in ((www.name, "Accepted"), (www.name, "Programmed"), (ZONE, "Accepted"), (ZONE, "Programmed")):

@@ -9,16 +9,16 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONES
 from kube.client import Client
 from tests.product.claim import ZONE, Claim, claim, zone, zone_class
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness
 from tests.product.product import Product
-from tests.product.stage import Stage
 
 OWNER = claim("www", "A", "192.0.2.1")
 RIVALS = [claim("www", "A", "192.0.2.2"), claim("www", "CNAME", "elsewhere.example.net")]
 
 
 @pytest.mark.parametrize("rival", RIVALS, ids=lambda each: each.type)
-async def test_a_rival_waits_for_the_owner_and_takes_over(stage: Stage, rival: Claim) -> None:
+async def test_a_rival_waits_for_the_owner_and_takes_over(stage: Harness, rival: Claim) -> None:
     await stage.set_up(OWNER)
     await stage.apply(rival.manifest(name="rival"))
     found = await stage.until_condition(RECORD_SETS, "rival", "Accepted", "False", "RecordSetConflict")
@@ -35,7 +35,7 @@ async def test_a_rival_waits_for_the_owner_and_takes_over(stage: Stage, rival: C
     assert await stage.find(RECORD_SETS, OWNER.name) is None
 
 
-async def test_nothing_stands_beside_an_alias(stage: Stage) -> None:
+async def test_nothing_stands_beside_an_alias(stage: Harness) -> None:
     alias, beside = claim("www", "CNAME", "elsewhere.example.net"), claim("www", "TXT", "text")
     await stage.set_up(alias)
     await stage.apply(beside.manifest())
@@ -44,16 +44,16 @@ async def test_nothing_stands_beside_an_alias(stage: Stage) -> None:
     assert stage.answer("www", "TXT") == alias.records(stage.domain)
 
 
-async def test_a_rival_that_gives_up_leaves_the_owner_alone(stage: Stage) -> None:
+async def test_a_rival_that_gives_up_leaves_the_owner_alone(stage: Harness) -> None:
     await stage.set_up(OWNER)
     await stage.apply(RIVALS[0].manifest(name="rival"))
     await stage.until_condition(RECORD_SETS, "rival", "Accepted", "False", "RecordSetConflict")
     await stage.delete(RECORD_SETS, "rival")
-    await stage.until_gone(RECORD_SETS, "rival")
+    await stage.until_deleted(RECORD_SETS, "rival")
     stage.assert_answered([OWNER])
 
 
-async def test_of_rivals_that_come_before_their_zone_one_is_served(stage: Stage) -> None:
+async def test_of_rivals_that_come_before_their_zone_one_is_served(stage: Harness) -> None:
     """Timestamps are whole seconds, so that the name decides between claims of one moment."""
     names = [f"rival-{number}" for number in range(4)]
     for number, name in enumerate(names):
@@ -67,8 +67,8 @@ async def test_of_rivals_that_come_before_their_zone_one_is_served(stage: Stage)
         assert f"{stage.namespace}/{names[0]}" in found["message"]
 
 
-async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, client: Client, stage: Stage) -> None:
-    loser = replace(await fresh_stage(product, client), domain=stage.domain)
+async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, client: Client, stage: Harness) -> None:
+    loser = replace(await new_harness(product, client), domain=stage.domain)
     theirs = claim("www", "A", "192.0.2.2")
     await stage.set_up(OWNER)
     for manifest in (zone_class(), zone(loser.domain), theirs.manifest()):
@@ -86,14 +86,14 @@ async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, 
     await loser.until_programmed(RECORD_SETS, theirs.name)
     loser.assert_answered([theirs])
     assert loser.serial() >= serial
-    await stage.until_gone(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
 
 
-async def test_two_zones_of_one_namespace_do_not_share_a_domain(stage: Stage) -> None:
+async def test_two_zones_of_one_namespace_do_not_share_a_domain(stage: Harness) -> None:
     await stage.set_up(OWNER)
     await stage.apply(zone(stage.domain, name="second"))
     found = await stage.until_condition(ZONES, "second", "Programmed", "False", "ProviderConflict")
     assert f"{stage.namespace}/{ZONE}" in found["message"]
     await stage.delete(ZONES, "second")
-    await stage.until_gone(ZONES, "second")
+    await stage.until_deleted(ZONES, "second")
     stage.assert_answered([OWNER])

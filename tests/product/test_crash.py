@@ -14,18 +14,18 @@ import pytest
 from controllers.api.group import HOSTED_ZONES
 from kube.config import connect
 from tests.effort import effort
-from tests.product.aftermath import (
+from tests.product.claim import ZONE
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness
+from tests.product.invariants import (
     assert_all_answered,
     assert_answers_are_recent,
     assert_nothing_is_lost,
     first_serial,
-    until_settled,
+    until_converged,
 )
-from tests.product.claim import ZONE
-from tests.product.conftest import fresh_stage
 from tests.product.product import READY, START_S, Product
-from tests.product.stage import Stage
-from tests.product.writer import Writer, make_slots
+from tests.product.writer import Writer, make_tracked_records
 
 KILLS = effort(5, full=50)
 WRITERS = 4
@@ -41,10 +41,10 @@ REPLY_S = 1.0
 @pytest.mark.timeout(1800)
 async def test_repeated_kills_under_writes(fragile: Product) -> None:
     chance = random.Random(20261130)
-    slots = make_slots(WRITERS * SLOTS_EACH)
+    slots = make_tracked_records(WRITERS * SLOTS_EACH)
     writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]
     async with connect(fragile.kubeconfig) as client:
-        stage = await fresh_stage(fragile, client)
+        stage = await new_harness(fragile, client)
         await stage.set_up()
     serial = stage.serial()
     for kill in range(1, KILLS + 1):
@@ -60,7 +60,7 @@ async def test_repeated_kills_under_writes(fragile: Product) -> None:
         async with connect(fragile.kubeconfig) as client:
             live = replace(stage, client=client)
             await assert_nothing_is_lost(live, slots)
-            await until_settled(live, slots)
+            await until_converged(live, slots)
             assert_all_answered(live, slots)
             manifest = await live.find(HOSTED_ZONES, ZONE)
             assert manifest is not None
@@ -69,7 +69,7 @@ async def test_repeated_kills_under_writes(fragile: Product) -> None:
     assert min(each.acknowledged for each in writers) > KILLS
 
 
-async def _write_until_killed(product: Product, stage: Stage, writers: list[Writer], after_s: float) -> int:
+async def _write_until_killed(product: Product, stage: Harness, writers: list[Writer], after_s: float) -> int:
     """Let all write, kill the product, and return the newest serial that it answered with."""
     async with connect(product.kubeconfig) as client, asyncio.TaskGroup() as tasks:
         watcher = tasks.create_task(_newest_serial(stage))
@@ -80,7 +80,7 @@ async def _write_until_killed(product: Product, stage: Stage, writers: list[Writ
     return watcher.result()
 
 
-async def _newest_serial(stage: Stage) -> int:
+async def _newest_serial(stage: Harness) -> int:
     """Ask for the serial until nobody answers; it never goes backwards."""
     serial = 0
     query = dns.message.make_query(stage.domain, "SOA", flags=0)

@@ -7,7 +7,7 @@ import pytest
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from kube.errors import Forbidden
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
-from tests.product.stage import Stage
+from tests.product.harness import Harness
 
 WWW = claim("www", "A", "192.0.2.1")
 TEXT = claim("www", "TXT", "text")
@@ -17,47 +17,47 @@ HUGE = [
 LARGE = [claim(f"host-{number}", "TXT", "x" * 4000) for number in range(40)]
 
 
-async def test_a_record_set_leaves_the_answers_before_it_is_gone(stage: Stage) -> None:
+async def test_a_record_set_leaves_the_answers_before_it_is_gone(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     serial = stage.serial()
     await stage.delete(RECORD_SETS, WWW.name)
-    await stage.until_gone(RECORD_SETS, WWW.name)
+    await stage.until_deleted(RECORD_SETS, WWW.name)
     assert stage.answer("www", "A") == set()
     assert stage.serial() > serial
     await stage.delete(RECORD_SETS, TEXT.name)
-    await stage.until_gone(RECORD_SETS, TEXT.name)
+    await stage.until_deleted(RECORD_SETS, TEXT.name)
     assert stage.rcode("www", "A") == "NXDOMAIN"
     (unit,) = (await stage.client.list(ZONE_UNITS, namespace=stage.namespace)).items
     assert unit["spec"].get("recordSets", []) == []
 
 
-async def test_a_record_set_that_was_never_composed_goes_at_once(stage: Stage) -> None:
+async def test_a_record_set_that_was_never_composed_goes_at_once(stage: Harness) -> None:
     await stage.apply(WWW.manifest())
     await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
     await stage.delete(RECORD_SETS, WWW.name)
-    await stage.until_gone(RECORD_SETS, WWW.name)
+    await stage.until_deleted(RECORD_SETS, WWW.name)
 
 
-async def test_a_record_set_may_come_back_under_its_name(stage: Stage) -> None:
+async def test_a_record_set_may_come_back_under_its_name(stage: Harness) -> None:
     await stage.set_up(WWW)
     for number in range(2, 6):
         await stage.delete(RECORD_SETS, WWW.name)
-        await stage.until_gone(RECORD_SETS, WWW.name)
+        await stage.until_deleted(RECORD_SETS, WWW.name)
         assert stage.rcode("www", "A") == "NXDOMAIN"
         again = claim("www", "A", f"192.0.2.{number}")
         await stage.publish(again)
         stage.assert_answered([again])
 
 
-async def test_a_zone_without_records_goes(stage: Stage) -> None:
+async def test_a_zone_without_records_goes(stage: Harness) -> None:
     await stage.set_up()
     await stage.delete(ZONES, ZONE)
-    await stage.until_gone(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
     assert stage.rcode("@", "SOA") == "REFUSED"
-    assert await stage.remains() == {"ZoneClass": [ZONE_CLASS]}
+    assert await stage.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
 
 
-async def test_a_zone_with_records_waits_for_them_and_says_so(stage: Stage) -> None:
+async def test_a_zone_with_records_waits_for_them_and_says_so(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     await stage.delete(ZONES, ZONE)
     found = await stage.until_condition(ZONES, ZONE, "Programmed", "False", "ProviderChangePending")
@@ -70,21 +70,21 @@ async def test_a_zone_with_records_waits_for_them_and_says_so(stage: Stage) -> N
     await stage.until_condition(RECORD_SETS, late.name, "Accepted", "False", "ZoneNotAccepted")
 
     await stage.delete(RECORD_SETS, WWW.name)
-    await stage.until_gone(RECORD_SETS, WWW.name)
+    await stage.until_deleted(RECORD_SETS, WWW.name)
     assert stage.answer("www", "A") == set()
     found = await stage.until_condition(ZONES, ZONE, "Programmed", "False", "ProviderChangePending")
-    await stage.until_there(ZONES, ZONE, lambda obj: WWW.name not in str(obj["status"]["conditions"]))
+    await stage.until_exists(ZONES, ZONE, lambda obj: WWW.name not in str(obj["status"]["conditions"]))
 
     await stage.delete(RECORD_SETS, TEXT.name)
-    await stage.until_gone(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
     assert stage.rcode("www", "TXT") == "REFUSED"
     await stage.until_condition(RECORD_SETS, late.name, "Accepted", "Unknown", "ZoneNotResolved")
-    assert await stage.remains() == {"ZoneClass": [ZONE_CLASS], "RecordSet": [late.name]}
+    assert await stage.remaining_objects() == {"ZoneClass": [ZONE_CLASS], "RecordSet": [late.name]}
     await stage.delete(RECORD_SETS, late.name)
-    await stage.until_gone(RECORD_SETS, late.name)
+    await stage.until_deleted(RECORD_SETS, late.name)
 
 
-async def test_a_zone_and_its_records_go_together_whatever_is_deleted_first(stage: Stage) -> None:
+async def test_a_zone_and_its_records_go_together_whatever_is_deleted_first(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     await stage.delete(ZONES, ZONE)
     for each in (WWW, TEXT):
@@ -94,21 +94,21 @@ async def test_a_zone_and_its_records_go_together_whatever_is_deleted_first(stag
     assert stage.rcode("www", "A") == "REFUSED"
 
 
-async def test_a_zone_whose_class_is_gone_stays_served_and_can_be_deleted(stage: Stage) -> None:
+async def test_a_zone_whose_class_is_gone_stays_served_and_can_be_deleted(stage: Harness) -> None:
     await stage.set_up(WWW)
     await stage.delete(ZONE_CLASSES, ZONE_CLASS)
-    await stage.until_gone(ZONE_CLASSES, ZONE_CLASS)
+    await stage.until_deleted(ZONE_CLASSES, ZONE_CLASS)
     await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
     stage.assert_answered([WWW])
     await stage.delete(RECORD_SETS, WWW.name)
-    await stage.until_gone(RECORD_SETS, WWW.name)
+    await stage.until_deleted(RECORD_SETS, WWW.name)
     assert stage.rcode("www", "A") == "NXDOMAIN"
     await stage.delete(ZONES, ZONE)
     await stage.until_nothing_remains()
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_zone_whose_class_comes_back_goes_on(stage: Stage) -> None:
+async def test_a_zone_whose_class_comes_back_goes_on(stage: Harness) -> None:
     await stage.set_up(WWW)
     await stage.delete(ZONE_CLASSES, ZONE_CLASS)
     await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
@@ -119,17 +119,17 @@ async def test_a_zone_whose_class_comes_back_goes_on(stage: Stage) -> None:
     stage.assert_answered([edited])
 
 
-async def test_a_namespace_goes_with_everything_in_it(stage: Stage) -> None:
+async def test_a_namespace_goes_with_everything_in_it(stage: Harness) -> None:
     several = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(1, 31)]
     await stage.set_up(*several)
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
-    assert await stage.remains() == {}
+    await stage.until_deleted(NAMESPACES, stage.namespace)
+    assert await stage.remaining_objects() == {}
     assert stage.rcode("@", "SOA") == "REFUSED"
     assert stage.rcode("host-1", "A") == "REFUSED"
 
 
-async def test_a_zone_of_several_pages_leaves_none(stage: Stage) -> None:
+async def test_a_zone_of_several_pages_leaves_none(stage: Harness) -> None:
     await stage.set_up(*LARGE)
     pages = [name for name in await stage.names(HOSTED_ZONES) if name != ZONE]
     assert pages, "the zone is to be too large for one object"
@@ -137,16 +137,16 @@ async def test_a_zone_of_several_pages_leaves_none(stage: Stage) -> None:
     for each in LARGE[1:]:
         await stage.delete(RECORD_SETS, each.name)
     for each in LARGE[1:]:
-        await stage.until_gone(RECORD_SETS, each.name)
+        await stage.until_deleted(RECORD_SETS, each.name)
     assert stage.rcode(LARGE[1].owner, "TXT") == "NXDOMAIN"
     stage.assert_answered(LARGE[:1])
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
-    assert await stage.remains() == {}
+    await stage.until_deleted(NAMESPACES, stage.namespace)
+    assert await stage.remaining_objects() == {}
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Stage) -> None:
+async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Harness) -> None:
     await stage.set_up()
     for _ in range(2):
         await publish_huge(stage)
@@ -158,38 +158,38 @@ async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Stage) -> 
         assert stage.rcode(HUGE[0].owner, "TXT") == "NXDOMAIN"
     await publish_huge(stage)
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
-    assert await stage.remains() == {}
+    await stage.until_deleted(NAMESPACES, stage.namespace)
+    assert await stage.remaining_objects() == {}
 
 
-async def test_a_zone_of_several_parts_goes(stage: Stage) -> None:
+async def test_a_zone_of_several_parts_goes(stage: Harness) -> None:
     await stage.set_up()
     await publish_huge(stage)
     await stage.delete(ZONES, ZONE)
     await delete_all(stage, HUGE)
-    await stage.until_gone(ZONES, ZONE)
-    assert await stage.remains() == {"ZoneClass": [ZONE_CLASS]}
+    await stage.until_deleted(ZONES, ZONE)
+    assert await stage.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
 
 
-async def publish_huge(stage: Stage) -> None:
+async def publish_huge(stage: Harness) -> None:
     for each in HUGE:
         await stage.apply(each.manifest())
     await stage.until_all_programmed(RECORD_SETS, {each.name for each in HUGE})
 
 
-async def delete_all(stage: Stage, claims: list[Claim]) -> None:
+async def delete_all(stage: Harness, claims: list[Claim]) -> None:
     for each in claims:
         await stage.delete(RECORD_SETS, each.name)
     for each in claims:
-        await stage.until_gone(RECORD_SETS, each.name)
+        await stage.until_deleted(RECORD_SETS, each.name)
 
 
-async def test_a_domain_can_be_claimed_again(stage: Stage) -> None:
+async def test_a_domain_can_be_claimed_again(stage: Harness) -> None:
     await stage.set_up(WWW)
     serial = stage.serial()
     await stage.delete(RECORD_SETS, WWW.name)
     await stage.delete(ZONES, ZONE)
-    await stage.until_gone(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
     await stage.apply(zone(stage.domain))
     await stage.until_programmed(ZONES, ZONE)
     assert stage.rcode("www", "A") == "NXDOMAIN"
@@ -198,7 +198,7 @@ async def test_a_domain_can_be_claimed_again(stage: Stage) -> None:
     stage.assert_answered([WWW])
 
 
-async def test_a_ledger_is_not_deleted_under_a_zone_that_lives(stage: Stage) -> None:
+async def test_a_ledger_is_not_deleted_under_a_zone_that_lives(stage: Harness) -> None:
     await stage.set_up(WWW)
     with pytest.raises(Forbidden, match="its Zone"):
         await stage.delete(ZONE_UNITS, ZONE)

@@ -13,12 +13,12 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
-from tests.cluster.control_plane import programs
+from tests.cluster.control_plane import binary_dir
 from tests.product.claim import Claim, claim
+from tests.product.harness import Harness, Object
 from tests.product.product import ROOT, Product
-from tests.product.run import running
-from tests.product.stage import Object, Stage
-from tests.server.question import records
+from tests.product.run import run_product
+from tests.server.client import records
 
 DOMAIN = "example.com"
 
@@ -32,22 +32,22 @@ def folder(tmp_path: Path) -> Path:
 @pytest.fixture
 def exemplary(folder: Path, tmp_path: Path) -> Iterator[Product]:
     """The product as `make run` starts it."""
-    if programs() is not None:
+    if binary_dir() is not None:
         pytest.skip("a folder is given to `dns-api up` only")
-    with running(tmp_path, "-f", str(folder)) as product:
+    with run_product(tmp_path, "-f", str(folder)) as product:
         yield product
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 async def test_every_example_is_served(exemplary: Product, folder: Path) -> None:
     claims = [each for each in documents(folder) if each["kind"] == "RecordSet"]
     async with connect(exemplary.kubeconfig) as client:
-        stage = Stage(client, exemplary.dns, "default", DOMAIN)
+        stage = Harness(client, exemplary.dns, "default", DOMAIN)
         await stage.until_programmed(ZONES, DOMAIN)
         await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims})
         cuts = [each["spec"]["name"] for each in claims if each["spec"]["type"] == "NS"]
         for each in map(claim_of, claims):
-            reply = stage.ask(each.owner, each.type)
+            reply = stage.query(each.owner, each.type)
             below = any(each.owner == cut or each.owner.endswith(f".{cut}") for cut in cuts)
             if not below:
                 assert records(reply.answer) == each.records(DOMAIN)
@@ -59,7 +59,7 @@ async def test_every_example_is_served(exemplary: Product, folder: Path) -> None
 
         edited = claim("api", "A", "192.0.2.99", ttl=60)
         replace_in(folder, "192.0.2.20", "192.0.2.99")
-        await stage.until_there(RECORD_SETS, "api-a.example.com", lambda obj: obj["metadata"]["generation"] == 2)
+        await stage.until_exists(RECORD_SETS, "api-a.example.com", lambda obj: obj["metadata"]["generation"] == 2)
         await stage.until_programmed(RECORD_SETS, "api-a.example.com")
         stage.assert_answered([edited])
 

@@ -11,9 +11,9 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from kube.config import connect
 from tests.product.claim import claim
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness
 from tests.product.product import Product
-from tests.product.stage import Stage
 from tests.product.writer import VALUES
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
@@ -28,7 +28,7 @@ async def test_conditions_are_true_while_many_edit(product: Product) -> None:
     chance = random.Random(7)
     async with AsyncExitStack() as clients:
         stages = [
-            await fresh_stage(product, await clients.enter_async_context(connect(product.kubeconfig)))
+            await new_harness(product, await clients.enter_async_context(connect(product.kubeconfig)))
             for _ in range(ZONES)
         ]
         for stage in stages:
@@ -41,7 +41,7 @@ async def test_conditions_are_true_while_many_edit(product: Product) -> None:
             assert await stage.names(RECORD_SETS) == []
 
 
-async def _live(stage: Stage, owner: str, chance: random.Random) -> None:
+async def _live(stage: Harness, owner: str, chance: random.Random) -> None:
     """Publish, edit and delete one name, and hold its answer against each step at once."""
     rdtype = chance.choice(TYPES)
     for _ in range(EDITS):
@@ -50,11 +50,11 @@ async def _live(stage: Stage, owner: str, chance: random.Random) -> None:
         stage.assert_answered([each])
         if chance.random() < 0.3:
             await _delete(stage, owner, each.name)
-    await stage.delete_if_there(RECORD_SETS, claim(owner, rdtype).name)
-    await stage.until_gone(RECORD_SETS, claim(owner, rdtype).name)
+    await stage.delete_if_exists(RECORD_SETS, claim(owner, rdtype).name)
+    await stage.until_deleted(RECORD_SETS, claim(owner, rdtype).name)
 
 
-async def _delete(stage: Stage, owner: str, name: str) -> None:
+async def _delete(stage: Harness, owner: str, name: str) -> None:
     await stage.delete(RECORD_SETS, name)
-    await stage.until_gone(RECORD_SETS, name)
+    await stage.until_deleted(RECORD_SETS, name)
     assert stage.rcode(owner, "A") == "NXDOMAIN"

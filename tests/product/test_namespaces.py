@@ -10,17 +10,17 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness, Object, condition
 from tests.product.product import Product
-from tests.product.stage import Object, Stage, condition
 
 WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "A", "192.0.2.2")
 
 
 @pytest.fixture
-async def team(product: Product, client: Client, stage: Stage) -> Stage:
+async def team(product: Product, client: Client, stage: Harness) -> Harness:
     """Another namespace that claims records of the zone."""
-    return replace(await fresh_stage(product, client), domain=stage.domain)
+    return replace(await new_harness(product, client), domain=stage.domain)
 
 
 def open_zone(domain: str, pattern: str, *types: str) -> Object:
@@ -31,17 +31,17 @@ def open_zone(domain: str, pattern: str, *types: str) -> Object:
     return found
 
 
-def elsewhere(each: Claim, stage: Stage) -> Object:
+def elsewhere(each: Claim, stage: Harness) -> Object:
     found = each.manifest()
     found["spec"]["zoneRef"]["namespace"] = stage.namespace
     return found
 
 
-async def label(stage: Stage, **labels: Any) -> None:
+async def label(stage: Harness, **labels: Any) -> None:
     await stage.client.patch_merge(NAMESPACES, {"metadata": {"labels": labels}}, name=stage.namespace)
 
 
-async def test_what_the_zone_allows_is_served_and_the_rest_is_told_why(stage: Stage, team: Stage) -> None:
+async def test_what_the_zone_allows_is_served_and_the_rest_is_told_why(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, "www|.*[.]www", "A"))
     await stage.until_programmed(ZONES, ZONE)
@@ -63,7 +63,7 @@ async def test_what_the_zone_allows_is_served_and_the_rest_is_told_why(stage: St
     assert found["message"] == "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
 
 
-async def test_what_is_no_longer_allowed_stays_served_until_it_is_deleted(stage: Stage, team: Stage) -> None:
+async def test_what_is_no_longer_allowed_stays_served_until_it_is_deleted(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -76,11 +76,11 @@ async def test_what_is_no_longer_allowed_stays_served_until_it_is_deleted(stage:
     await team.until_condition(RECORD_SETS, WWW.name, "Accepted", "False", "NotAllowedByZone")
     stage.assert_answered([WWW])
     await team.delete(RECORD_SETS, WWW.name)
-    await team.until_gone(RECORD_SETS, WWW.name)
+    await team.until_deleted(RECORD_SETS, WWW.name)
     assert stage.rcode("www", "A") == "NXDOMAIN"
 
 
-async def test_a_namespace_of_records_goes_without_the_zone(stage: Stage, team: Stage) -> None:
+async def test_a_namespace_of_records_goes_without_the_zone(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -88,12 +88,12 @@ async def test_a_namespace_of_records_goes_without_the_zone(stage: Stage, team: 
     await stage.publish(API)
     await team.until_programmed(RECORD_SETS, WWW.name)
     await team.delete(NAMESPACES, team.namespace)
-    await team.until_gone(NAMESPACES, team.namespace)
+    await team.until_deleted(NAMESPACES, team.namespace)
     assert stage.rcode("www", "A") == "NXDOMAIN"
     stage.assert_answered([API])
 
 
-async def test_a_zone_waits_for_records_of_other_namespaces(stage: Stage, team: Stage) -> None:
+async def test_a_zone_waits_for_records_of_other_namespaces(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -104,29 +104,29 @@ async def test_a_zone_waits_for_records_of_other_namespaces(stage: Stage, team: 
     assert f"{team.namespace}/{WWW.name}" in found["message"]
     stage.assert_answered([WWW])
     await team.delete(RECORD_SETS, WWW.name)
-    await stage.until_gone(ZONES, ZONE)
-    assert await team.remains() == {}
+    await stage.until_deleted(ZONES, ZONE)
+    assert await team.remaining_objects() == {}
     assert stage.rcode("www", "A") == "REFUSED"
 
 
-async def test_a_namespace_of_the_zone_goes_whoever_has_records_in_it(stage: Stage, team: Stage) -> None:
+async def test_a_namespace_of_the_zone_goes_whoever_has_records_in_it(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
     await team.apply(elsewhere(WWW, stage))
     await team.until_programmed(RECORD_SETS, WWW.name)
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
+    await stage.until_deleted(NAMESPACES, stage.namespace)
     assert stage.rcode("www", "A") == "REFUSED"
     await team.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
     obj = await team.find(RECORD_SETS, WWW.name)
     assert obj is not None
     assert condition(obj, "Programmed") is None
     await team.delete(RECORD_SETS, WWW.name)
-    await team.until_gone(RECORD_SETS, WWW.name)
+    await team.until_deleted(RECORD_SETS, WWW.name)
 
 
-async def test_a_class_of_another_namespace_has_to_allow_it(stage: Stage, team: Stage) -> None:
+async def test_a_class_of_another_namespace_has_to_allow_it(stage: Harness, team: Harness) -> None:
     theirs = zone(stage.domain)
     theirs["spec"]["zoneClassRef"]["namespace"] = stage.namespace
     await stage.apply(zone_class())
@@ -139,9 +139,9 @@ async def test_a_class_of_another_namespace_has_to_allow_it(stage: Stage, team: 
     await team.publish(WWW)
     team.assert_answered([WWW])
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
+    await stage.until_deleted(NAMESPACES, stage.namespace)
     assert await stage.find(ZONE_CLASSES, ZONE_CLASS) is None
     team.assert_answered([WWW])
     await team.delete(NAMESPACES, team.namespace)
-    await team.until_gone(NAMESPACES, team.namespace)
+    await team.until_deleted(NAMESPACES, team.namespace)
     assert team.rcode("www", "A") == "REFUSED"

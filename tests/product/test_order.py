@@ -8,7 +8,7 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
-from tests.product.stage import Stage, condition
+from tests.product.harness import Harness, condition
 
 WWW = claim("www", "A", "192.0.2.1")
 SEEN = {
@@ -21,13 +21,13 @@ ORDERS = list(permutations(SEEN))
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
 @pytest.mark.parametrize("pace", ["in one go", "one after the other"])
-async def test_every_order_ends_programmed(stage: Stage, order: tuple[str, ...], pace: str) -> None:
+async def test_every_order_ends_programmed(stage: Harness, order: tuple[str, ...], pace: str) -> None:
     manifests = {"ZoneClass": zone_class(), "Zone": zone(stage.domain), "RecordSet": WWW.manifest()}
     for kind in order:
         await stage.apply(manifests[kind])
         if pace == "one after the other":
             ref, name = SEEN[kind]
-            await stage.until_there(ref, name, lambda obj: condition(obj, "Accepted") is not None)
+            await stage.until_exists(ref, name, lambda obj: condition(obj, "Accepted") is not None)
     for ref, name in (SEEN["Zone"], SEEN["RecordSet"]):
         obj = await stage.until_programmed(ref, name)
         assert obj["metadata"]["generation"] == 1
@@ -35,7 +35,7 @@ async def test_every_order_ends_programmed(stage: Stage, order: tuple[str, ...],
 
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
-async def test_every_order_of_deletion_ends_with_nothing(stage: Stage, order: tuple[str, ...]) -> None:
+async def test_every_order_of_deletion_ends_with_nothing(stage: Harness, order: tuple[str, ...]) -> None:
     await stage.set_up(WWW)
     for kind in order:
         await stage.delete(*SEEN[kind])

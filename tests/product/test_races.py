@@ -8,13 +8,13 @@ import random
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import Forbidden, NotFound
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
-from tests.product.stage import Stage
+from tests.product.harness import Harness
 
 COUNT = 60
 CLAIMS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(COUNT)]
 
 
-async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Stage) -> None:
+async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:20])
     for _ in range(3):
         async with asyncio.TaskGroup() as tasks:
@@ -23,7 +23,7 @@ async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Stag
                 tasks.create_task(stage.delete(RECORD_SETS, each.name))
         for each in CLAIMS[10:20]:
             await stage.delete(RECORD_SETS, each.name)
-        await stage.until_gone(ZONES, ZONE)
+        await stage.until_deleted(ZONES, ZONE)
         await stage.apply(zone(stage.domain))
         for each in CLAIMS[:20]:
             await _apply_again(stage, each)
@@ -31,7 +31,7 @@ async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Stag
         stage.assert_answered(CLAIMS[:20])
 
 
-async def test_claims_that_come_while_their_zone_goes(stage: Stage) -> None:
+async def test_claims_that_come_while_their_zone_goes(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:5])
     async with asyncio.TaskGroup() as tasks:
         for each in CLAIMS[5:]:
@@ -39,14 +39,14 @@ async def test_claims_that_come_while_their_zone_goes(stage: Stage) -> None:
         tasks.create_task(stage.delete(ZONES, ZONE))
     for each in CLAIMS:
         await stage.delete(RECORD_SETS, each.name)
-    await stage.until_gone(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
     for each in CLAIMS:
-        await stage.until_gone(RECORD_SETS, each.name)
-    assert await stage.remains() == {"ZoneClass": [ZONE_CLASS]}
+        await stage.until_deleted(RECORD_SETS, each.name)
+    assert await stage.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
     assert stage.rcode(CLAIMS[0].owner, "A") == "REFUSED"
 
 
-async def test_a_namespace_that_goes_while_claims_are_written(stage: Stage) -> None:
+async def test_a_namespace_that_goes_while_claims_are_written(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:10])
 
     async def write(each: Claim) -> None:
@@ -60,21 +60,21 @@ async def test_a_namespace_that_goes_while_claims_are_written(stage: Stage) -> N
             tasks.create_task(write(each))
             if number == COUNT // 2:
                 tasks.create_task(stage.delete(NAMESPACES, stage.namespace))
-    await stage.until_gone(NAMESPACES, stage.namespace)
-    assert await stage.remains() == {}
+    await stage.until_deleted(NAMESPACES, stage.namespace)
+    assert await stage.remaining_objects() == {}
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_namespace_that_goes_before_anything_is_programmed(stage: Stage) -> None:
+async def test_a_namespace_that_goes_before_anything_is_programmed(stage: Harness) -> None:
     for manifest in (zone_class(), zone(stage.domain), *(each.manifest() for each in CLAIMS)):
         await stage.apply(manifest)
     await stage.delete(NAMESPACES, stage.namespace)
-    await stage.until_gone(NAMESPACES, stage.namespace)
-    assert await stage.remains() == {}
+    await stage.until_deleted(NAMESPACES, stage.namespace)
+    assert await stage.remaining_objects() == {}
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_random_writes_by_many_end_as_the_claims_say(stage: Stage) -> None:
+async def test_random_writes_by_many_end_as_the_claims_say(stage: Harness) -> None:
     """Everybody writes the same few names: the stored claims decide, whoever came last."""
     await stage.set_up()
     chance = random.Random(1)
@@ -109,7 +109,7 @@ async def test_random_writes_by_many_end_as_the_claims_say(stage: Stage) -> None
             assert stage.rcode(owner, "A") == "NXDOMAIN"
 
 
-async def test_a_class_that_comes_and_goes(stage: Stage) -> None:
+async def test_a_class_that_comes_and_goes(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:5])
     for number in range(5):
         await stage.delete(ZONE_CLASSES, ZONE_CLASS)
@@ -123,7 +123,7 @@ async def test_a_class_that_comes_and_goes(stage: Stage) -> None:
     stage.assert_answered(CLAIMS[1:5])
 
 
-async def _apply_again(stage: Stage, each: Claim) -> None:
+async def _apply_again(stage: Harness, each: Claim) -> None:
     """Apply a claim; one of that name which is on its way out has to go first."""
     while "deletionTimestamp" in (await stage.apply(each.manifest()))["metadata"]:
-        await stage.until_gone(RECORD_SETS, each.name)
+        await stage.until_deleted(RECORD_SETS, each.name)

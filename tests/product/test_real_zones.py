@@ -16,11 +16,11 @@ import yaml
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
 from tests.effort import effort
-from tests.product.conftest import fresh_stage
-from tests.product.lone_server import serving
+from tests.product.conftest import new_harness
+from tests.product.harness import Object
 from tests.product.product import ROOT, Product
-from tests.product.real_zone import PROBE, Examiner, RealZone
-from tests.product.stage import Object
+from tests.product.real_zone import PROBE, AnswerChecker, RealZone
+from tests.product.server_process import run_server
 
 DATA = os.environ.get("DNS_API_DATA", "")
 FILES = sorted(Path(DATA).glob("zones/*.zone")) if DATA else []
@@ -39,14 +39,14 @@ pytestmark = [
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_a_master_file_is_answered_as_it_is_written(path: Path, tmp_path: Path) -> None:
     zone = RealZone(path)
-    with serving(tmp_path, "--zonefile", str(path)) as server:
-        examiner = Examiner(zone, server.dns)
+    with run_server(tmp_path, "--zonefile", str(path)) as server:
+        examiner = AnswerChecker(zone, server.dns)
         for rrset in zone.rrsets():
-            examiner.examine(rrset)
-            examiner.examine_alias(rrset)
-            examiner.examine_wildcard(rrset)
+            examiner.check(rrset)
+            examiner.check_cname(rrset)
+            examiner.check_wildcard(rrset)
         for name in zone.non_terminals:
-            examiner.examine_non_terminal(name)
+            examiner.check_non_terminal(name)
         assert server.stop() == 0
 
 
@@ -56,21 +56,21 @@ async def test_a_master_file_is_imported_and_answered_as_it_is_written(
 ) -> None:
     path = next(path for path in FILES if path.stem == IMPORTED)
     async with connect(fragile.kubeconfig) as client:
-        stage = await fresh_stage(fragile, client)
+        stage = await new_harness(fragile, client)
         claims = imported(path, stage.namespace, tmp_path / "manifests.yaml", limit)
         run("apply", "-f", str(tmp_path / "manifests.yaml"), "--kubeconfig", str(fragile.kubeconfig))
         await stage.until_programmed(ZONES, IMPORTED)
         await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims}, LIMIT_S)
 
     zone = RealZone(path)
-    examiner = Examiner(zone, stage.server, joined=True)
+    examiner = AnswerChecker(zone, stage.server, joined=True)
     for each in claims:
         rrset = zone.find(owner_of(each, zone.origin), dns.rdatatype.from_text(each["spec"]["type"]))
         assert rrset is not None
-        examiner.examine(rrset)
-        examiner.examine_alias(rrset)
-        examiner.examine_wildcard(rrset)
-    assert examiner.ask(dns.name.from_text(PROBE, zone.origin), dns.rdatatype.A).rcode() == dns.rcode.NXDOMAIN
+        examiner.check(rrset)
+        examiner.check_cname(rrset)
+        examiner.check_wildcard(rrset)
+    assert examiner.query(dns.name.from_text(PROBE, zone.origin), dns.rdatatype.A).rcode() == dns.rcode.NXDOMAIN
 
 
 def imported(path: Path, namespace: str, target: Path, limit: int | None) -> list[Object]:

@@ -14,10 +14,10 @@ from kube.config import connect
 from kube.errors import RetryableError
 from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, claim
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import ALL_RESOURCES, Harness
 from tests.product.product import Product
-from tests.product.stage import EVERYTHING, Stage
-from tests.product.writes import moment, versions, writes_since
+from tests.product.write_counter import checkpoint, versions, writes_since
 
 SETTLED_S = 3
 MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(100)]
@@ -31,9 +31,9 @@ ENDS = [pytest.param(Product.stop, id="in order", marks=pytest.mark.slow), pytes
 @pytest.mark.parametrize("end", ENDS)
 async def test_a_restart_writes_nothing(fragile: Product, end: End) -> None:
     async with connect(fragile.kubeconfig) as client:
-        stage = await fresh_stage(fragile, client)
+        stage = await new_harness(fragile, client)
         await stage.set_up(*MANY[:20], *LARGE)
-        before = await versions(client, EVERYTHING)
+        before = await versions(client, ALL_RESOURCES)
     serial = stage.serial()
     end(fragile)
     fragile.start()
@@ -41,14 +41,14 @@ async def test_a_restart_writes_nothing(fragile: Product, end: End) -> None:
     assert stage.serial() == serial
     async with connect(fragile.kubeconfig) as client:
         # a watch may not reach back over the restart
-        assert await writes_since(client, await moment(client, EVERYTHING), SETTLED_S) == {}
-        assert await versions(client, EVERYTHING) == before
+        assert await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S) == {}
+        assert await versions(client, ALL_RESOURCES) == before
 
 
 @pytest.mark.parametrize("end", ENDS)
 async def test_what_was_applied_before_the_end_is_programmed_after_it(fragile: Product, end: End) -> None:
     async with connect(fragile.kubeconfig) as client:
-        stage = await fresh_stage(fragile, client)
+        stage = await new_harness(fragile, client)
         await stage.set_up()
         for each in MANY:
             await stage.apply(each.manifest())
@@ -65,7 +65,7 @@ async def test_what_was_applied_before_the_end_is_programmed_after_it(fragile: P
 async def test_a_deletion_that_is_cut_off_goes_on(fragile: Product, seed: int) -> None:
     chance = random.Random(seed)
     async with connect(fragile.kubeconfig) as client:
-        gone, left = await fresh_stage(fragile, client), await fresh_stage(fragile, client)
+        gone, left = await new_harness(fragile, client), await new_harness(fragile, client)
         for stage in (gone, left):
             await stage.set_up(*MANY[:40], *LARGE)
         await _cut_off(fragile, gone, left, chance.uniform(0, 0.3))
@@ -73,14 +73,14 @@ async def test_a_deletion_that_is_cut_off_goes_on(fragile: Product, seed: int) -
     async with connect(fragile.kubeconfig) as client:
         gone, left = replace(gone, client=client), replace(left, client=client)
         await _delete_everything(gone, left)
-        await gone.until_gone(NAMESPACES, gone.namespace)
-        await left.until_gone(ZONES, ZONE)
-        assert await gone.remains() == {}
-        assert await left.remains() == {"ZoneClass": [ZONE_CLASS]}
+        await gone.until_deleted(NAMESPACES, gone.namespace)
+        await left.until_deleted(ZONES, ZONE)
+        assert await gone.remaining_objects() == {}
+        assert await left.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
         assert gone.rcode("@", "SOA") == left.rcode("@", "SOA") == "REFUSED"
 
 
-async def _cut_off(product: Product, gone: Stage, left: Stage, after_s: float) -> None:
+async def _cut_off(product: Product, gone: Harness, left: Harness, after_s: float) -> None:
     async def delete() -> None:
         try:
             await _delete_everything(gone, left)
@@ -93,9 +93,9 @@ async def _cut_off(product: Product, gone: Stage, left: Stage, after_s: float) -
         product.kill()
 
 
-async def _delete_everything(gone: Stage, left: Stage) -> None:
+async def _delete_everything(gone: Harness, left: Harness) -> None:
     """Delete one namespace as a whole, and in the other the zone and its records one by one; what is gone already is fine."""
-    await gone.delete_if_there(NAMESPACES, gone.namespace)
-    await left.delete_if_there(ZONES, ZONE)
+    await gone.delete_if_exists(NAMESPACES, gone.namespace)
+    await left.delete_if_exists(ZONES, ZONE)
     for each in (*MANY[:40], *LARGE):
-        await left.delete_if_there(RECORD_SETS, each.name)
+        await left.delete_if_exists(RECORD_SETS, each.name)

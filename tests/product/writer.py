@@ -14,7 +14,7 @@ from typing import Any
 from controllers.api.group import RECORD_SETS
 from kube.errors import AlreadyExists, RetryableError
 from tests.product.claim import Claim, claim
-from tests.product.stage import Object, Stage
+from tests.product.harness import Harness, Object
 
 DELETED_SHARE = 0.2
 VALUES: dict[str, Callable[[int], str]] = {
@@ -27,7 +27,7 @@ VALUES: dict[str, Callable[[int], str]] = {
 
 
 @dataclass(slots=True)
-class Slot:
+class TrackedRecord:
     """One name of the zone and what is known of its claim.
 
     `states` are the claims that may be stored now, None for no claim; one that is known for sure stands alone. `window` are all
@@ -60,26 +60,26 @@ class Slot:
         assert found, f"{self.name} is {obj['spec']}, it may be {self.states}"
         self.states = [found[0]]
 
-    def settle(self) -> None:
+    def mark_served(self) -> None:
         """Note that everything is served as it is stored."""
         self.window = {self.state}
 
 
-def make_slots(count: int) -> list[Slot]:
+def make_tracked_records(count: int) -> list[TrackedRecord]:
     """Slots of all types in turn."""
     types = list(VALUES)
-    return [Slot(f"name-{number}", types[number % len(types)]) for number in range(count)]
+    return [TrackedRecord(f"name-{number}", types[number % len(types)]) for number in range(count)]
 
 
 class Writer:
     """Writes to its own slots, one write at a time."""
 
-    def __init__(self, slots: list[Slot], seed: int) -> None:
+    def __init__(self, slots: list[TrackedRecord], seed: int) -> None:
         self.acknowledged = 0
         self._slots = slots
         self._random = random.Random(seed)
 
-    async def run(self, stage: Stage) -> None:
+    async def run(self, stage: Harness) -> None:
         """Write until the API no longer answers."""
         try:
             while True:
@@ -87,7 +87,7 @@ class Writer:
         except RetryableError:
             return
 
-    async def _write(self, stage: Stage, slot: Slot) -> None:
+    async def _write(self, stage: Harness, slot: TrackedRecord) -> None:
         if slot.state is None:
             await self._attempt(slot, self._new(slot), lambda wanted: _create(stage, wanted))
         elif self._random.random() < DELETED_SHARE:
@@ -95,7 +95,9 @@ class Writer:
         else:
             await self._attempt(slot, self._new(slot), lambda wanted: _edit(stage, wanted))
 
-    async def _attempt(self, slot: Slot, wanted: Claim | None, write: Callable[[Any], Awaitable[bool]]) -> None:
+    async def _attempt(
+        self, slot: TrackedRecord, wanted: Claim | None, write: Callable[[Any], Awaitable[bool]]
+    ) -> None:
         before = slot.state
         slot.states = [before, wanted]
         slot.window.add(wanted)
@@ -103,12 +105,12 @@ class Writer:
         slot.states = [wanted if done else before]
         self.acknowledged += done
 
-    def _new(self, slot: Slot) -> Claim:
+    def _new(self, slot: TrackedRecord) -> Claim:
         number = self._random.randrange(2**32)
         return claim(slot.owner, slot.type, VALUES[slot.type](number), ttl=1 + number % 1000)
 
 
-async def _create(stage: Stage, wanted: Claim) -> bool:
+async def _create(stage: Harness, wanted: Claim) -> bool:
     manifest = wanted.manifest()
     manifest["metadata"]["namespace"] = stage.namespace
     try:
@@ -118,12 +120,12 @@ async def _create(stage: Stage, wanted: Claim) -> bool:
     return True
 
 
-async def _edit(stage: Stage, wanted: Claim) -> bool:
+async def _edit(stage: Harness, wanted: Claim) -> bool:
     patch = {"spec": wanted.manifest()["spec"]}
     await stage.client.patch_merge(RECORD_SETS, patch, namespace=stage.namespace, name=wanted.name)
     return True
 
 
-async def _delete(stage: Stage, slot: Slot) -> bool:
+async def _delete(stage: Harness, slot: TrackedRecord) -> bool:
     await stage.delete(RECORD_SETS, slot.name)
     return True

@@ -18,7 +18,7 @@ class Import:
 
     module: str
     line: int
-    checked_only: bool = False
+    type_checking_only: bool = False
 
 
 @dataclass(frozen=True, slots=True)

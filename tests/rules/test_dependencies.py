@@ -60,7 +60,7 @@ def test_a_package_imports_only_libraries_that_are_declared_for_it(package: str)
         for each in source.imports:
             top = each.module.split(".", 1)[0]
             names = {canonical(name) for name in providers.get(top, ())}
-            if each.checked_only or not third_party(top) or wanted & {PART_OF.get(name, name) for name in names}:
+            if each.type_checking_only or not third_party(top) or wanted & {PART_OF.get(name, name) for name in names}:
                 continue
             faults.append(
                 f"{source.path}:{each.line} imports {top}, which pyproject.toml does not declare for {package}"

@@ -27,8 +27,7 @@ CONTROLLER_PARTS = {
     "runtime": set(),
     "core": {"api", "runtime"},
     "probe": {"runtime"},
-    "ledger": {"api", "runtime", "probe"},
-    "providers": {"api", "runtime", "ledger", "probe"},
+    "providers": {"api", "runtime", "probe"},
     "apps": {"api", "runtime"},
 }
 
@@ -38,7 +37,7 @@ PROVIDER_CONTRACT = "controllers.core.providercontract"
 ONLY_HERE = {
     "kubernetes": ("kube.config",),
     # Two rule languages on one engine: that of Provider contracts and that of CustomResourceDefinitions.
-    "cel_expr_python": ("controllers.core.cel", "standalone.schema.cel"),
+    "cel_expr_python": ("controllers.core.celruntime", "standalone.schema.cel"),
     "re2": ("controllers.core.pattern", "standalone.schema"),
     "boto3": ("controllers.providers.route53",),
     "botocore": ("controllers.providers.route53",),
@@ -88,7 +87,7 @@ def test_core_providers_and_apps_stand_beside_one_another() -> None:
             continue
         for each in source.imports:
             other = part_of(each.module)
-            if own in {"ledger", "providers", "apps"} and each.module.startswith(PROVIDER_CONTRACT):
+            if own in {"providers", "apps"} and each.module.startswith(PROVIDER_CONTRACT):
                 continue
             if other and other != own and other not in CONTROLLER_PARTS[own]:
                 faults.append(f"{source.path}:{each.line} imports {each.module}")
@@ -101,7 +100,7 @@ def test_providers_never_import_one_another() -> None:
         for source in sources("controllers")
         if (own := provider_of(source.module))
         for each in source.imports
-        if provider_of(each.module) not in {"", own}
+        if provider_of(each.module) not in {"", "shared", own}
     ]
     assert faults == []
 

@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 import yaml
 
-from controllers.manifests import files, manifests, render
+from controllers.manifests import manifest_files, manifests, render
 from tests.rules.source import ROOT
 
 CRDS = [manifest for manifest in manifests() if manifest["kind"] == "CustomResourceDefinition"]
 
 
 def test_the_checked_in_manifests_are_the_generated_ones() -> None:
-    generated = {name: render(manifest) for name, manifest in files()}
+    generated = {name: render(manifest) for name, manifest in manifest_files()}
     directory = ROOT / "crds"
     checked_in = {
         str(path.relative_to(directory)): path.read_text(encoding="utf-8") for path in directory.rglob("*.yaml")

@@ -39,7 +39,7 @@ def client_context(certificate: Path) -> ssl.SSLContext:
     return context
 
 
-def serial_of(connection: ssl.SSLSocket) -> int:
+def peer_serial(connection: ssl.SSLSocket) -> int:
     """The serial number of the certificate that the server showed."""
     der = connection.getpeercert(binary_form=True)
     assert der is not None

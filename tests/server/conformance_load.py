@@ -15,15 +15,15 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-START_S = 60.0
-END_S = 10.0
+START_TIMEOUT_S = 60.0
+STOP_TIMEOUT_S = 10.0
 
 
 def main(port: int, files: list[str]) -> int:
     state = Path(os.environ.get("CONF_STATE") or tempfile.gettempdir()) / f"dns-api-conformance-{port}"
     state.mkdir(parents=True, exist_ok=True)
     pid_file = state / "pid"
-    _end(pid_file)
+    _stop(pid_file)
     return _start(port, files, state, pid_file) if files else 0
 
 
@@ -45,14 +45,14 @@ def _start(port: int, files: list[str], state: Path, pid_file: Path) -> int:
         )
     os.close(ready_write)
     pid_file.write_text(str(server.pid))
-    readable, _, _ = select.select([ready], [], [], START_S)
+    readable, _, _ = select.select([ready], [], [], START_TIMEOUT_S)
     if readable and os.read(ready, 1):
         return 0
     print(log.read_text()[-2000:], file=sys.stderr)
     return 1
 
 
-def _end(pid_file: Path) -> None:
+def _stop(pid_file: Path) -> None:
     """End the server of an earlier call, which the pid file names and its command line confirms."""
     try:
         pid = int(pid_file.read_text())
@@ -63,9 +63,9 @@ def _end(pid_file: Path) -> None:
         return
     pidfd = os.pidfd_open(pid)
     signal.pidfd_send_signal(pidfd, signal.SIGTERM)
-    if not select.select([pidfd], [], [], END_S)[0]:
+    if not select.select([pidfd], [], [], STOP_TIMEOUT_S)[0]:
         signal.pidfd_send_signal(pidfd, signal.SIGKILL)
-        select.select([pidfd], [], [], END_S)
+        select.select([pidfd], [], [], STOP_TIMEOUT_S)
     os.close(pidfd)
 
 

@@ -11,19 +11,19 @@ from pathlib import Path
 
 import pytest
 
-from tests.server.process import serving
-from tests.server.question import Target
+from tests.server.client import DnsClient
+from tests.server.process import run_server_process
 
 ZONES = Path(__file__).parent / "zones"
 
 
 @pytest.fixture(scope="session")
-def target(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
+def target(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DnsClient]:
     if named := os.environ.get("DNS_TARGET"):
         host, _, port = named.rpartition(":")
-        yield Target(host, int(port))
+        yield DnsClient(host, int(port))
         return
-    with serving(sorted(ZONES.glob("*.zone")), tmp_path_factory.mktemp("server")) as server:
+    with run_server_process(sorted(ZONES.glob("*.zone")), tmp_path_factory.mktemp("server")) as server:
         yield server.target
         log = server.log.read_text()
     assert "query failed" not in log, log

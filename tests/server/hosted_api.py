@@ -7,11 +7,11 @@ from typing import Any
 
 from aiohttp import web
 
-from server.hosted.object import HOSTED_ZONES
-from tests.kube.fake_api import FakeApi, Json, Request, refuse
+from server.sources.hosted.manifest import HOSTED_ZONES
+from tests.kube.fake_api import FakeApi, Json, Request, error_response
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Source, Transfer
 from zonemodel.name import Fqdn
-from zonemodel.snapshot import page_name, record_sets_digest, snapshot_digest, spread
+from zonemodel.snapshot import page_name, paginate, record_sets_digest, snapshot_digest
 
 COLLECTION = HOSTED_ZONES.path()
 NAMESPACE = "team"
@@ -19,20 +19,20 @@ SOA_VALUES = SOA(mname="ns1.example.net", rname="admin.example.net", minimum=60)
 NAME_SERVERS = (NameServer(name="ns1.example.net"),)
 
 
-class HostedApi(FakeApi):
+class FakeHostedApi(FakeApi):
     """The fake API with the two status writes of a name server."""
 
-    def _object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
+    def _handle_object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
         old = self._objects.get(collection, {}).get((namespace, name))
         kind = request.headers.get("Content-Type", "")
         if request.method != "PATCH" or old is None:
-            return super()._object(request, collection, namespace, name)
+            return super()._handle_object(request, collection, namespace, name)
         assert request.path.endswith("/status"), f"{request.path}: a name server writes nothing but status"
         servers = list(old.get("status", {}).get("servers", ()))
         try:
-            changed = (_applied if "apply-patch" in kind else _patched)(servers, request.body)
+            changed = (_server_side_apply if "apply-patch" in kind else _apply_json_patch)(servers, request.body)
         except LookupError as error:
-            return refuse(422, "Invalid", str(error), name=name)
+            return error_response(422, "Invalid", str(error), name=name)
         if changed == servers:
             return web.json_response(old)
         return web.json_response(self.put(collection, {**old, "status": {"servers": changed}}))
@@ -53,7 +53,7 @@ class HostedApi(FakeApi):
         return [request for request in self.requests if request.method != "GET"]
 
 
-def _applied(servers: list[Json], body: Mapping[str, Any]) -> list[Json]:
+def _server_side_apply(servers: list[Json], body: Mapping[str, Any]) -> list[Json]:
     (entry,) = body["status"]["servers"]
     others = [each for each in servers if each["name"] != entry["name"]]
     if len(others) == len(servers):
@@ -61,7 +61,7 @@ def _applied(servers: list[Json], body: Mapping[str, Any]) -> list[Json]:
     return [entry if each["name"] == entry["name"] else each for each in servers]
 
 
-def _patched(servers: list[Json], operations: Sequence[Mapping[str, Any]]) -> list[Json]:
+def _apply_json_patch(servers: list[Json], operations: Sequence[Mapping[str, Any]]) -> list[Json]:
     changed = list(servers)
     for operation in operations:
         place = int(operation["path"].removeprefix("/status/servers/"))
@@ -102,10 +102,12 @@ def manifest(
     return _object(name, spec.model_copy(update={"record_sets": record_sets}), serial, created)
 
 
-def paged(name: str, *record_sets: HostedRecordSet, count: int = 2, serial: int = 1) -> tuple[Json, list[Json]]:
+def paged_manifest(
+    name: str, *record_sets: HostedRecordSet, count: int = 2, serial: int = 1
+) -> tuple[Json, list[Json]]:
     """A manifest whose record sets stand in pages, and the pages."""
     apex = Fqdn(f"{name}.example")
-    shares = {record_sets_digest(share): share for share in spread(record_sets, count)}
+    shares = {record_sets_digest(share): share for share in paginate(record_sets, count)}
     spec = _spec(apex, serial, NAME_SERVERS, snapshot_digest(apex, SOA_VALUES, NAME_SERVERS, Transfer(), shares))
     refs = tuple(PageRef(name=page_name(name, digest), digest=digest) for digest in shares)
     pages = [

@@ -91,7 +91,7 @@ def _flip(packet: bytearray, rng: random.Random) -> None:
     packet[rng.randrange(len(packet))] ^= 1 << rng.randrange(8)
 
 
-def _cut(packet: bytearray, rng: random.Random) -> None:
+def _truncate(packet: bytearray, rng: random.Random) -> None:
     del packet[rng.randrange(len(packet)) :]
 
 
@@ -115,7 +115,7 @@ def _count(packet: bytearray, rng: random.Random) -> None:
         packet[at : at + 2] = rng.choice([0, 1, 2, 3, 255, 65535]).to_bytes(2, "big")
 
 
-def _point(packet: bytearray, rng: random.Random) -> None:
+def _insert_pointer(packet: bytearray, rng: random.Random) -> None:
     at = rng.randrange(len(packet))
     packet[at : at + 2] = (0xC000 | rng.randrange(len(packet) + 2)).to_bytes(2, "big")
 
@@ -123,16 +123,16 @@ def _point(packet: bytearray, rng: random.Random) -> None:
 MUTATIONS: list[Callable[[bytearray, random.Random], None]] = [
     _set,
     _flip,
-    _cut,
+    _truncate,
     _drop,
     _repeat,
     _append,
     _count,
-    _point,
+    _insert_pointer,
 ]
 
 
-def mutated(rng: random.Random) -> bytes:
+def mutated_query(rng: random.Random) -> bytes:
     """A query after one or a few accidents, now and then something that never was one."""
     if rng.random() < 0.02:
         return rng.randbytes(rng.randrange(600))

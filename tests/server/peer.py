@@ -13,12 +13,12 @@ import dns.exception
 import dns.message
 import dns.query
 
+from tests.server.client import DnsClient
 from tests.server.process import free_port
-from tests.server.question import Target
 
 HOST = "127.0.0.1"
-START_S = 60.0
-END_S = 30.0
+START_TIMEOUT_S = 60.0
+STOP_TIMEOUT_S = 30.0
 
 Configuration = Callable[[Path, int, Mapping[str, Path]], str]
 
@@ -98,15 +98,15 @@ PEERS: dict[str, tuple[str, Configuration, tuple[str, ...]]] = {
 }
 
 
-def program(peer: str) -> str | None:
+def find_binary(peer: str) -> str | None:
     """Where its program lies, None when it is not installed."""
     return shutil.which(PEERS[peer][0], path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
 
 
 @contextmanager
-def serving(peer: str, folder: Path, zones: Mapping[str, Path]) -> Iterator[Target]:
+def run_peer(peer: str, folder: Path, zones: Mapping[str, Path]) -> Iterator[DnsClient]:
     """Run a peer with these zones, by name with the trailing dot."""
-    path, port = program(peer), free_port()
+    path, port = find_binary(peer), free_port()
     assert path is not None
     _, configuration, arguments = PEERS[peer]
     folder.mkdir()
@@ -115,21 +115,21 @@ def serving(peer: str, folder: Path, zones: Mapping[str, Path]) -> Iterator[Targ
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen([path, *arguments, str(file)], stdout=log, stderr=log)
     try:
-        _wait(process, Target(HOST, port), list(zones)[-1], folder / "log")
-        yield Target(HOST, port)
+        _wait_until_ready(process, DnsClient(HOST, port), list(zones)[-1], folder / "log")
+        yield DnsClient(HOST, port)
     finally:
         process.terminate()
         try:
-            process.wait(END_S)
+            process.wait(STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             process.kill()
-            process.wait(END_S)
+            process.wait(STOP_TIMEOUT_S)
 
 
-def _wait(process: subprocess.Popen[bytes], target: Target, zone: str, log: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[bytes], target: DnsClient, zone: str, log: Path) -> None:
     """Wait until it answers for its last zone, or refuses to."""
     query = dns.message.make_query(zone, "SOA", flags=0)
-    deadline_s = time.monotonic() + START_S
+    deadline_s = time.monotonic() + START_TIMEOUT_S
     while process.poll() is None and time.monotonic() < deadline_s:
         try:
             dns.query.udp(query, target.host, 0.2, target.port)

@@ -13,37 +13,37 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from server.config import Address
-from server.listening.listen import open_pair
-from tests.server.question import Target
+from server.listening.sockets import open_dns_sockets
+from tests.server.client import DnsClient
 
 ROOT = Path(__file__).resolve().parents[2]
-START_S = 60.0
-END_S = 30.0
+START_TIMEOUT_S = 60.0
+STOP_TIMEOUT_S = 30.0
 
 
 @dataclass
 class ServerProcess:
-    target: Target
+    target: DnsClient
     process: subprocess.Popen[bytes]
     log: Path
 
     def reload(self) -> None:
         self.process.send_signal(signal.SIGHUP)
 
-    def end(self) -> int:
+    def stop(self) -> int:
         self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(END_S)
+        return self.process.wait(STOP_TIMEOUT_S)
 
 
 def free_port() -> int:
     """A port that is free for UDP and TCP now, for programs that cannot be asked which one they took."""
-    pair = open_pair(Address("127.0.0.1", 0))
+    pair = open_dns_sockets(Address("127.0.0.1", 0))
     pair.close()
     return pair.address.port
 
 
 @contextmanager
-def serving(zone_files: Sequence[Path], folder: Path, *options: str) -> Iterator[ServerProcess]:
+def run_server_process(zone_files: Sequence[Path], folder: Path, *options: str) -> Iterator[ServerProcess]:
     """Run `python -m server` on the files, with further options; its log lies in `folder`."""
     ready, ready_write = os.pipe()
     command = [sys.executable, "-m", "server", "--listen", "127.0.0.1:0", "--ready-fd", str(ready_write), *options]
@@ -54,13 +54,13 @@ def serving(zone_files: Sequence[Path], folder: Path, *options: str) -> Iterator
         process = subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output, pass_fds=(ready_write,))
     os.close(ready_write)
     try:
-        readable, _, _ = select.select([ready], [], [], START_S)
+        readable, _, _ = select.select([ready], [], [], START_TIMEOUT_S)
         address = os.read(ready, 1000).decode() if readable else ""
         assert address, f"the server did not start: {log.read_text()}"
         host, _, port = address.split()[0].rpartition(":")
-        yield ServerProcess(Target(host, int(port)), process, log)
+        yield ServerProcess(DnsClient(host, int(port)), process, log)
     finally:
         os.close(ready)
         if process.poll() is None:
             process.kill()
-            process.wait(END_S)
+            process.wait(STOP_TIMEOUT_S)

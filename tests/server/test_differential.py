@@ -24,11 +24,11 @@ from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
 from tests.server import zone_strategy
-from tests.server.beside import beside, config
-from tests.server.peer import PEERS, program, serving
-from tests.server.question import Record, Target, framed, read_framed, records
+from tests.server.client import DnsClient, Record, framed, read_framed, records
+from tests.server.peer import PEERS, find_binary, run_peer
+from tests.server.threaded_server import config, run_in_thread
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import write_zone_file
+from zonemodel.zonefile.codec import format_zone_file
 
 KINDS = ("A", "NS", "CNAME", "SOA", "MX", "TXT", "AAAA", "DNAME", "DS", "TYPE65280")
 CROWD = 50
@@ -118,14 +118,14 @@ def write_zones(zones: Sequence[ZoneData], folder: Path) -> tuple[dict[str, Path
     for number, zone in enumerate(zones):
         apex = f"z{number}.test."
         files[apex] = folder / f"{number}.zone"
-        files[apex].write_text(write_zone_file(as_all_take_it(zone)).replace("z.test.", apex))
+        files[apex].write_text(format_zone_file(as_all_take_it(zone)).replace("z.test.", apex))
         for wire in zone_strategy.names_around(zone):
             name = dns.name.from_wire(wire, 0)[0].to_text().removesuffix("z.test.") + apex
             questions += (Asked(apex, name, kind) for kind in KINDS)
     return files, questions
 
 
-def ask_all(target: Target, questions: Sequence[Asked]) -> list[dns.message.Message]:
+def ask_all(target: DnsClient, questions: Sequence[Asked]) -> list[dns.message.Message]:
     """Ask over one connection, many questions at a time; return the replies in the order of the questions."""
     found: dict[int, dns.message.Message] = {}
     with target.connect() as client:
@@ -153,13 +153,13 @@ def hold(peer: str, questions: Sequence[Asked], ours: Sequence[Said], theirs: Ma
 
 def compare(zones: Sequence[ZoneData], folder: Path) -> None:
     files, questions = write_zones(zones, folder)
-    with beside(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
+    with run_in_thread(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
         ours = list(map(Said.by, ask_all(server.target, questions)))
     for peer in PEERS:
-        if program(peer) is None:
+        if find_binary(peer) is None:
             continue
         with ExitStack() as stack:
-            target = stack.enter_context(serving(peer, folder / peer, files))
+            target = stack.enter_context(run_peer(peer, folder / peer, files))
             soas = ask_all(target, [Asked(apex, apex, "SOA") for apex in files])
             served = {apex for apex, reply in zip(files, soas, strict=True) if reply.rcode() == dns.rcode.NOERROR}
             assert len(served) > len(files) // 2, f"{peer} serves {len(served)} of {len(files)} zones"
@@ -167,7 +167,7 @@ def compare(zones: Sequence[ZoneData], folder: Path) -> None:
             hold(peer, questions, ours, dict(zip(known, map(Said.by, ask_all(target, known)), strict=True)))
 
 
-needs_a_peer = pytest.mark.skipif(not any(map(program, PEERS)), reason="neither NSD, Knot nor BIND is installed")
+needs_a_peer = pytest.mark.skipif(not any(map(find_binary, PEERS)), reason="neither NSD, Knot nor BIND is installed")
 some = st.lists(zone_strategy.zones, min_size=8, max_size=8)
 many = st.lists(zone_strategy.zones, min_size=20, max_size=20)
 unhurried = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]

@@ -14,11 +14,11 @@ import dns.message
 import pytest
 
 from server.config import Limits
-from tests.server.beside import ZONES, beside, config
-from tests.server.edns import KEEPALIVE, options_of, with_options
-from tests.server.process import serving
-from tests.server.question import Target, framed, read_framed
-from tests.server.running import ANY_PORT
+from tests.server.async_server import ANY_PORT
+from tests.server.client import DnsClient, framed, read_framed
+from tests.server.edns import KEEPALIVE, reply_options, with_options
+from tests.server.process import run_server_process
+from tests.server.threaded_server import ZONES, config, run_in_thread
 
 WINDOW = 32
 
@@ -32,7 +32,7 @@ def query(id_: int) -> bytes:
 class Flood(threading.Thread):
     """Keeps many queries under way, and notes which were sent and which answered, in their order."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: DnsClient) -> None:
         super().__init__()
         self.target = target
         self.sent = 0
@@ -75,7 +75,7 @@ class UdpFlood(Flood):
 class TcpFlood(Flood):
     """Stops asking when it is told to, as clients do that hear of the end of a server by other ways."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: DnsClient) -> None:
         super().__init__(target)
         self.enough = threading.Event()
 
@@ -92,7 +92,7 @@ class TcpFlood(Flood):
 
 
 def test_every_query_that_was_taken_is_answered(tmp_path: Path) -> None:
-    with serving([ZONES / "ent.test.zone"], tmp_path) as server:
+    with run_server_process([ZONES / "ent.test.zone"], tmp_path) as server:
         udp = [UdpFlood(server.target) for _ in range(3)]
         tcp = [TcpFlood(server.target) for _ in range(3)]
         for flood in (*udp, *tcp):
@@ -112,7 +112,7 @@ def test_every_query_that_was_taken_is_answered(tmp_path: Path) -> None:
 
 def test_clients_that_never_stop_asking_do_not_keep_it_from_ending() -> None:
     """They get replies to the last, and then the end of the connection."""
-    with beside(config(limits=Limits(drain_s=0.3))) as server:
+    with run_in_thread(config(limits=Limits(drain_s=0.3))) as server:
         target = server.target
         outcome: list[object] = []
 
@@ -136,18 +136,18 @@ def test_clients_that_never_stop_asking_do_not_keep_it_from_ending() -> None:
 
 def test_it_answers_on_while_it_says_that_it_is_not_ready() -> None:
     """As balancers need that look at readiness now and then."""
-    with beside(config(http=(ANY_PORT,), limits=Limits(linger_s=1.0))) as server:
+    with run_in_thread(config(http=(ANY_PORT,), limits=Limits(linger_s=1.0))) as server:
         assert ready(server.server.http_port) == 200
-        server.loop.call_soon_threadsafe(server.ending.set)
+        server.loop.call_soon_threadsafe(server.stop_requested.set)
         started_s = time.monotonic()
         server.wait_until(lambda: server.server.is_draining, "the drain")
         assert ready(server.server.http_port) == 503
-        assert server.target.ask("short.ent.test.", "A").answer
+        assert server.target.query("short.ent.test.", "A").answer
         reply = server.target.send(with_options((KEEPALIVE, b"")), tcp=True)
-        assert options_of(reply)[KEEPALIVE] == b"\x00\x00"
+        assert reply_options(reply)[KEEPALIVE] == b"\x00\x00"
     assert time.monotonic() - started_s >= 1.0
     with pytest.raises(ConnectionRefusedError):
-        server.target.ask("short.ent.test.", "A", tcp=True)
+        server.target.query("short.ent.test.", "A", tcp=True)
 
 
 def ready(port: int | None) -> int:

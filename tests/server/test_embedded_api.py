@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 import yaml
 
-from kube.access import Access
 from kube.client import Client
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig
 from server.app import NameServer
 from server.config import ServerConfig
-from server.hosted.object import HOSTED_ZONES
-from tests.server.hosted_api import NAMESPACE, a, manifest, paged
+from server.sources.hosted.manifest import HOSTED_ZONES
+from tests.server.async_server import ANY_PORT, run_server, wait_for_answer, wait_until
+from tests.server.hosted_api import NAMESPACE, a, manifest, paged_manifest
 from tests.server.process import ROOT
-from tests.server.running import ANY_PORT, becomes, running, until
 from tests.standalone.insecure import InsecureApiServer
 
 NAMESPACES = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
@@ -31,14 +31,17 @@ DEFINITION_FILE = ROOT / "crds" / "hostedzones.hosted.dns.appthrust.io.yaml"
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
     """A client of a server that serves HostedZones."""
     definition = yaml.safe_load(DEFINITION_FILE.read_text())
-    async with InsecureApiServer(tmp_path / "api") as api, Client(Access(api.url), field_manager="manager") as opened:
+    async with (
+        InsecureApiServer(tmp_path / "api") as api,
+        Client(ClientConfig(api.url), field_manager="manager") as opened,
+    ):
         await opened.create(DEFINITIONS, definition)
         await opened.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
         yield opened
 
 
 def following(client: Client, name: str) -> Any:
-    return running(ServerConfig((ANY_PORT,), name=name, client=client))
+    return run_server(ServerConfig((ANY_PORT,), name=name, client=client))
 
 
 async def entries(client: Client, name: str) -> dict[str, Any]:
@@ -57,18 +60,18 @@ async def reported(client: Client, name: str, servers: set[str], serial: int) ->
         found = await entries(client, name)
         return found.keys() == servers and all(entry["serial"] == serial for entry in found.values())
 
-    await until(look, f"serial {serial} reported by {sorted(servers)}")
+    await wait_until(look, f"serial {serial} reported by {sorted(servers)}")
 
 
 async def test_two_servers_serve_and_report_side_by_side(client: Client) -> None:
     await put(client, manifest("shop", a("www", "192.0.2.1")))
     async with following(client, "pod-a") as first, following(client, "pod-b") as second:
         for server in (first, second):
-            await becomes(server, "www.shop.example", ["192.0.2.1"])
+            await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
         await reported(client, "shop", {"pod-a", "pod-b"}, 1)
         await put(client, manifest("shop", a("www", "192.0.2.2"), serial=2))
         for server in (first, second):
-            await becomes(server, "www.shop.example", ["192.0.2.2"])
+            await wait_for_answer(server, "www.shop.example", ["192.0.2.2"])
         await reported(client, "shop", {"pod-a", "pod-b"}, 2)
         await _stays_as_it_is(client, "shop", first)
 
@@ -77,25 +80,25 @@ async def _stays_as_it_is(client: Client, name: str, server: NameServer) -> None
     """Once all is said, nobody writes: another zone's whole life passes without a change here."""
     before = (await client.get(HOSTED_ZONES, namespace=NAMESPACE, name=name))["metadata"]["resourceVersion"]
     await put(client, manifest("marker", a("www", "192.0.2.9")))
-    await becomes(server, "www.marker.example", ["192.0.2.9"])
+    await wait_for_answer(server, "www.marker.example", ["192.0.2.9"])
     await client.delete(HOSTED_ZONES, namespace=NAMESPACE, name="marker")
-    await becomes(server, "www.marker.example", "REFUSED")
+    await wait_for_answer(server, "www.marker.example", "REFUSED")
     after = (await client.get(HOSTED_ZONES, namespace=NAMESPACE, name=name))["metadata"]["resourceVersion"]
     assert after == before
 
 
 async def test_pages_and_a_rejection(client: Client) -> None:
-    whole, pages = paged("large", *(a(f"host-{number}", "192.0.2.7") for number in range(60)), count=3)
+    whole, pages = paged_manifest("large", *(a(f"host-{number}", "192.0.2.7") for number in range(60)), count=3)
     for obj in (*pages, whole):
         await put(client, obj)
     async with following(client, "pod-a") as server:
-        await becomes(server, "host-59.large.example", ["192.0.2.7"])
+        await wait_for_answer(server, "host-59.large.example", ["192.0.2.7"])
         await put(client, manifest("shop", a("www", "192.0.2.1"), digest="sha256:" + "0" * 64))
 
         async def rejected() -> bool:
             return bool((await entries(client, "shop")).get("pod-a", {}).get("state") == "Rejected")
 
-        await until(rejected, "the rejection reported")
+        await wait_until(rejected, "the rejection reported")
 
 
 async def test_the_entry_of_a_gone_server_is_removed(client: Client) -> None:

@@ -11,16 +11,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from server.answer.compose import TCP_LIMIT_BYTES
+from server.answer.compose import MAX_TCP_BYTES
 from server.answer.matcher import Matcher
 from server.answer.responder import COMPUTED_TYPES
-from server.catalog import Catalog
-from server.transport import Transport
+from server.protocol.wire import Transport
+from server.zone.catalog import Catalog
 from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
 from tests.effort import effort
 from tests.server.conftest import ZONES
-from zonemodel.zonefile import read_zone_file
+from zonemodel.zonefile.codec import read_zone_file
 
 NAMES = [
     b"\x05short\x03ent\x04test\x00",
@@ -38,7 +38,7 @@ def matcher() -> Matcher:
     catalog = Catalog()
     catalog.complete = True
     for path in sorted(Path(ZONES).glob("*.zone")):
-        catalog.replace(compile_zone(ZoneIndex.of(read_zone_file(path, None))))
+        catalog.replace(compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))))
     return Matcher(catalog)
 
 
@@ -84,7 +84,7 @@ def hold(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     assert isinstance(reply, bytes)
     assert reply[:2] == packet[:2]
     assert reply[2] & 0xF8 == packet[2] & 0x78 | 0x80
-    assert len(reply) <= (TCP_LIMIT_BYTES if over_tcp else 1232)
+    assert len(reply) <= (MAX_TCP_BYTES if over_tcp else 1232)
     if packet[2] & 0x78:
         return  # another opcode: what comes back need not be one of its messages
     try:

@@ -8,13 +8,13 @@ from types import CodeType, ModuleType
 
 import pytest
 
-from server import wire
 from server.answer import query
 from server.answer.matcher import Matcher
-from server.plane.choice import has_native
+from server.plane.factory import has_native
+from server.protocol import wire
 from server.transfer import message_reader
 from tests.effort import effort
-from tests.server.guided import WATCHED, drive, edges_of, read_corpus, search, served
+from tests.server.fuzzer import TRACED_FILES, build_matcher, check_packet, covered_edges, read_corpus, search
 
 CORPUS = read_corpus()
 SEARCH_S = effort(15, full=60)
@@ -22,12 +22,12 @@ SEARCH_S = effort(15, full=60)
 
 @pytest.fixture(scope="module")
 def matcher() -> Matcher:
-    return served()
+    return build_matcher()
 
 
 @pytest.mark.parametrize("packet", CORPUS, ids=lambda packet: packet.hex()[:60] or "nothing")
 def test_a_packet_of_the_corpus_is_read_as_it_should_be(packet: bytes, matcher: Matcher) -> None:
-    drive(matcher, packet)
+    check_packet(matcher, packet)
 
 
 def lines_of(code: CodeType) -> set[int]:
@@ -45,13 +45,13 @@ def lines_of(code: CodeType) -> set[int]:
 def test_the_corpus_takes_nearly_every_way_through_the_readers(module: ModuleType, matcher: Matcher) -> None:
     path = inspect.getfile(module)
     lines = lines_of(compile(Path(path).read_text(), path, "exec"))
-    taken = {line for packet in CORPUS for code, _, line in edges_of(matcher, packet) if code.co_filename == path}
+    taken = {line for packet in CORPUS for code, _, line in covered_edges(matcher, packet) if code.co_filename == path}
     missing = lines - taken
     assert len(missing) <= len(lines) // 10, sorted(missing)
 
 
 def test_all_readers_are_watched() -> None:
-    assert [each for each in WATCHED if not Path(each).exists()] == []
+    assert [each for each in TRACED_FILES if not Path(each).exists()] == []
 
 
 @pytest.mark.skipif(not has_native(), reason="the native data plane is not built")

@@ -16,25 +16,24 @@ from hypothesis import strategies as st
 
 from server.answer.compose import compose
 from server.answer.matcher import Matcher
-from server.catalog import Catalog
 from server.config import ZoneFile
-from server.listening.connection import Connection
-from server.plane.choice import has_native
-from server.rdtype import ANY
-from server.transport import Later, Transport
-from server.zone.compile import Zone, compile_zone
-from server.zone.encode import Encoder, encode_reply
-from server.zone.index import Changes, ZoneIndex
-from server.zone.judge import judge_zone
+from server.listening.tcp import Connection
+from server.plane.factory import has_native
+from server.protocol.wire import DeferredReply, Transport
+from server.zone.catalog import Catalog
+from server.zone.compile import Zone, compile_zone, recompile
+from server.zone.encode import AnswerEncoder, encode_reply
+from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.lookup import resolve
-from server.zone.recompile import recompile
 from server.zone.table import COMPUTED, Cover, Node
-from tests.server.beside import Beside, beside, config
-from tests.server.question import framed, read_framed
+from server.zone.validation import validate_zone
+from tests.server.client import framed, read_framed
+from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import AAAA, APEX, APEX_LABELS, CNAME, MX, NS, TXT, A, apex_ns, soa
 from zonemodel.name import WireName, from_labels
+from zonemodel.rdtype import ANY
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import write_zone_file
+from zonemodel.zonefile.codec import format_zone_file
 
 Compiler = Callable[[ZoneData], Zone]
 
@@ -64,17 +63,17 @@ def shared(count: int, *more: RRset) -> ZoneData:
 
 def natively(data: ZoneData) -> Zone:
     """Return the zone as native code finishes it, with nothing but its apex left to Python."""
-    from server.plane.bulk import bulk_of, collect_bulk
+    from server.plane.catalog import bulk_load_records, get_bulk
 
     records = [(each.owner, each.rdtype, each.ttl_s, rdata) for each in data.rrsets for rdata in each.rdatas]
-    zone = collect_bulk(APEX, records) or pytest.fail("it is left to Python")
-    bulk = bulk_of(zone.table.nodes) or pytest.fail("it rests on no native zone")
+    zone = bulk_load_records(APEX, records) or pytest.fail("it is left to Python")
+    bulk = get_bulk(zone.table.nodes) or pytest.fail("it rests on no native zone")
     assert {owner for owner, *_ in bulk.others()} == {APEX}
     return zone
 
 
 def in_python(data: ZoneData) -> Zone:
-    return compile_zone(judge_zone(data))
+    return compile_zone(validate_zone(data))
 
 
 NATIVE = pytest.param(natively, marks=pytest.mark.skipif(not has_native(), reason="the native data plane is not built"))
@@ -118,7 +117,7 @@ def referral(zone: Zone, limit: int) -> dns.message.Message:
 def test_a_wildcard_gives_glue_to_many_servers() -> None:
     wild = addresses(from_labels([b"*", *APEX_LABELS]), 300)
     servers = tuple(sorted(from_labels([b"ns%d" % number, *APEX_LABELS]) for number in range(300)))
-    zone = compile_zone(judge_zone(zone_data(servers, (wild,))))
+    zone = compile_zone(validate_zone(zone_data(servers, (wild,))))
     found = referral(zone, LONGEST)
     assert not found.flags & dns.flags.TC
     assert len(found.authority[0]) == len(servers)
@@ -127,9 +126,9 @@ def test_a_wildcard_gives_glue_to_many_servers() -> None:
 
 def test_an_edit_makes_glue_too_long() -> None:
     servers = tuple(sorted(from_labels([b"ns%d" % number, *APEX_LABELS]) for number in range(300)))
-    zone = compile_zone(judge_zone(zone_data(servers, ())))
+    zone = compile_zone(validate_zone(zone_data(servers, ())))
     wild = addresses(from_labels([b"*", *APEX_LABELS]), 300)
-    changes = Changes((wild,))
+    changes = ZoneChanges((wild,))
     index = zone.index.with_changes(changes)
     later = recompile(zone, index, changes)
     assert later.table.nodes == compile_zone(index).table.nodes
@@ -138,7 +137,7 @@ def test_an_edit_makes_glue_too_long() -> None:
 
 def test_required_glue_that_no_message_holds_is_never_left_out_silently() -> None:
     sets = tuple(addresses(from_labels([b"ns%d" % number, b"cut", *APEX_LABELS]), 4000) for number in range(17))
-    zone = compile_zone(judge_zone(zone_data(tuple(each.owner for each in sets), sets)))
+    zone = compile_zone(validate_zone(zone_data(tuple(each.owner for each in sets), sets)))
     assert referral(zone, LONGEST).flags & dns.flags.TC
 
 
@@ -146,9 +145,9 @@ def test_any_has_more_records_than_can_be_counted() -> None:
     owner = from_labels([b"many", *APEX_LABELS])
     data = tuple(number.to_bytes(2, "big") for number in range(4600))
     sets = (RRset(owner, rdtype, 60, data) for rdtype in range(65280, 65300))
-    index = judge_zone(ZoneData(APEX, (soa(1), apex_ns(), *sets)))
+    index = validate_zone(ZoneData(APEX, (soa(1), apex_ns(), *sets)))
     for most in (512, 1232, LONGEST):
-        answer = encode_reply(resolve(index, owner, ANY), owner, owner, exact=True, most_octets=most)
+        answer = encode_reply(resolve(index, owner, ANY), owner, owner, exact=True, max_octets=most)
         assert most < len(answer.body) < most + 20
 
 
@@ -157,7 +156,7 @@ def test_any_has_more_records_than_can_be_counted() -> None:
 def test_no_more_addresses_are_looked_up_than_a_message_may_hold(above: WireName, addressed: int) -> None:
     servers = tuple(WireName(b"\x05%05d" % number + above) for number in range(2000))
     sets = tuple(addresses(owner, 2) for owner in servers[-addressed:])
-    index = Counted(judge_zone(zone_data(servers, sets)))
+    index = Counted(validate_zone(zone_data(servers, sets)))
     for most in (512, 1232):
         resolve(index, CUT, A, None, most)  # type: ignore[arg-type]  # it has all that is asked of it
     assert index.looked_up < 10
@@ -179,9 +178,9 @@ class Counted:
 
 
 def test_referrals_and_aliases_are_finished_up_to_a_bound() -> None:
-    zone = compile_zone(judge_zone(shared(256)))
+    zone = compile_zone(validate_zone(shared(256)))
     assert not {zone.table.answers[owner + bytes((0, A))] for owner in ALIASES} & {COMPUTED}
-    longer = compile_zone(judge_zone(shared(257)))
+    longer = compile_zone(validate_zone(shared(257)))
     assert {longer.table.answers[owner + bytes((0, A))] for owner in ALIASES} == {COMPUTED}
     assert {longer.table.nodes[owner].other for owner in CUTS} == {COMPUTED}
 
@@ -209,7 +208,7 @@ def test_many_types_of_one_name_are_not_stored_for_each_alias_of_it(compiled: Co
 def test_an_edit_of_a_set_reaches_all_that_draw_on_it(compiled: Compiler, counts: tuple[int, ...]) -> None:
     zone = compiled(shared(counts[0]))
     for count in counts[1:]:
-        changes = Changes((addresses(BIG, count),))
+        changes = ZoneChanges((addresses(BIG, count),))
         zone = recompile(zone, zone.index.with_changes(changes), changes)
         same(zone, in_python(shared(count)))
 
@@ -244,17 +243,17 @@ def drawing(draw: st.DrawFn) -> ZoneData:
 @settings(deadline=None)
 @given(drawing())
 def test_native_code_draws_the_line_where_python_does(data: ZoneData) -> None:
-    from server.plane.bulk import collect_bulk
+    from server.plane.catalog import bulk_load_records
 
     records = [(each.owner, each.rdtype, each.ttl_s, rdata) for each in data.rrsets for rdata in each.rdatas]
-    zone = collect_bulk(APEX, records) or pytest.fail("it is left to Python")
+    zone = bulk_load_records(APEX, records) or pytest.fail("it is left to Python")
     same(zone, in_python(data))
 
 
 @settings(deadline=None)
 @given(drawing(), st.integers(512, 8192))
 def test_a_reply_made_for_a_limit_is_the_whole_one_cut_short(data: ZoneData, limit: int) -> None:
-    index = judge_zone(data)
+    index = validate_zone(data)
     soa = in_python(data).table.soa
     owners = [below_apex(*above, b"%s%d" % (label, number)) for above, label in KINDS for number in range(3)]
     for owner, qtype in product((*owners, APEX), (A, NS, ANY)):
@@ -263,7 +262,7 @@ def test_a_reply_made_for_a_limit_is_the_whole_one_cut_short(data: ZoneData, lim
             compose(
                 packet,
                 len(packet),
-                encode_reply(resolve(index, owner, qtype, None, most), owner, owner, exact=True, most_octets=most),
+                encode_reply(resolve(index, owner, qtype, None, most), owner, owner, exact=True, max_octets=most),
                 soa,
                 0,
                 b"",
@@ -276,15 +275,15 @@ def test_a_reply_made_for_a_limit_is_the_whole_one_cut_short(data: ZoneData, lim
 
 def master_file(folder: Path, count: int) -> ZoneFile:
     path = folder / "zone"
-    path.write_text(write_zone_file(shared(count)))
+    path.write_text(format_zone_file(shared(count)))
     return ZoneFile(path)
 
 
 def test_a_client_of_any_alias_gets_the_whole_set_and_the_next_one(tmp_path: Path) -> None:
-    with beside(config(zone_files=(master_file(tmp_path, 4000),))) as server:
+    with run_in_thread(config(zone_files=(master_file(tmp_path, 4000),))) as server:
         hold_over_the_wire(server, 4000)
         for count in (4001, 2, 4000):
-            catalog, changes = server.server.catalog, Changes((addresses(BIG, count),))
+            catalog, changes = server.server.catalog, ZoneChanges((addresses(BIG, count),))
             zone = catalog.zones[APEX]
             later = recompile(zone, zone.index.with_changes(changes), changes)
             server.read(partial(catalog.replace, later))
@@ -294,18 +293,18 @@ def test_a_client_of_any_alias_gets_the_whole_set_and_the_next_one(tmp_path: Pat
         hold_over_the_wire(server, 3000)
 
 
-def hold_over_the_wire(server: Beside, count: int) -> None:
+def hold_over_the_wire(server: ThreadedServer, count: int) -> None:
     for name in ("alias0.z.test.", "Alias199.Z.test."):
-        whole = server.target.ask(name, "A", tcp=True)
+        whole = server.target.query(name, "A", tcp=True)
         assert len(whole.answer[0]) == 1
         assert len(whole.answer[1]) == count
-        for short in (server.target.ask(name, "A"), server.target.ask(name, "A", use_edns=0, payload=65535)):
+        for short in (server.target.query(name, "A"), server.target.query(name, "A", use_edns=0, payload=65535)):
             assert bool(short.flags & dns.flags.TC) is (count > 70)
             assert len(short.answer) == (0 if count > 70 else 2)
     for name in ("cut0.z.test.", "x.cut199.z.test."):
-        whole = server.target.ask(name, "A", tcp=True)
+        whole = server.target.query(name, "A", tcp=True)
         assert len(whole.additional[0]) == count
-        short = server.target.ask(name, "A")
+        short = server.target.query(name, "A")
         assert short.authority == whole.authority
         assert len(short.additional) == (0 if count > 30 else 1)
         assert not short.flags & dns.flags.TC
@@ -313,18 +312,18 @@ def hold_over_the_wire(server: Beside, count: int) -> None:
 
 def fall_silent(connection: Connection) -> None:
     """As if the client had asked nothing for long."""
-    connection.last_progress_s -= 1000
-    connection._watch_idle()
+    connection.last_activity_s -= 1000
+    connection._check_idle()
 
 
 def test_a_long_answer_is_made_beside_the_event_loop(tmp_path: Path) -> None:
     """Quick answers overtake it, on its own connection too; it is counted, and is what the whole one is at once."""
     path = tmp_path / "zone"
     servers = tuple(below_apex(b"ns%d" % number, b"cut") for number in range(1000))
-    path.write_text(write_zone_file(zone_data(servers, tuple(addresses(server, 1) for server in servers))))
-    with beside(config(zone_files=(ZoneFile(path),))) as server, server.target.connect() as client:
-        go_on, service = threading.Event(), server.server.listeners._service
-        service.workshop.submit(go_on.wait, 20)
+    path.write_text(format_zone_file(zone_data(servers, tuple(addresses(server, 1) for server in servers))))
+    with run_in_thread(config(zone_files=(ZoneFile(path),))) as server, server.target.connect() as client:
+        go_on, service = threading.Event(), server.server.listeners._context
+        service.executor.submit(go_on.wait, 20)
         long, quick = (
             dns.message.make_query(name, "A", id=id_) for id_, name in enumerate(("x.cut.z.test.", "z.test."))
         )
@@ -345,17 +344,17 @@ def test_no_more_than_some_records_of_a_long_answer_are_made_on_the_event_loop(m
     catalog.replace(in_python(zone_data(servers, tuple(addresses(server, 1) for server in servers))))
     packet = dns.message.make_query("x.cut.z.test.", "A").to_wire()
     encoded: list[int] = []
-    whole = Encoder.add
+    whole = AnswerEncoder.add
 
-    def add(self: Encoder, rrset: RRset, asked: bytes) -> int:
+    def add(self: AnswerEncoder, rrset: RRset, asked: bytes) -> int:
         encoded.append(whole(self, rrset, asked))
         return encoded[-1]
 
-    monkeypatch.setattr(Encoder, "add", add)
+    monkeypatch.setattr(AnswerEncoder, "add", add)
     for transport in (Transport.TCP, Transport.TLS):
         encoded.clear()
         reply = Matcher(catalog).answer(packet, "192.0.2.1", transport)
-        assert isinstance(reply, Later)
+        assert isinstance(reply, DeferredReply)
         assert sum(encoded) < 400
     encoded.clear()
     assert isinstance(Matcher(catalog).answer(packet, "192.0.2.1", Transport.UDP), bytes)

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.server.question import Expectation, Target, read_cases
+from tests.server.client import DnsClient, Expectation, read_cases
 
 CASES = [case for path in sorted((Path(__file__).parent / "cases").glob("*.cases")) for case in read_cases(path)]
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.id)
-def test_a_question_gets_the_records_that_the_rfcs_name(case: Expectation, target: Target) -> None:
-    case.hold(target.ask(case.name, case.rdtype))
+def test_a_question_gets_the_records_that_the_rfcs_name(case: Expectation, target: DnsClient) -> None:
+    case.assert_matches(target.query(case.name, case.rdtype))
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.id)
-def test_edns_and_tcp_change_nothing_about_them(case: Expectation, target: Target) -> None:
-    case.hold(target.ask(case.name, case.rdtype, tcp=True, use_edns=0, payload=1232))
+def test_edns_and_tcp_change_nothing_about_them(case: Expectation, target: DnsClient) -> None:
+    case.assert_matches(target.query(case.name, case.rdtype, tcp=True, use_edns=0, payload=1232))

@@ -12,33 +12,31 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from kube.object import ObjectKey
-from server.hosted.content import Content, Head, PageLines, rrset_of
-from server.hosted.serving import Serving
-from server.plane.choice import has_native
+from kube.objects import ObjectKey
+from server.plane.factory import has_native
+from server.sources.files import read_zone
+from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
+from server.sources.hosted.store import SnapshotStore
 from server.transfer.record import soa_record, zone_records
-from server.transfer.secondary.version import whole_zone
-from server.zone.compile import Zone, compile_zone
-from server.zone.index import Changes, ZoneIndex
-from server.zone.judge import UnservableError, judge_zone
-from server.zone.recompile import recompile
-from server.zone_files import read_zone
+from server.transfer.secondary import compile_axfr
+from server.zone.compile import Zone, compile_zone, recompile
+from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.validation import InvalidZoneError, validate_zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
-from zonemodel.canonical import encode_canonical
 from zonemodel.hosted_zone import SOA, NameServer, Transfer
+from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, from_labels, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import ZoneFileError, parse_zone_text, read_zone_file, write_zone_file
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
 
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
 from server.config import ZoneFile
-from server.plane.bulk import bulk_of, collect_bulk, gather_bulk, read_bulk
-from server.plane.catalog import NativeCatalog
-from server.zone.persistent import Layered
+from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_records, bulk_load_snapshot, get_bulk
+from server.zone.persistent import OverlayMap
 
 Key = TypeVar("Key")
 
@@ -121,8 +119,8 @@ def in_python(path: Path) -> Zone | None:
     """Return the zone as Python reads it, None when it says anything about it."""
     try:
         data = read_zone_file(path, None)
-        return None if data.warnings else compile_zone(judge_zone(data))
-    except (ZoneFileError, UnservableError, ValueError):
+        return None if data.warnings else compile_zone(validate_zone(data))
+    except (ZoneFileError, InvalidZoneError, ValueError):
         return None
 
 
@@ -135,7 +133,7 @@ def same(found: Mapping[Key, object], expected: Mapping[Key, object]) -> None:
 def hold(path: Path) -> bool:
     """Assert that native code reads what Python reads, or leaves it; says whether it reads it."""
     expected = in_python(path)
-    found = read_bulk(path, None)
+    found = bulk_load_file(path, None)
     if found is None:
         return False
     assert expected is not None
@@ -170,7 +168,7 @@ def test_ordinary_zones_are_read_natively(tmp_path: Path) -> None:
 @given(zone_strategy.zones)
 def test_random_zones(tmp_path: Path, zone: ZoneData) -> None:
     path = tmp_path / "zone"
-    path.write_text(write_zone_file(zone))
+    path.write_text(format_zone_file(zone))
     hold(path)
 
 
@@ -210,14 +208,14 @@ def test_a_file_longer_than_what_is_read_at_once(tmp_path: Path) -> None:
 @given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), min_size=1, max_size=4))
 def test_edits_of_a_zone_that_was_read_natively(tmp_path: Path, zone: ZoneData, edits: list[RRset]) -> None:
     path = tmp_path / "zone"
-    path.write_text(write_zone_file(zone))
-    native = read_bulk(path, None)
+    path.write_text(format_zone_file(zone))
+    native = bulk_load_file(path, None)
     if native is None:
         return
     zone = parse_zone_text(path.read_text(), None, "zone")
-    python = compile_zone(ZoneIndex.of(zone))
+    python = compile_zone(ZoneIndex.from_zone(zone))
     for edit in edits:
-        later = zone_strategy.edited(zone, edit)
+        later = zone_strategy.apply_edit(zone, edit)
         if later is None:
             continue
         changes = zone_strategy.changes_between(zone, later)
@@ -278,19 +276,21 @@ def test_random_snapshots(record_sets: list[dict[str, object]]) -> None:
         NameServer(name="ns.z.test", addresses=("192.0.2.1",)),
         NameServer(name="a.z.test", addresses=("192.0.2.2",)),
     )
-    head = Head(Fqdn("z.test"), 1, SOA(mname="ns.z.test", rname="host.z.test"), servers, Transfer())
+    head = SnapshotHeader(Fqdn("z.test"), 1, SOA(mname="ns.z.test", rname="host.z.test"), servers, Transfer())
     lines = tuple(sorted(encode_canonical(each) for each in record_sets))
-    content = Content(head, "", {"one": PageLines.of(lines[::2]), "two": PageLines.of(lines[1::2])})
+    content = SnapshotContent(
+        head, "", {"one": PageLines.from_lines(lines[::2]), "two": PageLines.from_lines(lines[1::2])}
+    )
     try:
-        expected = compile_zone(judge_zone(content.zone_data()))
+        expected = compile_zone(validate_zone(content.zone_data()))
     except ValueError:
         expected = None
     try:
-        found = gather_bulk(
+        found = bulk_load_snapshot(
             to_wire(head.domain),
             head.rrsets().values(),
             (page.text for page in content.pages.values()),
-            lambda line: rrset_of(line, head.domain),
+            lambda line: parse_line(line, head.domain),
         )
     except ValueError:
         assert expected is None
@@ -300,19 +300,19 @@ def test_random_snapshots(record_sets: list[dict[str, object]]) -> None:
         same_zone(found, expected)
 
 
-def content_of(serial: int, sets: list[dict[str, object]]) -> Content:
-    head = Head(
+def content_of(serial: int, sets: list[dict[str, object]]) -> SnapshotContent:
+    head = SnapshotHeader(
         Fqdn("z.test"), serial, SOA(mname="ns.o.test", rname="host.z.test"), (NameServer(name="ns.o.test"),), Transfer()
     )
-    page = PageLines.of(sorted(map(encode_canonical, sets)))
-    return Content(head, page.digest, {page.digest: page})
+    page = PageLines.from_lines(sorted(map(encode_canonical, sets)))
+    return SnapshotContent(head, page.digest, {page.digest: page})
 
 
 def host(name: str, address: str = "192.0.2.1") -> dict[str, object]:
     return {"name": name, "ttl": 60, "type": "A", "a": {"addresses": [address]}}
 
 
-def alias_content(serial: int, target: str, aliases: int) -> Content:
+def alias_content(serial: int, target: str, aliases: int) -> SnapshotContent:
     sets: list[dict[str, object]] = [
         {"name": f"a{number}", "ttl": 60, "type": "CNAME", "cname": {"target": "big.z.test"}}
         for number in range(aliases)
@@ -329,7 +329,7 @@ def on_threads(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
         seen.append(threading.current_thread() is not threading.main_thread())
         return recompile(*args)  # type: ignore[arg-type]  # as they came
 
-    monkeypatch.setattr("server.hosted.serving.recompile", noted)
+    monkeypatch.setattr("server.sources.hosted.store.recompile", noted)
     return seen
 
 
@@ -339,17 +339,17 @@ async def test_an_edit_that_reaches_many_aliases_is_finished_natively_and_off_th
 ) -> None:
     catalog, key = NativeCatalog(1232, 1), ObjectKey("n", "z")
     catalog.complete = True
-    serving = Serving(catalog, lambda _: None)
+    serving = SnapshotStore(catalog, lambda _: None)
     await serving.replace(key, alias_content(1, "192.0.2.1", aliases))
     (first,) = serving
     edited = alias_content(2, "192.0.2.2", aliases)
     await serving.replace(key, edited)
     (second,) = serving
     assert on_threads == ([] if is_whole else [False])
-    same_zone(second.zone, compile_zone(judge_zone(edited.zone_data())))
-    step = second.zone.step
+    same_zone(second.zone, compile_zone(validate_zone(edited.zone_data())))
+    step = second.zone.delta
     assert step is not None
-    assert step.since is first.zone.index.at(zone_strategy.APEX)[6]
+    assert step.base_soa is first.zone.index.rrsets_at(zone_strategy.APEX)[6]
     assert step.owners == {zone_strategy.APEX, from_labels([b"big", *zone_strategy.APEX_LABELS])}
     packet = bytes.fromhex("000100000001000000000000") + from_labels([b"a7", *zone_strategy.APEX_LABELS]) + b"\0\1\0\1"
     reply = catalog.native.answer(packet, "192.0.2.1", False)
@@ -360,8 +360,8 @@ async def test_an_edit_that_reaches_many_aliases_is_finished_natively_and_off_th
 async def test_names_are_looked_through_for_a_cut_over_what_stays_alone_and_off_the_loop(
     on_threads: list[bool], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("server.hosted.serving._INLINE_LINES", 3)
-    serving, key = Serving(NativeCatalog(1232, 1), lambda _: None), ObjectKey("n", "z")
+    monkeypatch.setattr("server.sources.hosted.store._MAX_INLINE_LINES", 3)
+    serving, key = SnapshotStore(NativeCatalog(1232, 1), lambda _: None), ObjectKey("n", "z")
     hosts = [host(f"h{number}") for number in range(600)]
     glue = host("ns.sub")
     cut: dict[str, object] = {"name": "sub", "ttl": 60, "type": "NS", "ns": {"nameServers": ["ns.sub.z.test"]}}
@@ -377,16 +377,16 @@ async def test_names_are_looked_through_for_a_cut_over_what_stays_alone_and_off_
         await serving.replace(key, content)
         assert on_threads.pop() is is_long, serial
         (served,) = serving
-        same_zone(served.zone, compile_zone(judge_zone(content.zone_data())))
+        same_zone(served.zone, compile_zone(validate_zone(content.zone_data())))
 
 
 def test_the_catalog_serves_plain_names_and_others(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(HEAD + "www 60 A 192.0.2.2\nalias CNAME www\n*.w TXT any\n")
     catalog = NativeCatalog(1232, 1)
-    zone = catalog.read(path, None)
+    zone = catalog.load_file(path, None)
     assert zone is not None
-    assert isinstance(zone.index.sets, Layered)
+    assert isinstance(zone.index.sets, OverlayMap)
     catalog.prepare(zone)
     catalog.replace(zone)
     whole = NativeCatalog(1232, 1)
@@ -425,20 +425,20 @@ def test_cuts_aliases_and_wildcards_are_finished_as_python_does(
     tmp_path: Path, zone: ZoneData, edits: list[RRset]
 ) -> None:
     path = tmp_path / "zone"
-    path.write_text(write_zone_file(zone))
-    native = read_bulk(path, None)
+    path.write_text(format_zone_file(zone))
+    native = bulk_load_file(path, None)
     assert native is not None
     zone = parse_zone_text(path.read_text(), None, "zone")
-    python = compile_zone(ZoneIndex.of(zone))
+    python = compile_zone(ZoneIndex.from_zone(zone))
     same_zone(native, python)
     for edit in edits:
-        later = zone_strategy.edited(zone, edit)
+        later = zone_strategy.apply_edit(zone, edit)
         if later is None:
             continue
         changes = zone_strategy.changes_between(zone, later)
         native = recompile(native, native.index.with_changes(changes), changes)
         zone = later
-        same_zone(native, compile_zone(ZoneIndex.of(zone)))
+        same_zone(native, compile_zone(ZoneIndex.from_zone(zone)))
 
 
 def test_ordinary_names_of_all_kinds_are_finished_natively(tmp_path: Path) -> None:
@@ -451,8 +451,8 @@ def test_ordinary_names_of_all_kinds_are_finished_natively(tmp_path: Path) -> No
         + "no CNAME missing\n*.w TXT any\nw A 192.0.2.3\n*.empty A 192.0.2.4\np PTR Www\n_sip._tcp SRV 1 2 3 www\nto-empty CNAME empty\n"
     )
     assert hold(path)
-    zone = read_bulk(path, None) or pytest.fail("it is not read natively")
-    bulk = bulk_of(zone.table.nodes) or pytest.fail("it rests on no native zone")
+    zone = bulk_load_file(path, None) or pytest.fail("it is not read natively")
+    bulk = get_bulk(zone.table.nodes) or pytest.fail("it rests on no native zone")
     assert {owner for owner, *_ in bulk.others()} == {zone.index.origin}
     assert not bulk.bare()
 
@@ -460,21 +460,21 @@ def test_ordinary_names_of_all_kinds_are_finished_natively(tmp_path: Path) -> No
 @settings(deadline=None, max_examples=effort(50, full=200))
 @given(zone_strategy.zones, st.randoms(use_true_random=False))
 def test_zones_that_come_by_transfer(zone: ZoneData, order: Random) -> None:
-    index = ZoneIndex.of(zone)
+    index = ZoneIndex.from_zone(zone)
     records = [soa_record(index), *zone_records(index)]
     order.shuffle(records)
-    found = collect_bulk(zone.origin, records)
+    found = bulk_load_records(zone.origin, records)
     if found is None:
         assert len(common(zone).rrsets) < len(zone.rrsets)
     else:
-        same_zone(found, whole_zone(zone.origin, records))
+        same_zone(found, compile_axfr(zone.origin, records))
 
 
 def test_records_that_only_python_understands_are_left_to_it() -> None:
     apex = to_wire("z.test")
     soa = zone_strategy.soa(1).rdatas[0]
     for odd in ((apex, 46, 300, bytes(30)), (to_wire("elsewhere.test"), 1, 300, bytes(4)), (apex, 6, 300, soa + b"x")):
-        assert collect_bulk(apex, [(apex, 6, 300, soa), odd]) is None
+        assert bulk_load_records(apex, [(apex, 6, 300, soa), odd]) is None
 
 
 @settings(
@@ -486,17 +486,17 @@ def test_records_that_only_python_understands_are_left_to_it() -> None:
 def test_what_was_finished_natively_is_answered_alike(tmp_path: Path, zone: ZoneData, edits: list[RRset]) -> None:
     """And so are later versions of it, where no earlier one is served that they could be made from."""
     path = tmp_path / "zone"
-    path.write_text(write_zone_file(zone))
+    path.write_text(format_zone_file(zone))
     native, whole = NativeCatalog(1232, 1), NativeCatalog(1232, 1)
-    found = native.read(path, None)
+    found = native.load_file(path, None)
     assert found is not None
     zone = parse_zone_text(path.read_text(), None, "zone")
     for edit in edits:
-        if (later := zone_strategy.edited(zone, edit)) is not None:
+        if (later := zone_strategy.apply_edit(zone, edit)) is not None:
             changes = zone_strategy.changes_between(zone, later)
             found, zone = recompile(found, found.index.with_changes(changes), changes), later
     native.replace(found)
-    whole.replace(compile_zone(ZoneIndex.of(zone)))
+    whole.replace(compile_zone(ZoneIndex.from_zone(zone)))
     for name in zone_strategy.names_around(zone):
         if len(name) > 255:
             continue
@@ -511,18 +511,18 @@ def test_a_zone_that_was_withheld_is_served_again_without_a_look_at_each_name(mo
     hosts = [
         RRset(from_labels([b"h%d" % number, *zone_strategy.APEX_LABELS]), 1, 60, (bytes(4),)) for number in range(50)
     ]
-    index = ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns(), *hosts)))
+    index = ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns(), *hosts)))
     catalog = NativeCatalog(1232, 1)
-    zone = catalog.collect(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
+    zone = catalog.load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
     assert zone is not None
-    changes = Changes((zone_strategy.soa(2),), ((hosts[0].owner, 1),))
+    changes = ZoneChanges((zone_strategy.soa(2),), ((hosts[0].owner, 1),))
     edited = recompile(zone, zone.index.with_changes(changes), changes)
-    monkeypatch.setattr(Layered, "__iter__", None)
+    monkeypatch.setattr(OverlayMap, "__iter__", None)
     for version in (zone, edited):
-        catalog.withhold(zone_strategy.APEX)
+        catalog.mark_unavailable(zone_strategy.APEX)
         catalog.prepare(version)
         with monkeypatch.context() as on_the_loop:
-            on_the_loop.setattr(NativeCatalog, "_read", None)
+            on_the_loop.setattr(NativeCatalog, "_build_content", None)
             catalog.replace(version)
         packet = b"\0\1\0\0\0\1\0\0\0\0\0\0" + hosts[0].owner + b"\0\1\0\1"
         reply = catalog.native.answer(packet, "192.0.2.1", False)
@@ -537,22 +537,24 @@ def test_what_an_edit_reaches_is_handed_over_beside_the_event_loop(monkeypatch: 
     sets = [zone_strategy.soa(1), zone_strategy.apex_ns(), RRset(big, 1, 60, (bytes(4),))]
     hosts = [from_labels([b"h%d" % number, *zone_strategy.APEX_LABELS]) for number in range(600)]
     sets += [RRset(each, 1, 60, (bytes(4),)) for each in hosts]
-    index = ZoneIndex.of(ZoneData(zone_strategy.APEX, (*sets, *(RRset(each, 5, 60, (big,)) for each in aliases))))
-    zone = catalog.collect(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
+    index = ZoneIndex.from_zone(
+        ZoneData(zone_strategy.APEX, (*sets, *(RRset(each, 5, 60, (big,)) for each in aliases)))
+    )
+    zone = catalog.load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
     assert zone is not None
     catalog.replace(zone)
-    changes = Changes((zone_strategy.soa(2), RRset(big, 1, 60, (b"\7\7\7\7",))))
+    changes = ZoneChanges((zone_strategy.soa(2), RRset(big, 1, 60, (b"\7\7\7\7",))))
     edited = recompile(zone, zone.index.with_changes(changes), changes)
     catalog.prepare(edited)
     with monkeypatch.context() as on_the_loop:
-        on_the_loop.setattr(NativeCatalog, "_read", None)
+        on_the_loop.setattr(NativeCatalog, "_build_content", None)
         on_the_loop.setattr(NativeCatalog, "_patch", None)
         catalog.replace(edited)
     packet = b"\0\1\0\0\0\1\0\0\0\0\0\0" + aliases[7] + b"\0\1\0\1"
     assert (catalog.native.answer(packet, "192.0.2.1", False) or b"").endswith(b"\7\7\7\7")
     catalog.prepare(edited)
     sets = [RRset(big, each.rdtype, 60, each.rdatas) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())]
-    catalog.replace(compile_zone(ZoneIndex.of(ZoneData(big, tuple(sets)))))
+    catalog.replace(compile_zone(ZoneIndex.from_zone(ZoneData(big, tuple(sets)))))
     assert catalog.native.answer(packet, "192.0.2.1", False) is None  # an alias into another zone is left to Python
 
 
@@ -568,13 +570,15 @@ def test_versions_are_kept_for_a_moment_by_several_threads(monkeypatch: pytest.M
     monkeypatch.setattr(catalog, "_prepared", Forestalled())
     for _ in range(9):
         catalog.prepare(
-            compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
+            compile_zone(
+                ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
+            )
         )
     assert len(catalog._prepared) == 4
 
 
 def test_a_fault_in_native_code_leaves_the_zone_to_python() -> None:
-    index = ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
+    index = ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
     owner = from_labels([b"mail", *zone_strategy.APEX_LABELS])
     broken = (owner, zone_strategy.MX, 60, b"\0")  # what nobody who checks record data lets through
-    assert collect_bulk(zone_strategy.APEX, [soa_record(index), *zone_records(index), broken]) is None
+    assert bulk_load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index), broken]) is None

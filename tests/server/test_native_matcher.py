@@ -13,29 +13,28 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from server.answer.matcher import Matcher
-from server.answer.policy import AnswerPolicy
-from server.catalog import Catalog
-from server.edns.cookie import Cookies
-from server.edns.reply import OptionReplies
-from server.plane.choice import has_native
-from server.transport import Later, Reply, Transport
-from server.zone.compile import Zone, compile_zone
-from server.zone.index import Changes, ZoneIndex
-from server.zone.recompile import recompile
+from server.answer.responder import AnswerPolicy
+from server.plane.factory import has_native
+from server.protocol.cookie import ServerCookies
+from server.protocol.edns import OptionHandler
+from server.protocol.wire import DeferredReply, Reply, Transport
+from server.zone.catalog import Catalog
+from server.zone.compile import Zone, compile_zone, recompile
+from server.zone.index import ZoneChanges, ZoneIndex
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
 from zonemodel.name import WireName, from_labels
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import read_zone_file
+from zonemodel.zonefile.codec import read_zone_file
 
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
 from server._native import Limiter, Packer
-from server.plane.catalog import NativeCatalog, NativeFaultError
-from server.plane.matcher import NativeMatcher
+from server.plane.catalog import NativeCatalog, NativePanicError
+from server.plane.native import NativeMatcher
 
 NATIVE = Path(__file__).parents[2] / "server/native/src"
 CLIENT = "192.0.2.1"
@@ -64,8 +63,8 @@ class Both:
     """The same zones behind both matchers."""
 
     def __init__(self, payload_bytes: int = PAYLOAD_BYTES) -> None:
-        self.cookies = Cookies()
-        policy = AnswerPolicy(payload_bytes, OptionReplies(self.cookies))
+        self.cookies = ServerCookies()
+        policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies))
         self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1)
         self._matchers = Matcher(self.python, policy), NativeMatcher(self.native, policy)
         self.answered = 0
@@ -92,7 +91,7 @@ class Both:
     def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, Reply]:
         native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
         replies = (each.answer(packet, CLIENT, transport) for each in self._matchers)
-        python, combined = (reply.make() if isinstance(reply, Later) else reply for reply in replies)
+        python, combined = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
         return native, combined, python
 
 
@@ -102,7 +101,9 @@ def question(name: bytes, qtype: int, opt: bytes = b"", flags: bytes = b"\x01\x0
 
 
 def suite_zones() -> list[Zone]:
-    return [compile_zone(ZoneIndex.of(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))]
+    return [
+        compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))
+    ]
 
 
 @pytest.fixture(scope="module")
@@ -123,7 +124,7 @@ def test_every_name_and_type_of_the_suite_zones(suite: Both) -> None:
         for name in names:
             if len(name) > 255:
                 continue
-            types = {*zone.index.at(WireName(name)), *QTYPES}
+            types = {*zone.index.rrsets_at(WireName(name)), *QTYPES}
             for number, qtype in enumerate(sorted(types)):
                 suite.hold(
                     question(name.upper() if number % 2 else name, qtype, OPTS[(number + len(name)) % len(OPTS)])
@@ -151,7 +152,7 @@ def test_fuzz_any_packet(suite: Both, packet: bytes) -> None:
 @given(zone_strategy.zones, st.sampled_from(OPTS), st.booleans(), st.sampled_from([60, 200, 512, 1232, 65535]))
 def test_random_zones(zone: ZoneData, opt: bytes, complete: bool, payload_bytes: int) -> None:
     both = Both(payload_bytes)
-    both.replace(compile_zone(ZoneIndex.of(zone)))
+    both.replace(compile_zone(ZoneIndex.from_zone(zone)))
     if complete:
         both.complete()
     for name in (*zone_strategy.names_around(zone), zone_strategy.OUTSIDE, b"\0"):
@@ -164,10 +165,10 @@ def test_random_zones(zone: ZoneData, opt: bytes, complete: bool, payload_bytes:
 def test_edits_are_taken_over(zone: ZoneData, edits: list[RRset]) -> None:
     both = Both()
     both.complete()
-    served = compile_zone(ZoneIndex.of(zone))
+    served = compile_zone(ZoneIndex.from_zone(zone))
     both.replace(served)
     for edit in edits:
-        later = zone_strategy.edited(zone, edit)
+        later = zone_strategy.apply_edit(zone, edit)
         if later is None:
             continue
         changes = zone_strategy.changes_between(zone, later)
@@ -204,7 +205,7 @@ def test_a_cookie_that_came_back_is_kept_and_secrets_are_followed() -> None:
     assert first is not None
     at = first.index(b"\0\x0a\0\x18cookie!!")
     both.hold(question(zone_strategy.OUTSIDE, 1, with_options(first[at : at + 28])))
-    both.cookies.replace([bytes(16), bytes(range(16))])
+    both.cookies.set_secrets([bytes(16), bytes(range(16))])
     both.hold(question(zone_strategy.OUTSIDE, 1, with_options(first[at : at + 28])))
     both.hold(question(zone_strategy.OUTSIDE, 1, with_options(client)))
     assert both.answered == 6
@@ -212,9 +213,11 @@ def test_a_cookie_that_came_back_is_kept_and_secrets_are_followed() -> None:
 
 def test_an_edit_of_another_version_than_the_served_one_is_loaded_whole() -> None:
     both = Both()
-    first = compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
+    first = compile_zone(
+        ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
+    )
     owner = from_labels([b"www", *zone_strategy.APEX_LABELS])
-    added = Changes((RRset(owner, 1, 60, (b"\x0a\0\0\1",)),))
+    added = ZoneChanges((RRset(owner, 1, 60, (b"\x0a\0\0\1",)),))
     second = recompile(first, first.index.with_changes(added), added)
     both.replace(second)
     both.hold(question(owner, 1))
@@ -224,10 +227,12 @@ def test_an_edit_of_another_version_than_the_served_one_is_loaded_whole() -> Non
 def test_zones_are_withheld_and_removed() -> None:
     both = Both()
     both.complete()
-    zone = compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
+    zone = compile_zone(
+        ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
+    )
     packet = question(zone_strategy.APEX, 6, OPTS[1])
     for catalog in (both.python, both.native):
-        catalog.withhold(zone_strategy.APEX)
+        catalog.mark_unavailable(zone_strategy.APEX)
     both.hold(packet)
     both.replace(zone)
     both.hold(packet)
@@ -241,16 +246,16 @@ def test_questions_are_counted_as_in_python() -> None:
     both = Both()
     both.complete()
     both.replace(
-        compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
+        compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     )
     for name in (zone_strategy.APEX, zone_strategy.OUTSIDE):
         for qtype in (1, 6, 65280):
             packet = question(name, qtype)
             Matcher(both.python).answer(packet, CLIENT)
             NativeMatcher(both.native).answer(packet, CLIENT)
-    both.native.tally()
-    assert both.native.asked_elsewhere == both.python.asked_elsewhere
-    assert both.native.tables[zone_strategy.APEX].asked == both.python.tables[zone_strategy.APEX].asked
+    both.native.sync_counters()
+    assert both.native.out_of_zone_counts == both.python.out_of_zone_counts
+    assert both.native.tables[zone_strategy.APEX].query_counts == both.python.tables[zone_strategy.APEX].query_counts
 
 
 def computed_zone() -> Zone:
@@ -274,7 +279,7 @@ def computed_zone() -> Zone:
         RRset(name(b"cut"), zone_strategy.NS, 60, servers),
         *(hosts(server, 1) for server in servers),
     )
-    return compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, sets)))
+    return compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
 
 
 @pytest.mark.parametrize(
@@ -326,7 +331,7 @@ def zone_of(*labels: bytes) -> Zone:
     names = (labels, *([b"host%d" % number] for number in range(10)))
     hosts = (RRset(from_labels([*name, *zone_strategy.APEX_LABELS]), 1, 60, (b"\x0a\0\0\1",)) for name in names)
     sets = (zone_strategy.soa(len(labels)), zone_strategy.apex_ns(), *hosts)
-    return compile_zone(ZoneIndex.of(ZoneData(zone_strategy.APEX, sets)))
+    return compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
 
 
 @pytest.mark.parametrize("fails", ["put", "prepare", "patch"])
@@ -337,7 +342,7 @@ def test_a_panic_is_told_and_the_version_before_is_served_on(fails: str) -> None
     both.replace(served)
     found = panicking(both.native)
     owner = from_labels([b"b", b"www", *zone_strategy.APEX_LABELS])
-    changes = Changes((RRset(owner, 1, 60, (b"\x0a\0\0\2",)),))
+    changes = ZoneChanges((RRset(owner, 1, 60, (b"\x0a\0\0\2",)),))
     later = recompile(served, served.index.with_changes(changes), changes)
     if fails == "put":
         table = replace(zone_of(b"b", b"www").table, soa=found)  # type: ignore[arg-type]  # made to fail
@@ -348,7 +353,7 @@ def test_a_panic_is_told_and_the_version_before_is_served_on(fails: str) -> None
         table = replace(later.table, answers=answers.finish(), patch=patch)
     broken = replace(later, table=table)
     assert (table.patch is not None) is (fails == "patch")
-    with pytest.raises(NativeFaultError, match=r"the zone z\.test\.: made to fail"):
+    with pytest.raises(NativePanicError, match=r"the zone z\.test\.: made to fail"):
         both.native.replace(broken)
     packets = [question(name, qtype) for name in (served.index.origin, owner, owner[2:]) for qtype in (1, 6, 16)]
     for packet in packets:
@@ -364,13 +369,13 @@ def test_a_panic_is_told_and_the_version_before_is_served_on(fails: str) -> None
 def test_python_compiles_a_zone_that_native_code_panics_on(monkeypatch: pytest.MonkeyPatch) -> None:
     catalog = NativeCatalog(PAYLOAD_BYTES, 1)
     found = panicking(catalog)
-    monkeypatch.setattr("server.plane.catalog._own_edits", lambda *_: [(zone_strategy.APEX, (found, []))])
+    monkeypatch.setattr("server.plane.catalog._overlay_edits", lambda *_: [(zone_strategy.APEX, (found, []))])
     records = [
         (each.owner, each.rdtype, 60, each.rdatas[0]) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())
     ]
-    assert catalog.collect(zone_strategy.APEX, records) is None
+    assert catalog.load_records(zone_strategy.APEX, records) is None
     monkeypatch.undo()
-    assert catalog.collect(zone_strategy.APEX, records) is not None
+    assert catalog.load_records(zone_strategy.APEX, records) is not None
 
 
 def test_python_removes_and_compiles_where_native_code_fails(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -383,16 +388,16 @@ def test_python_removes_and_compiles_where_native_code_fails(monkeypatch: pytest
 
     native = both.native.native
     monkeypatch.setattr(both.native, "native", SimpleNamespace(take_asked=native.take_asked, remove=fail))
-    with pytest.raises(NativeFaultError, match=r"the zone z\.test\.: made to fail"):
+    with pytest.raises(NativePanicError, match=r"the zone z\.test\.: made to fail"):
         both.native.remove(zone_strategy.APEX)
     monkeypatch.undo()
     both.hold(question(zone_strategy.APEX, 6))
     assert zone_strategy.APEX in both.native.zones
-    monkeypatch.setattr("server.plane.bulk._zone", fail)
+    monkeypatch.setattr("server.plane.catalog._build_zone", fail)
     records = [
         (each.owner, each.rdtype, 60, each.rdatas[0]) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())
     ]
-    assert both.native.collect(zone_strategy.APEX, records) is None
+    assert both.native.load_records(zone_strategy.APEX, records) is None
 
 
 def test_no_call_of_native_code_panics_into_python() -> None:
@@ -413,7 +418,7 @@ def test_no_call_of_native_code_panics_into_python() -> None:
 def test_old_versions_are_let_go() -> None:
     both = Both()
     data = ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))
-    zones = [compile_zone(ZoneIndex.of(data)) for _ in range(2)]
+    zones = [compile_zone(ZoneIndex.from_zone(data)) for _ in range(2)]
     before_kb = _resident_kb()
     for number in range(1_000_000):
         table = zones[number % 2].table

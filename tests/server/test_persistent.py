@@ -8,7 +8,7 @@ import tracemalloc
 from hypothesis import given
 from hypothesis import strategies as st
 
-from server.zone.persistent import Persistent
+from server.zone.persistent import PersistentMap
 
 ENTRIES = st.dictionaries(st.integers(0, 300), st.integers())
 EDITS = st.lists(st.tuples(st.integers(0, 300), st.none() | st.integers()), max_size=60)
@@ -19,7 +19,7 @@ def test_each_version_is_what_a_dict_would_be_and_stays_so(
     first: dict[int, int], versions: list[list[tuple[int, int | None]]]
 ) -> None:
     expected = [dict(first)]
-    found = [Persistent.of(first)]
+    found = [PersistentMap.from_mapping(first)]
     for edits in versions:
         plain, later = dict(expected[-1]), found[-1].edit()
         for key, value in edits:
@@ -37,18 +37,18 @@ def test_each_version_is_what_a_dict_would_be_and_stays_so(
 
 
 def test_a_mapping_that_grows_is_divided_up_anew() -> None:
-    mapping = Persistent[int, int].sized(0)
+    mapping = PersistentMap[int, int].with_capacity(0)
     for start in range(0, 20_000, 500):
         later = mapping.edit()
         later.update((number, number) for number in range(start, start + 500))
         mapping = later.finish()
     assert mapping == {number: number for number in range(20_000)}
-    assert len(mapping.pages) > len(Persistent[int, int].sized(0).pages)
+    assert len(mapping.pages) > len(PersistentMap[int, int].with_capacity(0).pages)
 
 
 def test_an_edit_copies_only_a_small_part_of_a_large_mapping() -> None:
     entries = {number: number for number in range(50_000)}
-    mapping = Persistent.of(entries)
+    mapping = PersistentMap.from_mapping(entries)
     tracemalloc.start()
     try:
         later = mapping.edit()

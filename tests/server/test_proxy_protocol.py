@@ -14,18 +14,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from server.answer.chaos import Chaos
-from server.config import Limits, Tls
+from server.answer.chaos import ChaosConfig
+from server.config import Limits, TlsConfig
 from server.listening.proxy import SIGNATURE, ProxyError, decode_proxy_header
-from server.network import Networks
-from tests.server.beside import Beside, beside, config
+from server.protocol.address import NetworkSet
+from tests.server.async_server import ANY_PORT
 from tests.server.certificate import NAME, client_context, write_certificate
-from tests.server.question import SILENCE_S, Target, framed, read_framed
-from tests.server.running import ANY_PORT
+from tests.server.client import NO_REPLY_TIMEOUT_S, DnsClient, framed, read_framed
+from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
-BEHIND = Networks.parse(["198.51.100.0/24", "2001:db8::/32"])
-HERE = Networks.parse(["127.0.0.1"])
-TELLS_THEM = Chaos("v1", "", BEHIND)
+BEHIND = NetworkSet.parse(["198.51.100.0/24", "2001:db8::/32"])
+HERE = NetworkSet.parse(["127.0.0.1"])
+TELLS_THEM = ChaosConfig("v1", "", BEHIND)
 """What only clients behind the proxy are told: it shows whom the server takes a query to be from."""
 
 QUERY = dns.message.make_query("version.bind.", "TXT", dns.rdataclass.CH, id=7).to_wire()
@@ -45,9 +45,9 @@ def rcode(reply: bytes | None) -> int | None:
     return None if reply is None else reply[3] & 0xF
 
 
-def over_tcp(target: Target, octets: bytes) -> bytes | None:
+def over_tcp(target: DnsClient, octets: bytes) -> bytes | None:
     with target.connect() as client:
-        client.settimeout(SILENCE_S)
+        client.settimeout(NO_REPLY_TIMEOUT_S)
         client.sendall(octets)
         with contextlib.suppress(TimeoutError, EOFError, ConnectionResetError):
             return read_framed(client)
@@ -56,17 +56,17 @@ def over_tcp(target: Target, octets: bytes) -> bytes | None:
 
 @pytest.fixture(scope="module")
 def server() -> object:
-    with beside(config(proxies=HERE, chaos=TELLS_THEM)) as found:
+    with run_in_thread(config(proxies=HERE, chaos=TELLS_THEM)) as found:
         yield found
 
 
-def send(server: Beside, octets: bytes, *, tcp: bool) -> bytes | None:
+def send(server: ThreadedServer, octets: bytes, *, tcp: bool) -> bytes | None:
     return over_tcp(server.target, octets + framed(QUERY)) if tcp else server.target.exchange(octets + QUERY)
 
 
 @pytest.mark.parametrize("tcp", [False, True])
 @pytest.mark.parametrize("source", ["198.51.100.7", "2001:db8::7", "::ffff:198.51.100.7"])
-def test_the_client_behind_the_proxy_counts(source: str, tcp: bool, server: Beside) -> None:
+def test_the_client_behind_the_proxy_counts(source: str, tcp: bool, server: ThreadedServer) -> None:
     assert rcode(send(server, header(source), tcp=tcp)) == dns.rcode.NOERROR
     assert rcode(send(server, header(source, extra=b"\x04\x00\x04abcd"), tcp=tcp)) == dns.rcode.NOERROR
     other = "203.0.113.7" if "." in source else "2001:db9::7"
@@ -74,7 +74,7 @@ def test_the_client_behind_the_proxy_counts(source: str, tcp: bool, server: Besi
 
 
 @pytest.mark.parametrize("tcp", [False, True])
-def test_a_proxy_may_speak_for_itself(tcp: bool, server: Beside) -> None:
+def test_a_proxy_may_speak_for_itself(tcp: bool, server: ThreadedServer) -> None:
     """LOCAL, and addresses that are no internet ones: the query is the proxy's own."""
     local = SIGNATURE + b"\x20\x00\x00\x00"
     assert rcode(send(server, local, tcp=tcp)) == dns.rcode.REFUSED
@@ -94,13 +94,13 @@ BROKEN = {
 
 @pytest.mark.parametrize("tcp", [False, True])
 @pytest.mark.parametrize("octets", BROKEN.values(), ids=BROKEN.keys())
-def test_a_proxy_must_begin_with_a_header(octets: bytes, tcp: bool, server: Beside) -> None:
+def test_a_proxy_must_begin_with_a_header(octets: bytes, tcp: bool, server: ThreadedServer) -> None:
     before = server.read(lambda: server.server.counters.proxy_errors)
     assert send(server, octets, tcp=tcp) is None
     assert server.read(lambda: server.server.counters.proxy_errors) == before + 1
 
 
-def test_a_header_may_arrive_octet_by_octet(server: Beside) -> None:
+def test_a_header_may_arrive_octet_by_octet(server: ThreadedServer) -> None:
     with server.target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for octet in header() + framed(QUERY):
@@ -113,7 +113,7 @@ def test_a_header_may_arrive_octet_by_octet(server: Beside) -> None:
 def test_a_header_stands_before_tls(tmp_path: Path) -> None:
     files = write_certificate(tmp_path, 1)
     with (
-        beside(config(proxies=HERE, chaos=TELLS_THEM, tls=Tls((ANY_PORT,), *files))) as server,
+        run_in_thread(config(proxies=HERE, chaos=TELLS_THEM, tls=TlsConfig((ANY_PORT,), *files))) as server,
         server.tls_target.connect() as plain,
     ):
         plain.sendall(header())
@@ -124,14 +124,17 @@ def test_a_header_stands_before_tls(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("tcp", [False, True])
 def test_nobody_else_may_speak_for_others(tcp: bool) -> None:
-    with beside(config(proxies=Networks.parse(["192.0.2.0/24"]), chaos=TELLS_THEM)) as server:
+    with run_in_thread(config(proxies=NetworkSet.parse(["192.0.2.0/24"]), chaos=TELLS_THEM)) as server:
         assert rcode(send(server, header(), tcp=tcp)) != dns.rcode.NOERROR
         assert rcode(send(server, b"", tcp=tcp)) == dns.rcode.REFUSED
 
 
 def test_connections_are_bounded_by_the_client_behind_the_proxy() -> None:
     limits = Limits(tcp_connections_per_client=2)
-    with beside(config(proxies=HERE, chaos=TELLS_THEM, limits=limits)) as server, contextlib.ExitStack() as stack:
+    with (
+        run_in_thread(config(proxies=HERE, chaos=TELLS_THEM, limits=limits)) as server,
+        contextlib.ExitStack() as stack,
+    ):
         for number, expected in ((1, True), (1, True), (1, False), (2, True)):
             client = stack.enter_context(server.target.connect())
             client.sendall(header(f"198.51.100.{number}") + framed(QUERY))

@@ -19,23 +19,23 @@ import dns.rdatatype
 import dns.rrset
 import pytest
 
-from tests.server.question import Target
+from tests.server.client import DnsClient
 
 KINDS = ("nsec", "nsec3", "optout")
 WITHIN_VALIDITY = calendar.timegm((2030, 1, 1, 0, 0, 0))
 NSEC3_PARAMETERS = {"nsec3": ("AABBCCDD", 2), "optout": ("", 0)}
 
 
-def ask(target: Target, name: str, rdtype: str = "A") -> dns.message.Message:
-    return target.ask(name, rdtype, tcp=True, want_dnssec=True)
+def ask(target: DnsClient, name: str, rdtype: str = "A") -> dns.message.Message:
+    return target.query(name, rdtype, tcp=True, want_dnssec=True)
 
 
 @cache
-def keys(target: Target, apex: str) -> dict[dns.name.Name, dns.node.Node | dns.rdataset.Rdataset]:
+def keys(target: DnsClient, apex: str) -> dict[dns.name.Name, dns.node.Node | dns.rdataset.Rdataset]:
     return {dns.name.from_text(apex): ask(target, apex, "DNSKEY").answer[0]}
 
 
-def validated(target: Target, apex: str, section: list[dns.rrset.RRset]) -> dict[tuple[str, str], dns.rrset.RRset]:
+def validated(target: DnsClient, apex: str, section: list[dns.rrset.RRset]) -> dict[tuple[str, str], dns.rrset.RRset]:
     """The sets of a section by name, relative to the apex, and type, each with a signature that holds.
 
     The CNAME that a DNAME makes has no signature, and the NS set of a referral has none.
@@ -68,7 +68,7 @@ def matches(kind: str, apex: str, name: str, rrset: dns.rrset.RRset) -> bool:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_answers_are_signed(kind: str, target: Target) -> None:
+def test_answers_are_signed(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     for name, rdtype, expected in (
         (apex, "SOA", {("@", "SOA")}),
@@ -84,16 +84,16 @@ def test_answers_are_signed(kind: str, target: Target) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_without_do_there_are_no_signatures(kind: str, target: Target) -> None:
+def test_without_do_there_are_no_signatures(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     for name in (f"www.{apex}", f"nope.{apex}", f"x.secure.{apex}", f"www.old.{apex}"):
-        reply = target.ask(name, "A", tcp=True, use_edns=0)
+        reply = target.query(name, "A", tcp=True, use_edns=0)
         kinds = {rrset.rdtype for rrset in (*reply.answer, *reply.authority)}
         assert not kinds & {dns.rdatatype.RRSIG, dns.rdatatype.NSEC, dns.rdatatype.NSEC3, dns.rdatatype.DS}
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_signatures_themselves_can_be_asked_for(kind: str, target: Target) -> None:
+def test_signatures_themselves_can_be_asked_for(kind: str, target: DnsClient) -> None:
     reply = ask(target, f"www.{kind}.signed.test.", "RRSIG")
     assert {rrset.rdtype for rrset in reply.answer} == {dns.rdatatype.RRSIG}
 
@@ -112,7 +112,7 @@ NSEC_PROOFS = {
 
 
 @pytest.mark.parametrize(("name", "rdtype"), NSEC_PROOFS)
-def test_nsec_records_prove_what_is_not_there(name: str, rdtype: str, target: Target) -> None:
+def test_nsec_records_prove_what_is_not_there(name: str, rdtype: str, target: DnsClient) -> None:
     apex = "nsec.signed.test."
     reply = ask(target, f"{name}.{apex}", rdtype)
     found = validated(target, apex, reply.authority)
@@ -122,7 +122,7 @@ def test_nsec_records_prove_what_is_not_there(name: str, rdtype: str, target: Ta
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_nsec3_records_prove_that_a_name_is_missing(kind: str, target: Target) -> None:
+def test_nsec3_records_prove_that_a_name_is_missing(kind: str, target: DnsClient) -> None:
     """RFC 5155 section 7.2.2: the closest encloser, the next closer name, the wildcard."""
     apex = f"{kind}.signed.test."
     reply = ask(target, f"a.b.nope.{apex}")
@@ -135,7 +135,7 @@ def test_nsec3_records_prove_that_a_name_is_missing(kind: str, target: Target) -
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
 @pytest.mark.parametrize(("name", "rdtype"), [("www", "AAAA"), ("top", "A"), ("mid.top", "A"), ("secure", "DS")])
-def test_nsec3_records_prove_that_a_type_is_missing(kind: str, name: str, rdtype: str, target: Target) -> None:
+def test_nsec3_records_prove_that_a_type_is_missing(kind: str, name: str, rdtype: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     reply = ask(target, f"{name}.{apex}", rdtype)
     proofs = [rrset for (_, type_), rrset in validated(target, apex, reply.authority).items() if type_ == "NSEC3"]
@@ -147,7 +147,7 @@ def test_nsec3_records_prove_that_a_type_is_missing(kind: str, name: str, rdtype
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_nsec3_records_prove_that_a_wildcard_was_right(kind: str, target: Target) -> None:
+def test_nsec3_records_prove_that_a_wildcard_was_right(kind: str, target: DnsClient) -> None:
     """RFC 5155 sections 7.2.5 and 7.2.6."""
     apex = f"{kind}.signed.test."
     answer = ask(target, f"x.y.wild.{apex}")
@@ -162,7 +162,7 @@ def test_nsec3_records_prove_that_a_wildcard_was_right(kind: str, target: Target
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_signed_delegation_comes_with_its_ds(kind: str, target: Target) -> None:
+def test_a_signed_delegation_comes_with_its_ds(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     reply = ask(target, f"x.secure.{apex}")
     assert not reply.flags & dns.flags.AA
@@ -171,7 +171,7 @@ def test_a_signed_delegation_comes_with_its_ds(kind: str, target: Target) -> Non
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_an_unsigned_delegation_is_proved_to_be_one(kind: str, target: Target) -> None:
+def test_an_unsigned_delegation_is_proved_to_be_one(kind: str, target: DnsClient) -> None:
     """RFC 5155 sections 7.2.4 and 7.2.7: where the child opted out, by the closest encloser."""
     apex = f"{kind}.signed.test."
     reply = ask(target, f"x.insecure.{apex}")
@@ -184,7 +184,7 @@ def test_an_unsigned_delegation_is_proved_to_be_one(kind: str, target: Target) -
         assert matches(kind, apex, "insecure", proofs[0])
 
 
-def test_hashed_owner_names_are_no_names(target: Target) -> None:
+def test_hashed_owner_names_are_no_names(target: DnsClient) -> None:
     """RFC 5155 section 7.2.8."""
     apex = "nsec3.signed.test."
     (proof, *_) = [each for each in ask(target, f"nope.{apex}").authority if each.rdtype == dns.rdatatype.NSEC3]
@@ -196,10 +196,10 @@ def test_hashed_owner_names_are_no_names(target: Target) -> None:
 @pytest.mark.parametrize("rdtype", ["RRSIG", "ANY"])
 @pytest.mark.parametrize("want_dnssec", [False, True])
 def test_each_signature_comes_once_and_with_the_ttl_of_its_set(
-    kind: str, rdtype: str, want_dnssec: bool, target: Target
+    kind: str, rdtype: str, want_dnssec: bool, target: DnsClient
 ) -> None:
     """RFC 4034 section 3."""
-    reply = target.ask(f"{kind}.signed.test.", rdtype, tcp=True, want_dnssec=want_dnssec)
+    reply = target.query(f"{kind}.signed.test.", rdtype, tcp=True, want_dnssec=want_dnssec)
     signatures = [rrset for rrset in reply.answer if rrset.rdtype == dns.rdatatype.RRSIG]
     assert {rrset.ttl for rrset in signatures} == ({60, 3600} if kind == "nsec" else {0, 3600})
     assert all(rdata.original_ttl == rrset.ttl for rrset in signatures for rdata in rrset)

@@ -17,19 +17,19 @@ import dns.message
 import dns.rcode
 import pytest
 
-from server import rdtype
-from server.answer.policy import DECLINED, Declined
 from server.answer.query import Query
+from server.answer.responder import DECLINED, Declined
 from server.config import Address, Limits
-from server.counters import Counters
 from server.listeners import Listeners
-from server.listening.admission import Admission
+from server.listening.connection_limit import ConnectionLimiter
+from server.observe.counters import Counters
 from server.plane.python import PythonPlane
-from server.transport import Later, Reply, Streamed, Transport
-from server.zone_files import read_zone
-from tests.server.beside import EVERY_ZONE, Beside, beside, config
-from tests.server.question import Target, framed, read_framed
-from tests.server.running import ANY_PORT, PATIENCE_S, until
+from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport
+from server.sources.files import read_zone
+from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, wait_until
+from tests.server.client import DnsClient, framed, read_framed
+from tests.server.threaded_server import ALL_ZONES, ThreadedServer, config, run_in_thread
+from zonemodel import rdtype
 
 CROWD = 500
 
@@ -45,7 +45,7 @@ def ids(client: socket.socket, count: int) -> list[int]:
 
 
 def closed(client: socket.socket) -> bool:
-    client.settimeout(PATIENCE_S)
+    client.settimeout(WAIT_TIMEOUT_S)
     try:
         return client.recv(1) == b""
     except ConnectionResetError:
@@ -53,7 +53,7 @@ def closed(client: socket.socket) -> bool:
 
 
 @contextlib.contextmanager
-def idle(target: Target, count: int) -> Iterator[list[socket.socket]]:
+def idle(target: DnsClient, count: int) -> Iterator[list[socket.socket]]:
     with contextlib.ExitStack() as stack:
         yield [stack.enter_context(target.connect()) for _ in range(count)]
 
@@ -68,12 +68,12 @@ def many_descriptors() -> Iterator[None]:
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def until_open(server: Beside, count: int) -> None:
+def until_open(server: ThreadedServer, count: int) -> None:
     server.wait_until(lambda: server.server.counters.tcp_open == count, f"{count} open connections")
 
 
 @contextlib.contextmanager
-def thousands(server: Beside, count: int) -> Iterator[list[socket.socket]]:
+def thousands(server: ThreadedServer, count: int) -> Iterator[list[socket.socket]]:
     """Open connections many at a time: no more than the kernel keeps for a server that has not come to accept them."""
     clients: list[socket.socket] = []
     try:
@@ -84,7 +84,7 @@ def thousands(server: Beside, count: int) -> Iterator[list[socket.socket]]:
                 client.connect_ex((server.target.host, server.target.port))
             until_open(server, first + CROWD)
         for client in clients:
-            client.settimeout(PATIENCE_S)
+            client.settimeout(WAIT_TIMEOUT_S)
         yield clients
     finally:
         for client in clients:
@@ -92,13 +92,13 @@ def thousands(server: Beside, count: int) -> Iterator[list[socket.socket]]:
 
 
 def test_thousands_of_idle_connections_are_held_and_others_are_served(many_descriptors: None) -> None:
-    with beside(config(limits=Limits(tcp_idle_s=300))) as server, thousands(server, 5000) as clients:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=300))) as server, thousands(server, 5000) as clients:
         for number in (0, 2500, 4999):
             clients[number].sendall(b"\x00")
         started_s = time.monotonic()
         for _ in range(50):
-            assert server.target.ask("short.ent.test.", "A").answer
-            assert server.target.ask("short.ent.test.", "A", tcp=True).answer
+            assert server.target.query("short.ent.test.", "A").answer
+            assert server.target.query("short.ent.test.", "A", tcp=True).answer
         assert time.monotonic() - started_s < 10
         clients[17].sendall(framed(query()))
         assert dns.message.from_wire(read_framed(clients[17])).answer
@@ -106,8 +106,8 @@ def test_thousands_of_idle_connections_are_held_and_others_are_served(many_descr
 
 def test_a_client_that_asks_all_at_once_leaves_others_their_turn() -> None:
     """A hundred thousand questions wait on one connection; another client's are answered meanwhile."""
-    with beside(config()) as server, server.target.connect() as greedy:
-        greedy.settimeout(PATIENCE_S)
+    with run_in_thread(config()) as server, server.target.connect() as greedy:
+        greedy.settimeout(WAIT_TIMEOUT_S)
         server.loop.call_soon_threadsafe(time.sleep, 0.3)  # so that all of them have arrived when it looks
         greedy.setblocking(False)
         sent = 0
@@ -117,13 +117,13 @@ def test_a_client_that_asks_all_at_once_leaves_others_their_turn() -> None:
                 greedy.send(burst)
                 sent += 2000
         answered = server.read(lambda: server.server.counters.tcp[0])
-        assert server.target.ask("short.ent.test.", "A", tcp=True).answer
+        assert server.target.query("short.ent.test.", "A", tcp=True).answer
         assert answered < sent
 
 
 def test_turns_are_short() -> None:
     """Between two turns of one connection everybody else has theirs."""
-    with beside(config()) as server, server.target.connect() as greedy, server.target.connect() as other:
+    with run_in_thread(config()) as server, server.target.connect() as greedy, server.target.connect() as other:
         other.sendall(framed(query()))
         ids(other, 1)
         for _ in range(2):
@@ -137,20 +137,20 @@ def test_turns_are_short() -> None:
             assert before == 0 or after >= before
 
 
-def test_queries_in_segments_of_one_octet_are_answered_while_others_ask(target: Target) -> None:
+def test_queries_in_segments_of_one_octet_are_answered_while_others_ask(target: DnsClient) -> None:
     octets = b"".join(framed(query(id_=number)) for number in range(5))
     with target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for position, octet in enumerate(octets):
             client.sendall(bytes((octet,)))
             if position % 40 == 0:
-                assert target.ask("short.ent.test.", "A").answer
+                assert target.query("short.ent.test.", "A").answer
         assert ids(client, 5) == list(range(5))
 
 
 def test_a_client_that_trickles_is_closed_when_no_message_comes_of_it() -> None:
     """Octets alone are no progress: a length and a header, one octet at a time, do not keep a connection open."""
-    with beside(config(limits=Limits(tcp_idle_s=0.5))) as server, server.target.connect() as client:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=0.5))) as server, server.target.connect() as client:
         client.settimeout(0.05)
         started_s = time.monotonic()
         with contextlib.suppress(ConnectionResetError, BrokenPipeError):
@@ -164,7 +164,7 @@ def test_a_client_that_trickles_is_closed_when_no_message_comes_of_it() -> None:
 
 
 def test_questions_keep_a_connection_open() -> None:
-    with beside(config(limits=Limits(tcp_idle_s=0.4))) as server, server.target.connect() as client:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=0.4))) as server, server.target.connect() as client:
         started_s = time.monotonic()
         while time.monotonic() - started_s < 1:
             client.sendall(framed(query()))
@@ -175,7 +175,7 @@ def test_questions_keep_a_connection_open() -> None:
 def test_half_closed_connections_get_every_reply() -> None:
     """More questions than one turn answers, and more replies than fit the buffers; then the end."""
     count = 3000
-    with beside(config()) as server, server.target.connect() as client:
+    with run_in_thread(config()) as server, server.target.connect() as client:
         client.sendall(b"".join(framed(query("huge.large.test.", "TXT", id_=number)) for number in range(count)))
         client.shutdown(socket.SHUT_WR)
         assert ids(client, count) == list(range(count))
@@ -184,7 +184,7 @@ def test_half_closed_connections_get_every_reply() -> None:
 
 
 def test_a_client_that_never_reads_is_dropped_although_it_said_all() -> None:
-    with beside(config(limits=Limits(tcp_idle_s=0.3))) as server, server.target.connect() as client:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=0.3))) as server, server.target.connect() as client:
         client.sendall(framed(query("huge.large.test.", "TXT")) * 3000)
         client.shutdown(socket.SHUT_WR)
         server.wait_until(lambda: server.server.counters.tcp_opened == 1, "the connection")
@@ -194,7 +194,7 @@ def test_a_client_that_never_reads_is_dropped_although_it_said_all() -> None:
 
 def test_one_client_has_so_many_connections_and_another_is_not_touched() -> None:
     listen = (Address("0.0.0.0", 0),)
-    with beside(config(listen=listen, limits=Limits(tcp_connections_per_client=3))) as server:
+    with run_in_thread(config(listen=listen, limits=Limits(tcp_connections_per_client=3))) as server:
         with idle(server.target, 3) as clients:
             server.wait_until(lambda: server.server.counters.tcp_open == 3, "three connections")
             with server.target.connect() as fourth:
@@ -206,11 +206,11 @@ def test_one_client_has_so_many_connections_and_another_is_not_touched() -> None
             clients[0].sendall(framed(query()))
             assert ids(clients[0], 1) == [1]
         server.wait_until(lambda: server.server.counters.tcp_open == 0, "all gone")
-        assert server.target.ask("short.ent.test.", "A", tcp=True).answer
+        assert server.target.query("short.ent.test.", "A", tcp=True).answer
 
 
 def test_when_all_places_are_taken_the_longest_silent_connection_makes_room() -> None:
-    with beside(config(limits=Limits(tcp_connections=3, tcp_idle_s=60))) as server:
+    with run_in_thread(config(limits=Limits(tcp_connections=3, tcp_idle_s=60))) as server:
         with idle(server.target, 3) as clients:
             server.wait_until(lambda: server.server.counters.tcp_open == 3, "three connections")
             clients[0].sendall(framed(query()))
@@ -226,14 +226,14 @@ def test_when_all_places_are_taken_the_longest_silent_connection_makes_room() ->
         assert server.read(lambda: server.server.counters.tcp_evicted) == 1
 
 
-def _age(server: Beside) -> None:
+def _age(server: ThreadedServer) -> None:
     """Have a minute of silence pass."""
     for connection in server.server.listeners.connections:
-        connection.last_progress_s -= 2
+        connection.last_activity_s -= 2
 
 
 def test_connections_in_use_are_not_closed_for_newcomers() -> None:
-    with beside(config(limits=Limits(tcp_connections=2, tcp_idle_s=60))) as server:
+    with run_in_thread(config(limits=Limits(tcp_connections=2, tcp_idle_s=60))) as server:
         with idle(server.target, 2) as clients:
             for client in clients:
                 client.sendall(framed(query()))
@@ -253,7 +253,7 @@ def test_connections_in_use_are_not_closed_for_newcomers() -> None:
 )
 def test_connections_that_hold_much_hold_so_much_together(octets: bytes) -> None:
     with (
-        beside(config(limits=Limits(tcp_held_bytes=200_000, tcp_idle_s=60))) as server,
+        run_in_thread(config(limits=Limits(tcp_buffered_bytes=200_000, tcp_idle_s=60))) as server,
         idle(server.target, 8) as clients,
     ):
         clients[0].sendall(framed(query()))
@@ -271,8 +271,8 @@ def test_connections_that_hold_much_hold_so_much_together(octets: bytes) -> None
 class Reader:
     """Stands for a connection with replies that its client has not taken."""
 
-    held_bytes: int
-    last_progress_s: float = 0.0
+    buffered_bytes: int
+    last_activity_s: float = 0.0
     is_closed: bool = False
 
     def evict(self) -> None:
@@ -280,23 +280,23 @@ class Reader:
 
 
 def test_a_connection_whose_replies_have_been_taken_is_not_closed_for_what_it_held() -> None:
-    admission = Admission(Limits(tcp_held_bytes=100_000), Counters())
+    admission = ConnectionLimiter(Limits(tcp_buffered_bytes=100_000), Counters())
     done, slow, other = readers = [Reader(60_000), Reader(30_000), Reader(0)]
     for reader in readers:
-        assert admission.enter(reader)
-        admission.weigh(reader)
-    done.held_bytes, other.held_bytes = 0, 60_000
-    admission.weigh(other)
+        assert admission.acquire(reader)
+        admission.enforce_buffer_limit(reader)
+    done.buffered_bytes, other.buffered_bytes = 0, 60_000
+    admission.enforce_buffer_limit(other)
     assert not any(reader.is_closed for reader in readers)
-    slow.held_bytes, other.held_bytes = 50_000, 60_000
-    admission.weigh(other)
-    admission.weigh(slow)
+    slow.buffered_bytes, other.buffered_bytes = 50_000, 60_000
+    admission.enforce_buffer_limit(other)
+    admission.enforce_buffer_limit(slow)
     assert [reader.is_closed for reader in readers] == [False, True, False]
 
 
 def test_connections_leave_file_descriptors_for_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: (8, 8))
-    with beside(config(limits=Limits(tcp_idle_s=60))) as server, idle(server.target, 6) as clients:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=60))) as server, idle(server.target, 6) as clients:
         until_open(server, 6)
         server.read(lambda: _age(server))
         with server.target.connect() as seventh:
@@ -314,13 +314,13 @@ class Transfers:
         self.may_go_on = asyncio.Event()
         self.seen: list[Query] = []
 
-    def take(self, query: Query) -> Reply | Declined:
+    def handle(self, query: Query) -> Reply | Declined:
         self.seen.append(query)
         if query.question is None or query.question.qtype != rdtype.AXFR:
             return DECLINED
         if query.transport is Transport.UDP:
             return None
-        return Streamed(self._messages(query.packet))
+        return StreamedReply(self._messages(query.packet))
 
     async def _messages(self, packet: bytes) -> AsyncGenerator[bytes, None]:
         head = packet[:2] + b"\x84\x00" + packet[4:]
@@ -334,7 +334,7 @@ class Transfers:
 async def with_transfers(delegate: Transfers, idle_s: float = 10.0) -> AsyncIterator[int]:
     plane = PythonPlane()
     plane.catalog.complete = True
-    for file in EVERY_ZONE:
+    for file in ALL_ZONES:
         plane.catalog.replace(read_zone(file))
     listeners = Listeners(config(listen=(ANY_PORT,), limits=Limits(tcp_idle_s=idle_s)), plane, delegate)
     delegate.listeners = listeners
@@ -347,7 +347,7 @@ async def with_transfers(delegate: Transfers, idle_s: float = 10.0) -> AsyncIter
 
 
 async def read_id(reader: asyncio.StreamReader) -> int:
-    size = int.from_bytes(await asyncio.wait_for(reader.readexactly(2), PATIENCE_S), "big")
+    size = int.from_bytes(await asyncio.wait_for(reader.readexactly(2), WAIT_TIMEOUT_S), "big")
     return int.from_bytes((await reader.readexactly(size))[:2], "big")
 
 
@@ -364,7 +364,7 @@ async def test_quick_answers_overtake_a_long_one_on_the_same_connection() -> Non
         delegate.may_go_on.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         writer.write_eof()
-        assert await asyncio.wait_for(reader.read(), PATIENCE_S) == b""
+        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
         writer.close()
 
 
@@ -377,7 +377,7 @@ async def test_a_half_closed_connection_gets_all_of_a_long_reply() -> None:
         assert await read_id(reader) == 1
         delegate.may_go_on.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
-        assert await asyncio.wait_for(reader.read(), PATIENCE_S) == b""
+        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
         writer.close()
 
 
@@ -388,7 +388,7 @@ async def test_a_client_whose_turn_has_not_come_is_not_idle() -> None:
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
         for _ in range(3):
-            with Target("127.0.0.1", port).connect() as silent:
+            with DnsClient("127.0.0.1", port).connect() as silent:
                 assert await asyncio.to_thread(closed, silent)
         delegate.may_go_on.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
@@ -422,18 +422,18 @@ async def test_a_long_reply_that_breaks_off_ends_the_connection() -> None:
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
         with contextlib.suppress(ConnectionResetError):
-            assert await asyncio.wait_for(reader.read(), PATIENCE_S) == b""
+            assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
         writer.close()
 
 
 async def test_what_the_delegate_declines_is_answered_as_if_there_was_none() -> None:
     delegate = Transfers()
     async with with_transfers(delegate) as port:
-        target = Target("127.0.0.1", port)
-        reply = await asyncio.to_thread(target.ask, "ent.test.", "IXFR", tcp=True)
+        target = DnsClient("127.0.0.1", port)
+        reply = await asyncio.to_thread(target.query, "ent.test.", "IXFR", tcp=True)
         assert reply.rcode() == dns.rcode.REFUSED
         assert await asyncio.to_thread(target.exchange, query("ent.test.", "AXFR")) is None
-        assert (await asyncio.to_thread(target.ask, "short.ent.test.", "A")).answer
+        assert (await asyncio.to_thread(target.query, "short.ent.test.", "A")).answer
     assert [each.question.qtype for each in delegate.seen if each.question] == [rdtype.IXFR, rdtype.AXFR]
 
 
@@ -445,12 +445,12 @@ class Long(Transfers):
         self.go_on = threading.Event()
         self.made: list[int] = []
 
-    def take(self, query: Query) -> Reply | Declined:
-        declined = super().take(query)
-        return declined if isinstance(declined, Declined) else Later(lambda: self._make(query.packet))
+    def handle(self, query: Query) -> Reply | Declined:
+        declined = super().handle(query)
+        return declined if isinstance(declined, Declined) else DeferredReply(lambda: self._make(query.packet))
 
     def _make(self, packet: bytes) -> bytes:
-        assert self.go_on.wait(PATIENCE_S)
+        assert self.go_on.wait(WAIT_TIMEOUT_S)
         self.made.append(packet[1])
         if packet[1] == 13:
             raise ValueError("made to fail")
@@ -479,11 +479,11 @@ async def test_nothing_long_is_worked_out_for_a_client_that_has_gone() -> None:
         clients = [await asyncio.open_connection("127.0.0.1", port) for _ in range(3)]
         for number, (_, writer) in enumerate(clients):
             writer.write(framed(query("ent.test.", "AXFR", id_=number)))
-            await until(partial(is_asked, number + 1), "it is asked")
+            await wait_until(partial(is_asked, number + 1), "it is asked")
         reset = struct.pack("ii", 1, 0)  # a client that merely closes may still read
         clients[1][1].get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, reset)
         clients[1][1].transport.abort()
-        await until(lambda: len(delegate.listeners.connections) == 2, "it is gone")
+        await wait_until(lambda: len(delegate.listeners.connections) == 2, "it is gone")
         delegate.go_on.set()
         assert await read_id(clients[2][0]) == 2
         assert delegate.made == [0, 2]
@@ -496,7 +496,7 @@ async def test_a_server_that_stops_finishes_a_long_answer() -> None:
     async with with_transfers(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
-        await until(lambda: delegate.seen, "it is asked")
+        await wait_until(lambda: delegate.seen, "it is asked")
         asyncio.get_running_loop().call_later(0.3, delegate.go_on.set)
     assert await read_id(reader) == 1
     assert await reader.read() == b""

@@ -20,20 +20,20 @@ import pytest
 import structlog
 from typer.testing import CliRunner
 
-from cli.main import build
+from cli.main import build_app
 from server.config import Address
-from server.listening.listen import everywhere
-from tests.server.beside import ZONES
+from server.listening.sockets import wildcard_addresses
 from tests.server.certificate import NAME, client_context, write_certificate
-from tests.server.edns import COOKIE, KEEPALIVE, NSID, ask
-from tests.server.process import ROOT, free_port, serving
-from tests.server.question import Target
+from tests.server.client import DnsClient
+from tests.server.edns import COOKIE, KEEPALIVE, NSID, exchange_options
+from tests.server.process import ROOT, free_port, run_server_process
+from tests.server.threaded_server import ZONES
 
 START_S = 60.0
 
 
 @contextmanager
-def started(folder: Path, *options: str) -> Iterator[Target]:
+def started(folder: Path, *options: str) -> Iterator[DnsClient]:
     """Run the command on a free port of this machine, until it says that it answers."""
     port = free_port()
     command = [sys.executable, "-m", "cli.main", "server", "--listen", f"127.0.0.1:{port}", *options]
@@ -46,14 +46,14 @@ def started(folder: Path, *options: str) -> Iterator[Target]:
                 assert process.poll() is None, text.decode()
                 assert time.monotonic() < deadline_s, text.decode()
                 select.select([], [], [], 0.02)
-            yield Target("127.0.0.1", port)
+            yield DnsClient("127.0.0.1", port)
         finally:
             process.terminate()
             assert process.wait(20) == 0
 
 
-def chaos(target: Target, name: str) -> str:
-    reply = target.ask(name, "TXT", rdclass=dns.rdataclass.CH)
+def chaos(target: DnsClient, name: str) -> str:
+    reply = target.query(name, "TXT", rdclass=dns.rdataclass.CH)
     return str(reply.answer[0][0]) if reply.answer else "refused"
 
 
@@ -64,9 +64,9 @@ def test_identity_bounds_and_observation(tmp_path: Path) -> None:
     options = ["--name", "pod-7", "--nsid", "n1", "--chaos-version", "v9", "--tcp-idle", "7", "--query-log", "1"]
     options += ["--cookie-secrets", str(secrets), "--http", f"127.0.0.1:{http}", "--udp-sockets", "2"]
     with started(tmp_path, *options) as target:
-        assert ask(target, (NSID, b""))[NSID] == b"n1"
-        assert ask(target, (KEEPALIVE, b""), tcp=True)[KEEPALIVE] == (70).to_bytes(2, "big")
-        assert len(ask(target, (COOKIE, b"12345678"))[COOKIE]) == 24
+        assert exchange_options(target, (NSID, b""))[NSID] == b"n1"
+        assert exchange_options(target, (KEEPALIVE, b""), tcp=True)[KEEPALIVE] == (70).to_bytes(2, "big")
+        assert len(exchange_options(target, (COOKIE, b"12345678"))[COOKIE]) == 24
         assert (chaos(target, "version.bind."), chaos(target, "id.server.")) == ('"v9"', '"pod-7"')
         with urllib.request.urlopen(f"http://127.0.0.1:{http}/readyz") as response:
             assert response.status == 200
@@ -105,7 +105,7 @@ def test_a_port_alone_means_all_addresses_of_both_versions_of_ip(tmp_path: Path,
 
 def test_the_server_without_the_command_takes_a_port_alone(tmp_path: Path) -> None:
     port, http = free_port(), free_port()
-    with serving([ZONES / "ent.test.zone"], tmp_path, "--listen", f":{port}", "--http", f":{http}"):
+    with run_server_process([ZONES / "ent.test.zone"], tmp_path, "--listen", f":{port}", "--http", f":{http}"):
         query = dns.message.make_query("short.ent.test.", "A")
         assert dns.query.udp(query, "127.0.0.1", 5, port).answer
         assert dns.query.tcp(query, "::1", 5, port).answer
@@ -121,9 +121,9 @@ def test_a_port_alone_needs_no_version_of_ip_that_the_kernel_lacks(monkeypatch: 
             raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
         return kernel(family, kind)
 
-    assert everywhere(53) == (Address("0.0.0.0", 53), Address("::", 53))
+    assert wildcard_addresses(53) == (Address("0.0.0.0", 53), Address("::", 53))
     monkeypatch.setattr("socket.socket", without_ipv6)
-    assert everywhere(53) == (Address("0.0.0.0", 53),)
+    assert wildcard_addresses(53) == (Address("0.0.0.0", 53),)
 
 
 def test_nobody_is_told_when_nobody_may_be(tmp_path: Path) -> None:
@@ -150,7 +150,7 @@ def test_nobody_is_told_when_nobody_may_be(tmp_path: Path) -> None:
 )
 def test_options_that_cannot_be_are_refused(options: list[str], complaint: str, request: pytest.FixtureRequest) -> None:
     request.addfinalizer(structlog.reset_defaults)  # the command has bound the logs to its own standard error
-    result = CliRunner().invoke(build("server"), ["server", "--zonefile", "absent", *options])
+    result = CliRunner().invoke(build_app("server"), ["server", "--zonefile", "absent", *options])
     assert result.exit_code == 2
     assert complaint in " ".join(result.stderr.split())
 

@@ -20,10 +20,10 @@ import dns.message
 import pytest
 
 from server.config import Address, Limits, ServerConfig, ZoneFile
-from server.listening.listen import ListenError
-from tests.server.process import ROOT, ServerProcess, free_port, serving
-from tests.server.question import Target, framed, read_framed
-from tests.server.running import ANY_PORT, ask, data, running, until
+from server.listening.sockets import ListenError
+from tests.server.async_server import ANY_PORT, query_rdata, query_server, run_server, wait_until
+from tests.server.client import DnsClient, framed, read_framed
+from tests.server.process import ROOT, ServerProcess, free_port, run_server_process
 
 
 def zone_text(address: str, serial: int = 1) -> str:
@@ -32,8 +32,8 @@ def zone_text(address: str, serial: int = 1) -> str:
     )
 
 
-def asked(target: Target, name: str) -> str:
-    reply = target.ask(name, "A")
+def asked(target: DnsClient, name: str) -> str:
+    reply = target.query(name, "A")
     return str(reply.answer[0][0]) if reply.answer else str(reply.rcode())
 
 
@@ -53,7 +53,7 @@ def wait_for(server: ServerProcess, text: str) -> None:
 def test_sighup_reads_the_files_again_and_a_broken_one_keeps_its_zone(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
-    with serving([file], tmp_path) as server:
+    with run_server_process([file], tmp_path) as server:
         assert asked(server.target, "www.shop.example.") == "192.0.2.1"
         file.write_text(zone_text("192.0.2.2", serial=2))
         server.reload()
@@ -64,7 +64,7 @@ def test_sighup_reads_the_files_again_and_a_broken_one_keeps_its_zone(tmp_path: 
         wait_for(server, "master file is broken")
         assert f"{file}:4" in server.log.read_text()
         assert asked(server.target, "www.shop.example.") == "192.0.2.2"
-        assert server.end() == 0
+        assert server.stop() == 0
 
 
 def test_sighup_while_the_server_starts_is_obeyed_once_it_has_started(tmp_path: Path) -> None:
@@ -80,10 +80,10 @@ def test_sighup_while_the_server_starts_is_obeyed_once_it_has_started(tmp_path: 
                 file.write_text(zone_text("192.0.2.2", serial=2))
                 first.write(zone_text("192.0.2.1"))
             host, _, port = listen.rpartition(":")
-            server = ServerProcess(Target(host, int(port)), process, log)
+            server = ServerProcess(DnsClient(host, int(port)), process, log)
             wait_for(server, "master files read again")
             assert asked(server.target, "www.shop.example.") == "192.0.2.2"
-            assert server.end() == 0
+            assert server.stop() == 0
         finally:
             process.kill()
 
@@ -91,7 +91,7 @@ def test_sighup_while_the_server_starts_is_obeyed_once_it_has_started(tmp_path: 
 def test_files_that_cannot_be_read_again_are_told_until_they_can(tmp_path: Path) -> None:
     file, port = tmp_path / "shop.zone", free_port()
     file.write_text(zone_text("192.0.2.1"))
-    with serving([file], tmp_path, "--http", f"127.0.0.1:{port}") as server:
+    with run_server_process([file], tmp_path, "--http", f"127.0.0.1:{port}") as server:
         file.unlink()
         server.reload()
         wait_for(server, "some master files could not be read again")
@@ -117,7 +117,7 @@ def test_a_signal_ends_it_after_what_was_asked_is_answered(number: signal.Signal
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
     query = dns.message.make_query("www.shop.example.", "A").to_wire()
-    with serving([file], tmp_path) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+    with run_server_process([file], tmp_path) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
         udp.connect((server.target.host, server.target.port))
         udp.settimeout(30)
         with server.target.connect() as tcp:
@@ -181,7 +181,7 @@ def test_a_listen_address_is_checked(text: str) -> None:
 
 async def test_a_host_name_is_no_listen_address() -> None:
     with pytest.raises(ListenError, match="must be an IPv4 or IPv6 address"):
-        async with running(ServerConfig((Address("localhost", 0),))):
+        async with run_server(ServerConfig((Address("localhost", 0),))):
             pass
 
 
@@ -189,7 +189,7 @@ async def test_a_failed_start_leaves_nothing_open() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.0.0.1", 0))
         with pytest.raises(ListenError):
-            async with running(ServerConfig((ANY_PORT, Address("127.0.0.1", taken.getsockname()[1])))):
+            async with run_server(ServerConfig((ANY_PORT, Address("127.0.0.1", taken.getsockname()[1])))):
                 pass
 
 
@@ -197,32 +197,34 @@ async def test_several_addresses_of_both_families_answer(tmp_path: Path) -> None
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
     config = ServerConfig((ANY_PORT, ANY_PORT, Address("::1", 0)), zone_files=(ZoneFile(file),))
-    async with running(config) as server:
+    async with run_server(config) as server:
         assert len(set(server.ports)) == 3
         for address in server.addresses:
-            reply = await asyncio.to_thread(Target(address.host, address.port).ask, "www.shop.example.", "A")
+            reply = await asyncio.to_thread(DnsClient(address.host, address.port).query, "www.shop.example.", "A")
             assert str(reply.answer[0][0]) == "192.0.2.1"
-            reply = await asyncio.to_thread(Target(address.host, address.port).ask, "www.shop.example.", "A", tcp=True)
+            reply = await asyncio.to_thread(
+                DnsClient(address.host, address.port).query, "www.shop.example.", "A", tcp=True
+            )
             assert str(reply.answer[0][0]) == "192.0.2.1"
 
 
 async def test_an_origin_may_be_given(tmp_path: Path) -> None:
     file = tmp_path / "zone"
     file.write_text("$TTL 60\n@ IN SOA ns. h. 1 2 3 4 5\n@ IN NS ns.\nwww IN A 192.0.2.1\n")
-    async with running(
+    async with run_server(
         ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file, "one.example"), ZoneFile(file, "two.example")))
     ) as server:
-        assert await data(server, "www.one.example") == ["192.0.2.1"]
-        assert await data(server, "www.two.example") == ["192.0.2.1"]
+        assert await query_rdata(server, "www.one.example") == ["192.0.2.1"]
+        assert await query_rdata(server, "www.two.example") == ["192.0.2.1"]
 
 
 async def test_tcp_clients_are_bounded_and_dropped_when_idle(tmp_path: Path) -> None:
     limits = Limits(tcp_idle_s=0.2, tcp_connections_per_client=3)
-    async with running(ServerConfig((ANY_PORT,), limits=limits)) as server:
+    async with run_server(ServerConfig((ANY_PORT,), limits=limits)) as server:
         opened = [await asyncio.open_connection("127.0.0.1", server.ports[0]) for _ in range(5)]
-        await until(lambda: server.counters.tcp_refused == 2, "two connections refused")
+        await wait_until(lambda: server.counters.tcp_refused == 2, "two connections refused")
         assert server.counters.tcp_open == 3
-        await until(lambda: server.counters.tcp_open == 0, "idle connections closed")
+        await wait_until(lambda: server.counters.tcp_open == 0, "idle connections closed")
         for reader, writer in opened:
             with contextlib.suppress(ConnectionResetError):
                 assert await reader.read() == b""
@@ -234,13 +236,13 @@ async def test_a_client_that_does_not_read_is_dropped_and_others_are_served(tmp_
     texts = "".join(f'big IN TXT "{number:03}{"x" * 240}"\n' for number in range(200))
     file.write_text(f"$ORIGIN shop.example.\n$TTL 60\n@ IN SOA ns. h. 1 2 3 4 5\n@ IN NS ns.\n{texts}")
     limits = Limits(tcp_idle_s=0.3)
-    async with running(ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file),), limits=limits)) as server:
+    async with run_server(ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file),), limits=limits)) as server:
         _, writer = await asyncio.open_connection("127.0.0.1", server.ports[0], limit=1024)
         query = framed(dns.message.make_query("big.shop.example.", "TXT").to_wire())
         writer.write(query * 2000)
-        await until(lambda: server.counters.tcp[0] > 0, "the first replies")
-        assert (await ask(server, "shop.example", "SOA")).answer
-        await until(lambda: server.counters.tcp_open == 0, "the slow reader dropped")
+        await wait_until(lambda: server.counters.tcp[0] > 0, "the first replies")
+        assert (await query_server(server, "shop.example", "SOA")).answer
+        await wait_until(lambda: server.counters.tcp_open == 0, "the slow reader dropped")
         assert server.counters.tcp[0] < 2000
         writer.transport.abort()
 
@@ -248,10 +250,10 @@ async def test_a_client_that_does_not_read_is_dropped_and_others_are_served(tmp_
 async def test_metrics_count_replies_by_transport_and_rcode(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
-    async with running(ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file),), http=(ANY_PORT,))) as server:
-        await ask(server, "www.shop.example")
-        await ask(server, "nobody.example")
-        await asyncio.to_thread(Target("127.0.0.1", server.ports[0]).ask, "no.shop.example.", "A", tcp=True)
+    async with run_server(ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file),), http=(ANY_PORT,))) as server:
+        await query_server(server, "www.shop.example")
+        await query_server(server, "nobody.example")
+        await asyncio.to_thread(DnsClient("127.0.0.1", server.ports[0]).query, "no.shop.example.", "A", tcp=True)
         async with aiohttp.ClientSession() as session:
             async with session.get(f"http://127.0.0.1:{server.http_port}/metrics") as response:
                 text = await response.text()

@@ -29,10 +29,10 @@ from server.config import ZoneFile
 from server.zone.lookup import MAX_CHAIN
 from tests.effort import effort
 from tests.server import zone_strategy
-from tests.server.beside import beside, config
-from tests.server.peer import PEERS, program, serving
-from tests.server.question import Target, framed, read_framed
+from tests.server.client import DnsClient, framed, read_framed
+from tests.server.peer import PEERS, find_binary, run_peer
 from tests.server.test_differential import CROWD, Asked, needs_a_peer, write_zones
+from tests.server.threaded_server import config, run_in_thread
 from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
 
@@ -93,7 +93,7 @@ def sign(apex: str, path: Path, way: Sequence[str]) -> Path | None:
     return None if found.returncode else signed
 
 
-def ask_all(target: Target, questions: Sequence[Asked]) -> list[dns.message.Message]:
+def ask_all(target: DnsClient, questions: Sequence[Asked]) -> list[dns.message.Message]:
     found: dict[int, dns.message.Message] = {}
     with target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -130,15 +130,15 @@ def compare(zones: Sequence[ZoneData], folder: Path, names: Sequence[str] = ()) 
             Asked(apex, f"{name}.{apex}", kind) for apex in files for name in names for kind in ("A", "NS", "DS")
         ]
     questions = [each for each in questions if each.zone in files and each.kind not in NOT_COMPARED]
-    with beside(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
+    with run_in_thread(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
         ours = ask_all(server.target, questions)
     for asked, reply in zip(questions, ours, strict=True):
         hold_signed(asked, reply)
     theirs = []
     for peer in PEERS:
-        if program(peer) is not None:
+        if find_binary(peer) is not None:
             with ExitStack() as stack:
-                theirs.append(ask_all(stack.enter_context(serving(peer, folder / peer, files)), questions))
+                theirs.append(ask_all(stack.enter_context(run_peer(peer, folder / peer, files)), questions))
     for asked, reply, *others in zip(questions, ours, *theirs, strict=True):
         if sum(rrset.rdtype == dns.rdatatype.CNAME for rrset in reply.answer) >= MAX_CHAIN:
             continue  # everybody has a bound of their own

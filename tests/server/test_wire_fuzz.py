@@ -14,10 +14,10 @@ from pathlib import Path
 import dns.message
 import pytest
 
-from tests.server.beside import ZONES
-from tests.server.packets import mutated
-from tests.server.process import ServerProcess, serving
-from tests.server.question import framed, read_framed
+from tests.server.client import framed, read_framed
+from tests.server.packets import mutated_query
+from tests.server.process import ServerProcess, run_server_process
+from tests.server.threaded_server import ZONES
 
 CROWD = 100
 """Packets under way at once: fewer than any buffer holds, so that each missing reply is the server's doing."""
@@ -29,13 +29,13 @@ TIMEOUT_S = 20.0
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[ServerProcess]:
-    with serving(sorted(ZONES.glob("*.zone")), tmp_path) as found:
+    with run_server_process(sorted(ZONES.glob("*.zone")), tmp_path) as found:
         yield found
 
 
 def numbered(rng: random.Random) -> dict[int, bytes]:
     """A crowd of packets, each with its number for an ID."""
-    return {number: struct.pack("!H", number) + mutated(rng)[2:] for number in range(CROWD)}
+    return {number: struct.pack("!H", number) + mutated_query(rng)[2:] for number in range(CROWD)}
 
 
 def deserves_a_reply(packet: bytes) -> bool:
@@ -118,9 +118,9 @@ def fuzz(server: ServerProcess, packets: int, limit_s: float, seed: int) -> int:
 
 
 def hold_alive(server: ServerProcess) -> None:
-    assert server.target.ask("short.ent.test.", "A").answer
-    assert server.target.ask("short.ent.test.", "A", tcp=True).answer
-    assert server.end() == 0
+    assert server.target.query("short.ent.test.", "A").answer
+    assert server.target.query("short.ent.test.", "A", tcp=True).answer
+    assert server.stop() == 0
     log = server.log.read_text()
     assert "failed" not in log, log
     assert "Traceback" not in log, log

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from server.zone.index import Changes, ZoneIndex
-from server.zone.judge import UnservableError, judge_zone
+from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.validation import InvalidZoneError, validate_zone
 from zonemodel.name import WireName, from_labels
 from zonemodel.rrset import RRset, ZoneData
 
@@ -68,13 +68,13 @@ zones = st.builds(_zone, st.lists(rrsets(), max_size=12), st.integers(1, 2**32 -
 
 def names_around(zone: ZoneData) -> list[WireName]:
     """Every name that exists, and names that do not, below and beside each."""
-    existing = set(ZoneIndex.of(zone).children)
+    existing = set(ZoneIndex.from_zone(zone).children)
     missing = {WireName(bytes((len(label),)) + label + name) for name in existing for label in (b"a", b"q", b"*")}
     deeper = {WireName(b"\x01x\x01y" + name) for name in existing}
     return sorted(existing | missing | deeper)
 
 
-def edited(zone: ZoneData, edit: RRset) -> ZoneData | None:
+def apply_edit(zone: ZoneData, edit: RRset) -> ZoneData | None:
     """Return the zone with the set put in, or taken out when the same owner and type is there; None when no zone can be so."""
     kept = [rrset for rrset in zone.rrsets if (rrset.owner, rrset.rdtype) != (edit.owner, edit.rdtype)]
     if len(kept) == len(zone.rrsets):
@@ -85,16 +85,16 @@ def edited(zone: ZoneData, edit: RRset) -> ZoneData | None:
     return later if _is_servable(later) and len(set(edit.rdatas)) == len(edit.rdatas) else None
 
 
-def changes_between(zone: ZoneData, later: ZoneData) -> Changes:
+def changes_between(zone: ZoneData, later: ZoneData) -> ZoneChanges:
     """Return what is to be done to a zone for a later one."""
     kept = {(rrset.owner, rrset.rdtype) for rrset in later.rrsets}
     gone = tuple(key for rrset in zone.rrsets if (key := (rrset.owner, rrset.rdtype)) not in kept)
-    return Changes(tuple(rrset for rrset in later.rrsets if rrset not in zone.rrsets), gone)
+    return ZoneChanges(tuple(rrset for rrset in later.rrsets if rrset not in zone.rrsets), gone)
 
 
 def _is_servable(zone: ZoneData) -> bool:
     try:
-        judge_zone(zone)
-    except UnservableError:
+        validate_zone(zone)
+    except InvalidZoneError:
         return False
     return True

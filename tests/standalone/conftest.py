@@ -16,8 +16,8 @@ import pytest
 
 from standalone.apiserver.server import ApiServer
 from tests.standalone.insecure import InsecureApiServer
-from tests.standalone.rest import Reply, Rest
-from tests.standalone.widget import DEFINITIONS, NAMESPACES, Widgets
+from tests.standalone.rest_client import Response, RestClient
+from tests.standalone.widget import CRDS, NAMESPACES, Widgets
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
 REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")
@@ -42,17 +42,17 @@ def server(embedded: ApiServer | None) -> ApiServer:
 
 
 @pytest.fixture
-async def rest(embedded: ApiServer | None) -> AsyncIterator[Rest]:
+async def rest(embedded: ApiServer | None) -> AsyncIterator[RestClient]:
     """A client of the API under test."""
     url = REAL_URL if embedded is None else embedded.url
     headers = {"Authorization": f"Bearer {REAL_TOKEN}"} if REAL_TOKEN else {}
-    connector = aiohttp.TCPConnector(ssl=_trusting() if url.startswith("https:") else True)
+    connector = aiohttp.TCPConnector(ssl=_insecure_ssl_context() if url.startswith("https:") else True)
     async with aiohttp.ClientSession(connector=connector, headers=headers) as session:
-        yield Rest(session, url)
+        yield RestClient(session, url)
 
 
 @pytest.fixture
-async def namespace(rest: Rest) -> str:
+async def namespace(rest: RestClient) -> str:
     """A fresh namespace."""
     name = f"test-{secrets.token_hex(4)}"
     manifest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
@@ -61,40 +61,40 @@ async def namespace(rest: Rest) -> str:
 
 
 @pytest.fixture
-async def widgets(rest: Rest, namespace: str) -> AsyncIterator[Widgets]:
+async def widgets(rest: RestClient, namespace: str) -> AsyncIterator[Widgets]:
     """The kind Widget, served."""
     kind = Widgets(group=f"g{secrets.token_hex(4)}.example.com", namespace=namespace)
-    (await rest.post(DEFINITIONS, kind.definition)).ok()
-    await rest.until(kind.path, lambda reply: reply.code == 200)
+    (await rest.post(CRDS, kind.crd)).ok()
+    await rest.wait_until(kind.path, lambda reply: reply.code == 200)
     if REAL_URL:
         await _backdate(rest, kind)
     yield kind
-    await remove(rest, kind)
+    await force_delete_crd(rest, kind)
 
 
-async def _backdate(rest: Rest, kind: Widgets) -> None:
+async def _backdate(rest: RestClient, kind: Widgets) -> None:
     """Avoid the 2 s delay that kube-apiserver adds to creates during the first 5 s after a CRD is established."""
 
-    def established(reply: Reply) -> bool:
+    def established(reply: Response) -> bool:
         conditions = reply.body["status"].get("conditions") or ()
         return any((each["type"], each["status"]) == ("Established", "True") for each in conditions)
 
-    status = (await rest.until(kind.definition_path, established))["status"]
+    status = (await rest.wait_until(kind.crd_path, established))["status"]
     conditions = [each | {"lastTransitionTime": "2020-01-01T00:00:00Z"} for each in status["conditions"]]
-    (await rest.patch(f"{kind.definition_path}/status", {"status": {"conditions": conditions}})).ok()
+    (await rest.patch(f"{kind.crd_path}/status", {"status": {"conditions": conditions}})).ok()
     await rest.get(kind.path)  # One round trip usually lets the server's CRD cache catch up.
 
 
-async def remove(rest: Rest, kind: Widgets) -> None:
+async def force_delete_crd(rest: RestClient, kind: Widgets) -> None:
     """Delete the kind with all its objects, whatever holds them: a real server waits for each for a long time."""
-    listed = await rest.get(kind.everywhere)
+    listed = await rest.get(kind.all_namespaces_path)
     for item in listed.body["items"] if listed.code == 200 else ():
         path = f"/apis/{kind.api_version}/namespaces/{item['metadata']['namespace']}/{kind.plural}"
         await rest.patch(f"{path}/{item['metadata']['name']}", {"metadata": {"finalizers": None}})
-    await rest.delete(kind.definition_path)
+    await rest.delete(kind.crd_path)
 
 
-def _trusting() -> ssl.SSLContext:
+def _insecure_ssl_context() -> ssl.SSLContext:
     """A real server in a test has a certificate of its own making."""
     context = ssl.create_default_context()
     context.check_hostname = False

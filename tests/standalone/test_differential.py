@@ -17,15 +17,15 @@ from typing import Any
 import aiohttp
 import pytest
 
-from tests.cluster.control_plane import programs, running
+from tests.cluster.control_plane import binary_dir, run_control_plane
 from tests.standalone.insecure import InsecureApiServer
-from tests.standalone.rest import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, Reply, Rest
-from tests.standalone.widget import DEFINITIONS, Widgets
+from tests.standalone.rest_client import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, Response, RestClient
+from tests.standalone.widget import CRDS, Widgets
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.timeout(600),
-    pytest.mark.skipif(programs() is None, reason="needs a real API: DNS_API_KUBE_PROGRAMS"),
+    pytest.mark.skipif(binary_dir() is None, reason="needs a real API: DNS_API_KUBE_PROGRAMS"),
 ]
 
 ROUNDS = 1_000
@@ -37,25 +37,25 @@ UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 @pytest.fixture
-async def both(tmp_path: Path) -> AsyncIterator[tuple[Rest, Rest]]:
+async def both(tmp_path: Path) -> AsyncIterator[tuple[RestClient, RestClient]]:
     """A real API and an embedded one."""
-    with running(programs() or tmp_path, tmp_path) as plane:
+    with run_control_plane(binary_dir() or tmp_path, tmp_path) as plane:
         async with (
             InsecureApiServer(tmp_path / "data") as server,
             client(plane.url, plane.token) as real,
             client(server.url, "") as embedded,
         ):
             for rest in (real, embedded):
-                (await rest.post(DEFINITIONS, WIDGETS.definition)).ok()
-                await rest.until(WIDGETS.path, lambda reply: reply.code == 200)
+                (await rest.post(CRDS, WIDGETS.crd)).ok()
+                await rest.wait_until(WIDGETS.path, lambda reply: reply.code == 200)
             yield real, embedded
 
 
 @asynccontextmanager
-async def client(url: str, token: str) -> AsyncIterator[Rest]:
+async def client(url: str, token: str) -> AsyncIterator[RestClient]:
     headers = {"User-Agent": "differential"} | ({"Authorization": f"Bearer {token}"} if token else {})
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=False), headers=headers) as session:
-        yield Rest(session, url)
+        yield RestClient(session, url)
 
 
 class Requests:
@@ -134,7 +134,7 @@ class Requests:
         return self._random.random() < chance
 
 
-async def send(rest: Rest, request: tuple[str, str, Any, dict[str, str]]) -> Reply:
+async def send(rest: RestClient, request: tuple[str, str, Any, dict[str, str]]) -> Response:
     """Send it, with the resourceVersion that this API gave to the object."""
     verb, where, body, query = request
     path = f"{WIDGETS.path}/{where}".rstrip("/")
@@ -145,13 +145,13 @@ async def send(rest: Rest, request: tuple[str, str, Any, dict[str, str]]) -> Rep
     if verb != "put":
         return await rest.patch(path, body, verb, **query)
     if body["metadata"]["resourceVersion"] == "current":
-        stored = await rest.get(WIDGETS.at(body["metadata"]["name"]))
+        stored = await rest.get(WIDGETS.object_path(body["metadata"]["name"]))
         current = stored.body["metadata"]["resourceVersion"] if stored.code == 200 else "1"
         body = body | {"metadata": body["metadata"] | {"resourceVersion": current}}
     return await rest.put(path, body, **query)
 
 
-def comparable(reply: Reply) -> Any:
+def comparable(reply: Response) -> Any:
     """What both have to say alike."""
     if reply.body.get("kind") != "Status":
         return reply.code, reply.warnings, own_words_out(reply.body)
@@ -169,7 +169,7 @@ def own_words_out(value: Any) -> Any:
     return UID.sub("", value) if isinstance(value, str) else value
 
 
-def left_null(request: tuple[str, str, Any, dict[str, str]], real: Reply) -> bool:
+def left_null(request: tuple[str, str, Any, dict[str, str]], real: Response) -> bool:
     """Whether a real API refuses the null that it left itself where an apply took the last member of a list or map away."""
     return (
         request[0] == APPLY_PATCH
@@ -179,10 +179,10 @@ def left_null(request: tuple[str, str, Any, dict[str, str]], real: Reply) -> boo
     )
 
 
-async def forget(rest: Rest, name: str) -> None:
-    await rest.patch(WIDGETS.at(name), {"metadata": {"finalizers": None}})
-    await rest.delete(WIDGETS.at(name))
-    await rest.gone(WIDGETS.at(name))
+async def forget(rest: RestClient, name: str) -> None:
+    await rest.patch(WIDGETS.object_path(name), {"metadata": {"finalizers": None}})
+    await rest.delete(WIDGETS.object_path(name))
+    await rest.wait_deleted(WIDGETS.object_path(name))
 
 
 def unequal(real: Any, embedded: Any, where: str = "") -> Iterator[str]:
@@ -198,7 +198,7 @@ def unequal(real: Any, embedded: Any, where: str = "") -> Iterator[str]:
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-async def test_both_answer_alike(both: tuple[Rest, Rest], seed: int) -> None:
+async def test_both_answer_alike(both: tuple[RestClient, RestClient], seed: int) -> None:
     requests = Requests(seed)
     for number in range(ROUNDS):
         request = requests.next()

@@ -51,7 +51,7 @@ class Widgets:
         return f"{self.group}/{self.version}"
 
     @property
-    def definition(self) -> dict[str, Any]:
+    def crd(self) -> dict[str, Any]:
         version = {"name": "v1", "served": True, "storage": True, "subresources": {"status": {}}}
         names = {"plural": self.plural, "kind": "Widget", "shortNames": ["wd"]}
         return {
@@ -67,11 +67,11 @@ class Widgets:
         }
 
     @property
-    def definition_path(self) -> str:
-        return f"{DEFINITIONS}/{self.plural}.{self.group}"
+    def crd_path(self) -> str:
+        return f"{CRDS}/{self.plural}.{self.group}"
 
     @property
-    def everywhere(self) -> str:
+    def all_namespaces_path(self) -> str:
         """The collection over all namespaces."""
         return f"/apis/{self.api_version}/{self.plural}"
 
@@ -80,7 +80,7 @@ class Widgets:
         """The collection in the test's namespace."""
         return f"/apis/{self.api_version}/namespaces/{self.namespace}/{self.plural}"
 
-    def at(self, name: str, subresource: str = "") -> str:
+    def object_path(self, name: str, subresource: str = "") -> str:
         return f"{self.path}/{name}/{subresource}".rstrip("/")
 
     def make(self, name: str, *, size: int = 1, metadata: dict[str, Any] | None = None, **spec: Any) -> dict[str, Any]:
@@ -92,7 +92,7 @@ class Widgets:
         }
 
 
-DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 NAMESPACES = "/api/v1/namespaces"
 
 

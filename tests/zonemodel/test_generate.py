@@ -6,7 +6,7 @@ import pytest
 
 from zonemodel.name import to_wire
 from zonemodel.rrset import ZoneData
-from zonemodel.zonefile import ZoneFileError, parse_zone_text, write_zone_file
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
 
 HEAD = "$ORIGIN k.test.\n$TTL 60\n@ SOA ns h 1 2 3 4 5\n"
 
@@ -16,7 +16,7 @@ def parse(body: str) -> ZoneData:
 
 
 def lines(body: str) -> list[str]:
-    return write_zone_file(parse(body)).splitlines()[2:]
+    return format_zone_file(parse(body)).splitlines()[2:]
 
 
 @pytest.mark.parametrize(

@@ -11,13 +11,13 @@ from zonemodel.name import (
     WireName,
     from_labels,
     is_within,
-    object_to_domain,
-    object_to_length,
-    object_to_owner,
-    object_to_target,
     owner_fqdn,
     relative_to,
     to_wire,
+    validate_domain_name,
+    validate_name_length,
+    validate_owner_name,
+    validate_target_name,
     wire_labels,
 )
 
@@ -100,14 +100,14 @@ def test_octets_of_a_label_that_look_like_labels_are_not_within() -> None:
 
 @pytest.mark.parametrize("owner", ["@", "*", "*.app", "www", "a.b.c", "0", "xn--bcher-kva", "a-b", "a" * 63])
 def test_owners_of_every_type(owner: str) -> None:
-    assert object_to_owner(owner, underscore=False) is None
-    assert object_to_owner(owner, underscore=True) is None
+    assert validate_owner_name(owner, allow_underscore=False) is None
+    assert validate_owner_name(owner, allow_underscore=True) is None
 
 
 @pytest.mark.parametrize("owner", ["_dmarc", "s1._domainkey", "*._domainkey", "_acme-challenge.www"])
 def test_underscores_begin_labels_of_txt_and_cname_only(owner: str) -> None:
-    assert object_to_owner(owner, underscore=True) is None
-    assert object_to_owner(owner, underscore=False) is not None
+    assert validate_owner_name(owner, allow_underscore=True) is None
+    assert validate_owner_name(owner, allow_underscore=False) is not None
 
 
 @pytest.mark.parametrize(
@@ -137,25 +137,25 @@ def test_underscores_begin_labels_of_txt_and_cname_only(owner: str) -> None:
     ],
 )
 def test_owners_that_are_objected_to(owner: str, complaint: str) -> None:
-    assert complaint in str(object_to_owner(owner, underscore=True))
+    assert complaint in str(validate_owner_name(owner, allow_underscore=True))
 
 
 def test_domains_have_neither_wildcards_nor_underscores() -> None:
-    assert object_to_domain("example.com") is None
-    assert object_to_domain("com") is None
+    assert validate_domain_name("example.com") is None
+    assert validate_domain_name("com") is None
     for refused in ("*.example.com", "@", "_dmarc.example.com", "example.com.", ""):
-        assert object_to_domain(refused) is not None
+        assert validate_domain_name(refused) is not None
 
 
 def test_targets_may_have_underscored_labels() -> None:
-    assert object_to_target("_x1.acm-validations.example.net") is None
-    assert object_to_target("*.example.net") is not None
+    assert validate_target_name("_x1.acm-validations.example.net") is None
+    assert validate_target_name("*.example.net") is not None
 
 
 def test_length_is_judged_on_the_wire_with_the_domain() -> None:
     owner = ".".join(["a" * 63] * 3)
-    assert object_to_length(OwnerName(owner), Fqdn("b" * 61)) is None
-    complaint = object_to_length(OwnerName(owner), Fqdn("b" * 62))
+    assert validate_name_length(OwnerName(owner), Fqdn("b" * 61)) is None
+    complaint = validate_name_length(OwnerName(owner), Fqdn("b" * 62))
     assert complaint is not None
     assert "takes 256 octets on the wire, allowed are 255" in complaint
     assert len(complaint) < 200
@@ -163,5 +163,5 @@ def test_length_is_judged_on_the_wire_with_the_domain() -> None:
 
 @given(NAMES)
 def test_accepted_domains_have_a_wire_form(name: str) -> None:
-    if object_to_domain(name) is None:
+    if validate_domain_name(name) is None:
         assert to_wire(name)

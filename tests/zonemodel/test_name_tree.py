@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from zonemodel.name_tree import NameTree
+from zonemodel.name import NameTree
 
-RFC_4592 = NameTree.of(["@", "*", "sub.*", "host1", "_ssh._tcp.host1", "_ssh._tcp.host2", "subdel"])
+RFC_4592 = NameTree.from_owners(["@", "*", "sub.*", "host1", "_ssh._tcp.host1", "_ssh._tcp.host2", "subdel"])
 
 
 @pytest.mark.parametrize(
@@ -26,9 +26,9 @@ RFC_4592 = NameTree.of(["@", "*", "sub.*", "host1", "_ssh._tcp.host1", "_ssh._tc
     ],
 )
 def test_the_examples_of_the_rfc(name: str, source: str | None) -> None:
-    assert RFC_4592.source(name) == source
+    assert RFC_4592.matching_owner(name) == source
 
 
 def test_a_zone_without_a_wildcard_makes_up_no_names() -> None:
-    tree = NameTree.of(["@", "www", "a.b"])
-    assert [tree.source(each) for each in ("mail", "x.www", "b", "c.b")] == [None, None, "b", None]
+    tree = NameTree.from_owners(["@", "www", "a.b"])
+    assert [tree.matching_owner(each) for each in ("mail", "x.www", "b", "c.b")] == [None, None, "b", None]

@@ -14,7 +14,7 @@ from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.record import AAAABody, ABody, CNAMEBody, RecordType, TXTBody
 from zonemodel.rrset import RRset
 from zonemodel.snapshot import (
-    INLINE_LIMIT_BYTES,
+    MAX_INLINE_BYTES,
     PAGE_TARGET_BYTES,
     SOA_CODE,
     MissingPages,
@@ -24,11 +24,11 @@ from zonemodel.snapshot import (
     next_serial,
     page_count_for,
     page_name,
-    record_set_rrset,
+    paginate,
     record_sets_digest,
     rrsets,
     snapshot_digest,
-    spread,
+    to_rrset,
 )
 
 DOMAIN = Fqdn("example.com")
@@ -50,7 +50,7 @@ def many(count: int) -> list[HostedRecordSet]:
 def paged(record_sets: list[HostedRecordSet], page_count: int) -> tuple[HostedZoneSpec, dict[str, Page]]:
     """Return the manifest of a zone and its pages by object name."""
     pages = {}
-    for share in spread(record_sets, page_count):
+    for share in paginate(record_sets, page_count):
         digest = record_sets_digest(share)
         pages[page_name("zone", digest)] = Page(zone="zone", digest=digest, record_sets=share)
     digests = [page.digest for page in pages.values()]
@@ -131,7 +131,7 @@ def test_digest_survives_the_api() -> None:
 @given(st.integers(0, 400), st.sampled_from([1, 2, 4, 8]))
 def test_spread_keeps_every_record_set_once(count: int, page_count: int) -> None:
     record_sets = many(count)
-    pages = spread(record_sets, page_count)
+    pages = paginate(record_sets, page_count)
     assert len(pages) <= page_count
     assert all(pages)
     assert sorted(each.name for page in pages for each in page) == sorted(each.name for each in record_sets)
@@ -139,15 +139,15 @@ def test_spread_keeps_every_record_set_once(count: int, page_count: int) -> None
 
 def test_spread_keeps_the_types_of_an_owner_together() -> None:
     texts = [HostedRecordSet(name=f"h{i}", type=RecordType.TXT, ttl=1, txt=TXTBody(values=("x",))) for i in range(100)]
-    owners = [{each.name for each in page} for page in spread(many(100) + texts, 8)]
+    owners = [{each.name for each in page} for page in paginate(many(100) + texts, 8)]
     assert sum(map(len, owners)) == 100
 
 
 def test_spread_is_even_and_an_edit_touches_one_page() -> None:
     record_sets = many(4000)
-    before = spread(record_sets, 16)
+    before = paginate(record_sets, 16)
     assert max(map(len, before)) < 2 * min(map(len, before))
-    after = spread([*record_sets[:-1], a(record_sets[-1].name, "203.0.113.9")], 16)
+    after = paginate([*record_sets[:-1], a(record_sets[-1].name, "203.0.113.9")], 16)
     assert sum(old != new for old, new in zip(before, after, strict=True)) == 1
 
 
@@ -155,7 +155,7 @@ def test_spread_is_even_and_an_edit_touches_one_page() -> None:
 def test_page_count_is_a_power_of_two_and_keeps_pages_within_bounds(size: int, current: int) -> None:
     count = page_count_for(size, current)
     assert count == 0 or count & (count - 1) == 0
-    assert size <= INLINE_LIMIT_BYTES if count == 0 else size // count <= 2 * PAGE_TARGET_BYTES
+    assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * PAGE_TARGET_BYTES
     assert page_count_for(size, count) == count, "the same size again changes nothing"
 
 
@@ -164,7 +164,7 @@ def test_page_count_does_not_flutter_at_a_boundary(count: int) -> None:
     boundary = count * PAGE_TARGET_BYTES
     assert page_count_for(boundary + 1, count) == count
     assert page_count_for(boundary - 1, 2 * count) == 2 * count
-    assert page_count_for(INLINE_LIMIT_BYTES + 1, 0) == page_count_for(INLINE_LIMIT_BYTES - 1, 1) == 1
+    assert page_count_for(MAX_INLINE_BYTES + 1, 0) == page_count_for(MAX_INLINE_BYTES - 1, 1) == 1
 
 
 def test_assemble_puts_inline_and_paged_zones_together_alike() -> None:
@@ -256,18 +256,18 @@ def test_a_name_server_at_the_apex_gets_its_addresses_there() -> None:
 def test_a_body_of_another_type_is_refused() -> None:
     wrong = HostedRecordSet(name="www", type=RecordType.A, ttl=1, txt=TXTBody(values=("x",)))
     with pytest.raises(ValueError, match="www A has the bodies txt, allowed is a alone"):
-        record_set_rrset(wrong, DOMAIN)
+        to_rrset(wrong, DOMAIN)
     both = a("www").model_copy(update={"aaaa": AAAABody(addresses=("2001:db8::1",))})
     with pytest.raises(ValueError, match="www A has the bodies a, aaaa, allowed is a alone"):
-        record_set_rrset(both, DOMAIN)
+        to_rrset(both, DOMAIN)
     with pytest.raises(ValueError, match="has the bodies none, allowed is cname alone"):
-        record_set_rrset(HostedRecordSet(name="www", type=RecordType.CNAME, ttl=1), DOMAIN)
+        to_rrset(HostedRecordSet(name="www", type=RecordType.CNAME, ttl=1), DOMAIN)
 
 
 def test_wildcards_and_apex_owners_become_absolute() -> None:
     alias = HostedRecordSet(name="*.app", type=RecordType.CNAME, ttl=1, cname=CNAMEBody(target="lb.example.net"))
-    assert record_set_rrset(alias, DOMAIN) == RRset(to_wire("*.app.example.com"), 5, 1, (to_wire("lb.example.net"),))
-    assert record_set_rrset(a("@"), DOMAIN).owner == to_wire("example.com")
+    assert to_rrset(alias, DOMAIN) == RRset(to_wire("*.app.example.com"), 5, 1, (to_wire("lb.example.net"),))
+    assert to_rrset(a("@"), DOMAIN).owner == to_wire("example.com")
 
 
 @given(st.integers(0, 2**32 - 1), st.integers(0, 2**33))

@@ -14,7 +14,7 @@ from tests.effort import effort
 from zonemodel.name import WireName, from_labels, to_wire
 from zonemodel.record import MXBody, MXRecord, RecordBodies, encode_bodies, encode_text
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import ZoneFileError, parse_zone_text, read_zone_file, write_zone_file
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
 
 HEAD = "$ORIGIN example.com.\n$TTL 60\n@ SOA ns hostmaster 1 2 3 4 5\n"
 A, NS, CNAME, SOA, MX, TXT = 1, 2, 5, 6, 15, 16
@@ -208,8 +208,8 @@ def test_what_lies_outside_is_left_out_and_reported() -> None:
     zone = parse("a A 192.0.2.1\nwww.example.org. A 192.0.2.1\ncom. NS a\nnotexample.com. TXT x\n")
     assert {owner for owner, _ in sets_of(zone)} == {to_wire("example.com"), to_wire("a.example.com")}
     what = "left out www.example.org. and 2 more record sets, outside the zone example.com."
-    assert (zone.left_out, zone.warnings) == (3, (f"zone.txt:5: {what} (RFC 1035 section 5.2)",))
-    assert parse("a A 192.0.2.1").left_out == 0
+    assert (zone.skipped, zone.warnings) == (3, (f"zone.txt:5: {what} (RFC 1035 section 5.2)",))
+    assert parse("a A 192.0.2.1").skipped == 0
 
 
 def test_signatures_have_the_ttls_of_what_they_cover() -> None:
@@ -335,11 +335,11 @@ SETS = st.builds(
 def test_a_zone_survives_its_text(sets: list[RRset]) -> None:
     soa = next(each for each in parse("").rrsets if each.rdtype == SOA)
     zone = ZoneData(to_wire("example.com"), (soa, *sets))
-    text = write_zone_file(zone)
+    text = format_zone_file(zone)
     again = parse_zone_text(text, None, "written")
     assert again.origin == zone.origin
     assert sets_of(again) == sets_of(zone)
-    assert write_zone_file(again) == text
+    assert format_zone_file(again) == text
 
 
 def test_the_text_is_sorted_readable_and_the_same_for_the_same_sets() -> None:
@@ -364,13 +364,13 @@ www 60 IN A 192.0.2.2
 a.www 60 IN TXT "x y"
 """
     for order in (sets, sets[::-1]):
-        assert write_zone_file(ZoneData(to_wire("example.com"), tuple(order))) == expected
+        assert format_zone_file(ZoneData(to_wire("example.com"), tuple(order))) == expected
 
 
 def test_octets_that_no_text_can_carry_are_refused() -> None:
     broken = RRset(to_wire("example.com"), A, 1, (b"\x01\x02",))
     with pytest.raises(ValueError, match="the octets 0102 are no A record data"):
-        write_zone_file(ZoneData(to_wire("example.com"), (broken,)))
+        format_zone_file(ZoneData(to_wire("example.com"), (broken,)))
 
 
 SAMPLES = [
@@ -399,7 +399,7 @@ def test_records_of_any_type_survive_the_text(sample: str) -> None:
     zone = parse(f"www {sample}\n")
     rdtype = int(dns.rdatatype.from_text(sample.split()[0]))
     assert (to_wire("www.example.com"), rdtype) in sets_of(zone)
-    again = parse_zone_text(write_zone_file(zone), None, "written")
+    again = parse_zone_text(format_zone_file(zone), None, "written")
     assert sets_of(again) == sets_of(zone)
 
 
@@ -409,4 +409,4 @@ def test_real_zones_survive_the_text() -> None:
     assert paths
     for path in paths:
         zone = read_zone_file(path, None)
-        assert sets_of(parse_zone_text(write_zone_file(zone), None, "written")) == sets_of(zone), path.name
+        assert sets_of(parse_zone_text(format_zone_file(zone), None, "written")) == sets_of(zone), path.name

@@ -1,4 +1,6 @@
-"""The endpoint controller: keeps the RecordSets of every EndpointRecordSet as its hostnames, targets and zones have it.
+"""What the status of an EndpointRecordSet says. Pure.
+
+The endpoint controller: keeps the RecordSets of every EndpointRecordSet as its hostnames, targets and zones have it.
 
 Owns event mapping, the order gather → decide → act, and EndpointRecordSet.status. Never asks a provider anything but by its
 conversion API, never writes what it has not made.
@@ -7,28 +9,44 @@ conversion API, never writes what it has not made.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, Final
 
-from controllers.api.condition import ConditionStatus, ConditionType, changed_conditions, find_condition, headline
+import orjson
+from pydantic import ValidationError
+
+from controllers.api.condition import (
+    MAX_MESSAGE_CHARS,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    changed_conditions,
+    find_condition,
+    merge_conditions,
+    summarize_condition,
+)
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
+    OMITTED_HOSTNAMES_ANNOTATION,
     RESOLVED,
     RETIREMENT_ANNOTATION,
+    UNKNOWN_REASONS,
     EndpointProviderCapability,
     EndpointReason,
     EndpointRecordSet,
     EndpointRecordSetStatus,
+    HostnameRecordSet,
+    HostnameStatus,
+    HostnameZone,
 )
+from controllers.api.meta import FullRef
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.act import Writer
-from controllers.apps.endpoint.answer import Unconverted
-from controllers.apps.endpoint.ask import TIMEOUT_S, Conversions
+from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S, EndpointConversionClient, EndpointFailure
 from controllers.apps.endpoint.inputs import (
     NAMESPACE_INDEX,
     OWNED_ZONE_INDEX,
@@ -36,46 +54,183 @@ from controllers.apps.endpoint.inputs import (
     EndpointInformers,
     EndpointInputs,
     gather,
-    owner_of,
+    owner_key,
 )
-from controllers.apps.endpoint.leftover import former_zones
 from controllers.apps.endpoint.plan import (
+    GeneratedRecordSet,
     HostnamePlan,
-    Question,
-    Wanted,
+    HostnameRequest,
+    build_request,
+    build_request_for_zone,
     plan_hostname,
-    question_in,
-    question_of,
+    previous_zones,
 )
-from controllers.apps.endpoint.retirement import Retirement
-from controllers.apps.endpoint.status import status_of
-from controllers.apps.surroundings import AppSurroundings, AttachedApp
-from controllers.runtime.controller import Controller, Requeue
-from controllers.runtime.event_map import EventMap
+from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
+from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
+from controllers.runtime.controller import Controller, Requeue, Watches
 from controllers.runtime.recorder import EventType
 from kube.errors import NotFound
-from kube.object import ObjectKey, ObjectMeta, ObjectReference
-from kube.store import Change
-from kube.timestamp import time_text
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from kube.timestamp import format_time
+
+RECORDS_RETAINED_MESSAGE = "What was published for it before stays as it is."
+
+
+def build_status(
+    endpoint: EndpointRecordSet, inputs: EndpointInputs, plans: Mapping[str, HostnamePlan], now: str
+) -> EndpointRecordSetStatus:
+    """Return the status with what came of every hostname, those that its source left out too."""
+    before = {each.hostname: each for each in endpoint.status.hostnames}
+    generation = endpoint.meta.generation
+    found = [
+        _hostname_status(plan, inputs, before.get(plan.hostname), generation, now) for _, plan in sorted(plans.items())
+    ]
+    found += [
+        _skipped_status(each, before.get(each.hostname), generation, now)
+        for each in read_skipped_hostnames(endpoint)
+        if each.hostname not in plans
+    ]
+    return EndpointRecordSetStatus(
+        observed_generation=generation,
+        hostname_count=len(endpoint.spec.hostnames),
+        hostnames=tuple(found),
+        conditions=merge_conditions(endpoint.status.conditions, [_summary_condition(plans, generation)], now),
+    )
+
+
+def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
+    """Return the hostnames that the source of an endpoint did not put in, each once; what says it otherwise says nothing.
+
+    Whoever writes EndpointRecordSets can write the annotation, too, so it is worth no more than that.
+    """
+    try:
+        listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
+    except orjson.JSONDecodeError:
+        return []
+    found: dict[str, SkippedHostname] = {}
+    for each in listed if isinstance(listed, list) else ():
+        skipped = _parse_skipped(each)
+        if skipped is not None:
+            found.setdefault(skipped.hostname, skipped)
+    return list(found.values())[:MAX_SKIPPED_HOSTNAMES]
+
+
+def _parse_skipped(item: object) -> SkippedHostname | None:
+    try:
+        return SkippedHostname.model_validate(item)
+    except ValidationError:
+        return None
+
+
+def _hostname_status(
+    plan: HostnamePlan, inputs: EndpointInputs, before: HostnameStatus | None, generation: int, now: str
+) -> HostnameStatus:
+    generated = _record_set_statuses(plan, inputs)
+    reason, message = EndpointReason.RESOLVED, ""
+    if plan.previous and plan.resolved and plan.zone is not None:
+        message = f"It moves: RecordSets in other zones stay until those in Zone {plan.zone.key} are Programmed."
+    if plan.failure is not None:
+        reason = plan.failure.reason
+        message = f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if generated else plan.failure.message
+    condition = _resolved_condition(reason, message, generation)
+    return HostnameStatus(
+        hostname=plan.hostname,
+        zone=_zone_status(plan.zone) if plan.zone is not None else None,
+        record_sets=tuple(generated),
+        conditions=merge_conditions(before.conditions if before is not None else (), [condition], now),
+    )
+
+
+def _record_set_statuses(plan: HostnamePlan, inputs: EndpointInputs) -> list[HostnameRecordSet]:
+    if plan.desired and plan.resolved:
+        return [_desired_record_set_status(each, inputs) for each in (*plan.desired, *plan.previous)]
+    owned = sorted(inputs.record_sets_for(plan.hostname), key=lambda each: each.spec.type)
+    return [_retained_record_set_status(index, each) for index, each in enumerate(owned)]
+
+
+def _desired_record_set_status(desired: GeneratedRecordSet, inputs: EndpointInputs) -> HostnameRecordSet:
+    existing = inputs.context.record_sets.get(desired.key)
+    return HostnameRecordSet(
+        ref=FullRef(namespace=desired.key.namespace, name=desired.key.name),
+        name=desired.spec.name,
+        type=desired.spec.type,
+        fragment=desired.fragment,
+        conditions=existing.status.conditions if existing is not None else (),
+    )
+
+
+def _retained_record_set_status(index: int, existing: RecordSet) -> HostnameRecordSet:
+    return HostnameRecordSet(
+        ref=FullRef(namespace=existing.meta.namespace, name=existing.meta.name),
+        name=existing.spec.name,
+        type=existing.spec.type,
+        fragment=index,
+        conditions=existing.status.conditions,
+    )
+
+
+def _zone_status(zone: Zone) -> HostnameZone:
+    return HostnameZone(
+        ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
+        domain_name=zone.spec.domain_name,
+        provider=zone.spec.provider,
+    )
+
+
+def _skipped_status(
+    skipped: SkippedHostname, before: HostnameStatus | None, generation: int, now: str
+) -> HostnameStatus:
+    condition = _resolved_condition(skipped.reason, skipped.message, generation)
+    current = before.conditions if before is not None else ()
+    return HostnameStatus(hostname=skipped.hostname, conditions=merge_conditions(current, [condition], now))
+
+
+def _summary_condition(plans: Mapping[str, HostnamePlan], generation: int) -> Condition:
+    """One reason that all failures share is the summary's own."""
+    failed = [(hostname, plan.failure) for hostname, plan in sorted(plans.items()) if plan.failure is not None]
+    if not failed:
+        return _resolved_condition(EndpointReason.RESOLVED, "", generation)
+    reasons = {failure.reason for _, failure in failed}
+    reason = reasons.pop() if len(reasons) == 1 else EndpointReason.HOSTNAMES_NOT_RESOLVED
+    hostname, first = failed[0]
+    count = f"{len(failed)} of {len(plans)} hostnames are not resolved; " if len(plans) > 1 else ""
+    return _resolved_condition(reason, f"{count}{hostname}: {first.message}", generation)
+
+
+def _resolved_condition(reason: EndpointReason, message: str, generation: int) -> Condition:
+    if reason is EndpointReason.RESOLVED:
+        status = ConditionStatus.TRUE
+    else:
+        status = ConditionStatus.UNKNOWN if reason in UNKNOWN_REASONS else ConditionStatus.FALSE
+    return Condition(
+        type=RESOLVED,
+        status=status,
+        observed_generation=generation,
+        reason=reason,
+        message=message[:MAX_MESSAGE_CHARS],
+    )
+
 
 WORKERS: Final = 16
-DENIED_AGAIN_S: Final = 60.0
-REFUSED_AGAIN_S: Final = 60.0
-REFUSED: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
+DENIED_RETRY_S: Final = 60.0
+REJECTED_RETRY_S: Final = 60.0
+REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
 """Reasons that somebody else's change ends, of which no event tells."""
-FAILED_AGAIN_S: Final = 600.0
+FAILED_RETRY_S: Final = 600.0
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
 
 
 def attach(
-    surroundings: AppSurroundings, *, namespace: str | None = None, timeout_s: float = TIMEOUT_S
+    context: AppContext, *, namespace: str | None = None, timeout_s: float = CONVERSION_TIMEOUT_S
 ) -> tuple[AttachedApp, EndpointInformers]:
     """Attach the app and tell its caches; `namespace` is where all RecordSets go, None sends each to its endpoint's own namespace."""
-    informers = EndpointInformers.over(surroundings)
+    informers = EndpointInformers.create(context)
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        app = EndpointController(surroundings, informers, namespace, timeout_s)
+        app = EndpointController(context, informers, namespace, timeout_s)
         try:
             yield (app.controller,)
         finally:
@@ -88,24 +243,26 @@ class EndpointController:
     """One leadership of the app."""
 
     def __init__(
-        self, surroundings: AppSurroundings, informers: EndpointInformers, namespace: str | None, timeout_s: float
+        self, context: AppContext, informers: EndpointInformers, namespace: str | None, timeout_s: float
     ) -> None:
-        self._surroundings = surroundings
+        self._context = context
         self._informers = informers
         self._namespace = namespace
-        self._conversions = Conversions(surroundings.client, surroundings.clock, timeout_s=timeout_s)
-        retirement = Retirement(surroundings)
-        self._writer = Writer(surroundings.client, retirement)
-        self.controller: Controller[ObjectKey] = Controller("endpoint", self.reconcile, workers=WORKERS, settle_s=1.0)
-        self._events = EventMap()
+        self._conversions = EndpointConversionClient(context.client, context.clock, timeout_s=timeout_s)
+        retirement = AddressRetirer(context)
+        self._writer = RecordSetWriter(context.client, retirement)
+        self.controller: Controller[ObjectKey] = Controller(
+            "endpoint", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
+        )
+        self._events = Watches()
         events, controller = self._events, self.controller
-        events.follow(informers.endpoints, self._for_endpoint, controller)
-        events.follow(informers.capabilities, self._for_capability, controller)
-        events.follow(surroundings.providers, self._for_provider, controller)
-        events.follow(surroundings.zones, self._for_zone, controller)
-        events.follow(surroundings.record_sets, self._for_record_set, controller)
-        events.follow(surroundings.namespaces, self._for_namespace, controller)
-        events.follow(surroundings.withdrawals, retirement.note_seen, controller)
+        events.watch(informers.endpoints, self._map_endpoint, controller)
+        events.watch(informers.capabilities, self._map_capability, controller)
+        events.watch(context.providers, self._map_provider, controller)
+        events.watch(context.zones, self._map_zone, controller)
+        events.watch(context.record_sets, self._map_record_set, controller)
+        events.watch(context.namespaces, self._map_namespace, controller)
+        events.watch(context.withdrawals, retirement.observe_withdrawal, controller)
 
     def close(self) -> None:
         """Stop following the caches."""
@@ -113,67 +270,73 @@ class EndpointController:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Make the records of one endpoint as they have to be, and tell about it."""
-        inputs = gather(self._surroundings, self._informers, key, self._namespace)
+        inputs = gather(self._context, self._informers, key, self._namespace)
         if inputs.endpoint is None and key in self._informers.endpoints.undecodable:
             return None  # it is there but cannot be read, which is no reason to take anything away
-        endpoint = inputs.staying
-        plans, waits_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
-        plans, is_unfollowed = await self._writer.apply(inputs, plans)
-        if is_unfollowed or any(plan.refusal is not None and plan.refusal.reason in REFUSED for plan in plans.values()):
-            waits_s.append(REFUSED_AGAIN_S)
+        endpoint = inputs.live_endpoint
+        plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
+        plans, previous_rejected = await self._writer.apply(inputs, plans)
+        if previous_rejected or any(
+            plan.failure is not None and plan.failure.reason in REJECTION_REASONS for plan in plans.values()
+        ):
+            delays_s.append(REJECTED_RETRY_S)
         if endpoint is not None:
-            now = time_text(self._surroundings.wall_clock())
-            await self._report(endpoint, status_of(endpoint, inputs, plans, now))
-        return Requeue(min(waits_s)) if waits_s else None
+            now = format_time(self._context.wall_clock())
+            await self._patch_status(endpoint, build_status(endpoint, inputs, plans, now))
+        return Requeue(min(delays_s)) if delays_s else None
 
     async def _plan(
         self, endpoint: EndpointRecordSet, inputs: EndpointInputs
     ) -> tuple[dict[str, HostnamePlan], list[float]]:
         """Return the plan of each hostname, and in how many seconds conversions are to be asked for again."""
-        waits_s: list[float] = []
+        delays_s: list[float] = []
 
         async def plan(hostname: str) -> HostnamePlan:
-            found = question_of(hostname, inputs)
-            if not isinstance(found, Question):
-                return found
-            converted = await self._conversions.ask(found.api, found.given)
-            if isinstance(converted, Unconverted):
-                waits_s.append(self._wait_s(found, converted))
-            return plan_hostname(found, converted, inputs)
+            request = build_request(hostname, inputs)
+            if not isinstance(request, HostnameRequest):
+                return request
+            converted = await self._conversions.convert(request.api, request.input)
+            if isinstance(converted, EndpointFailure):
+                delays_s.append(self._retry_after_s(request, converted))
+            return plan_hostname(request, converted, inputs)
 
-        async def plan_with_former(hostname: str) -> HostnamePlan:
-            return await self._with_former(await plan(hostname), inputs, waits_s)
+        async def plan_all_zones(hostname: str) -> HostnamePlan:
+            return await self._plan_previous_zones(await plan(hostname), inputs, delays_s)
 
-        made = await asyncio.gather(*map(plan_with_former, endpoint.spec.hostnames))
-        return {each.hostname: each for each in made}, waits_s
+        generated = await asyncio.gather(*map(plan_all_zones, endpoint.spec.hostnames))
+        return {each.hostname: each for each in generated}, delays_s
 
-    async def _with_former(self, plan: HostnamePlan, inputs: EndpointInputs, waits_s: list[float]) -> HostnamePlan:
+    async def _plan_previous_zones(
+        self, plan: HostnamePlan, inputs: EndpointInputs, delays_s: list[float]
+    ) -> HostnamePlan:
         """Plan the RecordSets of zones that a hostname comes from, too; while that cannot be told they stay as they are."""
-        former: list[Wanted] = []
-        for zone in former_zones(plan, inputs):
-            found = question_in(zone, plan.hostname, inputs)
-            if isinstance(found, Question):
-                converted = await self._conversions.ask(found.api, found.given)
-                if isinstance(converted, Unconverted):
-                    waits_s.append(self._wait_s(found, converted))
-                former += plan_hostname(found, converted, inputs).wanted
-        return replace(plan, former=tuple(each for each in former if each.there is not None)) if former else plan
+        previous: list[GeneratedRecordSet] = []
+        for zone in previous_zones(plan, inputs):
+            request = build_request_for_zone(zone, plan.hostname, inputs)
+            if isinstance(request, HostnameRequest):
+                converted = await self._conversions.convert(request.api, request.input)
+                if isinstance(converted, EndpointFailure):
+                    delays_s.append(self._retry_after_s(request, converted))
+                previous += plan_hostname(request, converted, inputs).desired
+        return (
+            replace(plan, previous=tuple(each for each in previous if each.existing is not None)) if previous else plan
+        )
 
-    def _wait_s(self, question: Question, converted: Unconverted) -> float:
+    def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:
         """Nothing tells when an API answers otherwise, so it is asked again after a while."""
         match converted.reason:
             case EndpointReason.CONVERSION_UNAVAILABLE:
-                return self._conversions.wait_s(question.api)
+                return self._conversions.retry_after_s(request.api)
             case EndpointReason.CONVERSION_FAILED:
-                return FAILED_AGAIN_S
+                return FAILED_RETRY_S
             case _:
-                return DENIED_AGAIN_S
+                return DENIED_RETRY_S
 
-    async def _report(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
+    async def _patch_status(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
         if status == endpoint.status:
             return
         try:
-            await self._surroundings.client.patch_merge(
+            await self._context.client.patch_merge(
                 ENDPOINT_RECORD_SETS,
                 {"metadata": {"uid": endpoint.meta.uid}, "status": status.dump()},
                 namespace=endpoint.meta.namespace,
@@ -182,9 +345,9 @@ class EndpointController:
             )
         except NotFound:
             return
-        self._tell(endpoint, status)
+        self._emit_events(endpoint, status)
 
-    def _tell(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
+    def _emit_events(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
         """That all is well from the beginning is no news."""
         before = find_condition(endpoint.status.conditions, RESOLVED)
         for each in changed_conditions(endpoint.status.conditions, status.conditions):
@@ -192,45 +355,45 @@ class EndpointController:
             if resolved and before is None:
                 continue
             kind = EventType.NORMAL if resolved else EventType.WARNING
-            regarding = ObjectReference.of(ENDPOINT_RECORD_SETS, endpoint.meta)
-            self._surroundings.recorder.event(regarding, kind, each.reason, headline(each))
+            regarding = ObjectReference.from_meta(ENDPOINT_RECORD_SETS, endpoint.meta)
+            self._context.recorder.event(regarding, kind, each.reason, summarize_condition(each))
 
-    def _for_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
+    def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
-        if old is None or new is None or _said(old.meta) != _said(new.meta):
+        if old is None or new is None or _metadata_fingerprint(old.meta) != _metadata_fingerprint(new.meta):
             yield change.key
 
-    def _for_capability(self, change: Change[EndpointProviderCapability]) -> Iterator[ObjectKey]:
+    def _map_capability(self, change: Change[EndpointProviderCapability]) -> Iterator[ObjectKey]:
         yield from (key for key, _ in self._informers.endpoints.items())
 
-    def _for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
+    def _map_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
         if old is None or new is None or old.spec != new.spec:
             yield from (key for key, _ in self._informers.endpoints.items())
 
-    def _for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
+    def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
         """Every endpoint with a hostname within the zone's domain; of a zone's status only Accepted concerns them."""
         old, new = change.old, change.new
-        if old is not None and new is not None and _said_of_zone(old) == _said_of_zone(new):
+        if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
             return
         domains = {each.spec.domain_name for each in (old, new) if each is not None}
         for domain in domains:
             yield from self._informers.endpoints.keys_by_index(SUFFIX_INDEX, domain)
         if new is None or new.deleting:
-            yield from self._owners_in(change.key)
+            yield from self._endpoints_in_zone(change.key)
 
-    def _owners_in(self, zone: ObjectKey) -> Iterator[ObjectKey]:
+    def _endpoints_in_zone(self, zone: ObjectKey) -> Iterator[ObjectKey]:
         """Endpoints whose records are in a zone that is going, whether or not its domain still is the best one."""
-        for record_set in self._surroundings.record_sets.by_index(OWNED_ZONE_INDEX, zone):
-            owner = owner_of(record_set)
+        for record_set in self._context.record_sets.by_index(OWNED_ZONE_INDEX, zone):
+            owner = owner_key(record_set)
             if owner is not None:
                 yield owner
 
-    def _for_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
-        owners = {owner_of(each) for each in (change.old, change.new) if each is not None}
+    def _map_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
+        owners = {owner_key(each) for each in (change.old, change.new) if each is not None}
         yield from (each for each in owners if each is not None)
 
-    def _for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
+    def _map_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
         if old is not None and new is not None and old.labels == new.labels:
             return
@@ -239,11 +402,11 @@ class EndpointController:
         yield from self._informers.endpoints.keys_by_index(NAMESPACE_INDEX, change.key.name)
 
 
-def _said(meta: ObjectMeta) -> tuple[object, ...]:
+def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
     return meta.uid, meta.generation, dict(meta.annotations), meta.deleting
 
 
-def _said_of_zone(zone: Zone) -> tuple[object, ...]:
+def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
     return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted

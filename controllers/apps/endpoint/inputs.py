@@ -1,11 +1,15 @@
-"""Everything that the records of one endpoint depend on, read at one moment. Owns gathering from caches. Decides nothing."""
+"""Which Zone a hostname belongs to. Whole labels count, never text endings. Pure.
+
+Everything that the records of one endpoint depend on, read at one moment. Owns gathering from caches. Decides nothing.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
     ENDPOINT_MANAGER,
     ENDPOINT_PROVIDER_CAPABILITIES,
@@ -19,19 +23,59 @@ from controllers.api.endpoint import (
     parse_endpoint_provider_capability,
     parse_endpoint_record_set,
 )
+from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet
-from controllers.api.reference import ProviderRef
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.choice import suffixes
-from controllers.apps.surroundings import AppSurroundings
+from controllers.apps.shared.context import AppContext
 from kube.informer import Informer
-from kube.object import ObjectKey
+from kube.objects import ObjectKey
+
+
+def domain_suffixes(hostname: str) -> Iterator[str]:
+    """Yield the names that a zone of the hostname may have, the longest first; a wildcard's own label is in none of them."""
+    rest = hostname.removeprefix("*.")
+    while rest:
+        yield rest
+        _, _, rest = rest.partition(".")
+
+
+def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
+    """Return the zones of the longest domain that has any, best first: the oldest, then by namespace and name."""
+    for domain in domain_suffixes(hostname):
+        found = sorted(zones_for_domain(domain), key=_creation_order)
+        if found:
+            return found
+    return []
+
+
+def select_zone(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> Zone | None:
+    """Return the zone of a hostname: the longest one by labels, of equal ones the oldest.
+
+    One that is going or that is refused as it is now counts as gone. One that nobody has judged yet counts.
+    """
+
+    def usable(domain: str) -> list[Zone]:
+        return [zone for zone in zones_for_domain(domain) if not zone.deleting and find_zone_rejection(zone) is None]
+
+    return next(iter(candidate_zones(hostname, usable)), None)
+
+
+def find_zone_rejection(zone: Zone) -> Condition | None:
+    """Return the condition that refuses a zone in its current generation, None when there is none."""
+    found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+    rejected = found is not None and found.status is ConditionStatus.FALSE
+    return found if rejected and found is not None and found.observed_generation == zone.meta.generation else None
+
+
+def _creation_order(zone: Zone) -> tuple[str, str, str]:
+    return zone.meta.creation_timestamp, zone.meta.namespace, zone.meta.name
+
 
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"
 OWNED_ZONE_INDEX: Final = "endpoint/zone"
-PLACE_INDEX: Final = "endpoint/place"
+RECORD_KEY_INDEX: Final = "endpoint/place"
 SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
 CAPABILITY_INDEX: Final = "endpoint/provider"
@@ -45,17 +89,17 @@ class EndpointInformers:
     capabilities: Informer[EndpointProviderCapability]
 
     @classmethod
-    def over(cls, surroundings: AppSurroundings) -> EndpointInformers:
+    def create(cls, context: AppContext) -> EndpointInformers:
         """Make the caches, and add the app's indexes to those that it shares; before any of them runs."""
-        endpoints = Informer(surroundings.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
+        endpoints = Informer(context.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
         endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(endpoint.spec.hostnames))
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
-        capabilities = Informer(surroundings.client, ENDPOINT_PROVIDER_CAPABILITIES, parse_endpoint_provider_capability)
+        capabilities = Informer(context.client, ENDPOINT_PROVIDER_CAPABILITIES, parse_endpoint_provider_capability)
         capabilities.add_index(CAPABILITY_INDEX, lambda capability: (capability.spec.provider,))
-        surroundings.zones.add_index(DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
-        surroundings.record_sets.add_index(OWNER_INDEX, _owners)
-        surroundings.record_sets.add_index(OWNED_ZONE_INDEX, _owned_zones)
-        surroundings.record_sets.add_index(PLACE_INDEX, lambda each: (place_of(each),))
+        context.zones.add_index(DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
+        context.record_sets.add_index(OWNER_INDEX, _owners)
+        context.record_sets.add_index(OWNED_ZONE_INDEX, _owned_zones)
+        context.record_sets.add_index(RECORD_KEY_INDEX, lambda each: (record_key(each),))
         return cls(endpoints, capabilities)
 
 
@@ -74,75 +118,73 @@ class EndpointInputs:
     by_hostname: Mapping[str | None, Sequence[RecordSet]]
     namespace: str
     grantees: Mapping[str, Mapping[str, str] | None]
-    surroundings: AppSurroundings
+    context: AppContext
     informers: EndpointInformers
 
     @property
-    def staying(self) -> EndpointRecordSet | None:
+    def live_endpoint(self) -> EndpointRecordSet | None:
         """The endpoint, None when it has gone or is going."""
         return None if self.endpoint is None or self.endpoint.deleting else self.endpoint
 
-    def zones_of(self, domain: str) -> list[Zone]:
+    def zones_for_domain(self, domain: str) -> list[Zone]:
         """Return the Zones of a domain, except those that the authority rule denies."""
-        zones = self.surroundings.zones.by_index(DOMAIN_INDEX, domain)
-        return [zone for zone in zones if not self.surroundings.is_denied(zone)]
+        zones = self.context.zones.by_index(DOMAIN_INDEX, domain)
+        return [zone for zone in zones if not self.context.is_denied(zone)]
 
-    def capabilities_of(self, provider: ProviderRef) -> list[EndpointProviderCapability]:
+    def capabilities_for(self, provider: ProviderRef) -> list[EndpointProviderCapability]:
         return self.informers.capabilities.by_index(CAPABILITY_INDEX, provider)
 
     def provider_version(self, ref: ProviderRef) -> ProviderVersion | None:
-        provider = self.surroundings.providers.get(ObjectKey("", ref.name))
+        provider = self.context.providers.get(ObjectKey("", ref.name))
         versions = provider.spec.versions if provider is not None else ()
-        return next((each for each in versions if each.name == ref.version), None)
+        return next((version for version in versions if version.name == ref.version), None)
 
     def zone(self, key: ObjectKey) -> Zone | None:
-        return self.surroundings.zones.get(key)
+        return self.context.zones.get(key)
 
-    def zone_of(self, record_set: RecordSet) -> Zone | None:
-        return self.zone(record_set.spec.zone_ref.key_from(record_set.meta.namespace))
+    def zone_for(self, record_set: RecordSet) -> Zone | None:
+        return self.zone(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
 
-    def made_for(self, hostname: str) -> Sequence[RecordSet]:
+    def record_sets_for(self, hostname: str) -> Sequence[RecordSet]:
         """Return the RecordSets that hold a hostname."""
         return self.by_hostname.get(hostname, ())
 
     def record_set(self, name: str) -> RecordSet | None:
         """Return what stands at a name where this endpoint's RecordSets go, whosever it is."""
-        return self.surroundings.record_sets.get(ObjectKey(self.namespace, name))
+        return self.context.record_sets.get(ObjectKey(self.namespace, name))
 
 
-def gather(
-    surroundings: AppSurroundings, informers: EndpointInformers, key: ObjectKey, namespace: str | None
-) -> EndpointInputs:
+def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, namespace: str | None) -> EndpointInputs:
     """Return the inputs of an endpoint; `namespace` is that of all RecordSets, None for the endpoint's own."""
-    where = namespace or key.namespace
-    namespaces = {name: surroundings.namespaces.get(ObjectKey("", name)) for name in (key.namespace, where)}
-    existing = sorted(surroundings.record_sets.by_index(OWNER_INDEX, key), key=lambda each: each.key)
+    target_namespace = namespace or key.namespace
+    namespaces = {name: context.namespaces.get(ObjectKey("", name)) for name in (key.namespace, target_namespace)}
+    existing = sorted(context.record_sets.by_index(OWNER_INDEX, key), key=lambda each: each.key)
     by_hostname: dict[str | None, list[RecordSet]] = {}
     for each in existing:
-        by_hostname.setdefault(held_hostname(each, surroundings.zones), []).append(each)
+        by_hostname.setdefault(record_set_hostname(each, context.zones), []).append(each)
     return EndpointInputs(
         key=key,
         endpoint=informers.endpoints.get(key),
         existing=tuple(existing),
         by_hostname=by_hostname,
-        namespace=where,
+        namespace=target_namespace,
         grantees={name: meta.labels if meta is not None else None for name, meta in namespaces.items()},
-        surroundings=surroundings,
+        context=context,
         informers=informers,
     )
 
 
-def held_hostname(record_set: RecordSet, zones: Informer[Zone]) -> str | None:
+def record_set_hostname(record_set: RecordSet, zones: Informer[Zone]) -> str | None:
     """Return the hostname that a RecordSet holds; what its annotation says, if anything, where its Zone is not there to tell."""
-    zone = zones.get(record_set.spec.zone_ref.key_from(record_set.meta.namespace))
+    zone = zones.get(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
     if zone is None:
         return record_set.meta.annotations.get(HOSTNAME_ANNOTATION)
     return absolute_name(record_set.spec.name, zone)
 
 
-def place_of(record_set: RecordSet) -> tuple[ObjectKey, str]:
+def record_key(record_set: RecordSet) -> tuple[ObjectKey, str]:
     """Return the zone of a RecordSet and its name there."""
-    return record_set.spec.zone_ref.key_from(record_set.meta.namespace), record_set.spec.name
+    return record_set.spec.zone_ref.resolve_key(record_set.meta.namespace), record_set.spec.name
 
 
 def absolute_name(name: str, zone: Zone) -> str:
@@ -151,7 +193,7 @@ def absolute_name(name: str, zone: Zone) -> str:
     return domain if name == "@" else f"{name}.{domain}"
 
 
-def owner_of(record_set: RecordSet) -> ObjectKey | None:
+def owner_key(record_set: RecordSet) -> ObjectKey | None:
     """Return the endpoint that a RecordSet was made for, None when it is no work of this app."""
     labels = record_set.meta.labels
     namespace, name = labels.get(OWNER_NAMESPACE_LABEL), labels.get(OWNER_NAME_LABEL)
@@ -161,14 +203,14 @@ def owner_of(record_set: RecordSet) -> ObjectKey | None:
 
 
 def _owners(record_set: RecordSet) -> tuple[ObjectKey, ...]:
-    owner = owner_of(record_set)
+    owner = owner_key(record_set)
     return (owner,) if owner is not None else ()
 
 
 def _owned_zones(record_set: RecordSet) -> tuple[ObjectKey, ...]:
-    owned = owner_of(record_set) is not None
-    return (record_set.spec.zone_ref.key_from(record_set.meta.namespace),) if owned else ()
+    owned = owner_key(record_set) is not None
+    return (record_set.spec.zone_ref.resolve_key(record_set.meta.namespace),) if owned else ()
 
 
 def _domains(hostnames: Iterable[str]) -> set[str]:
-    return {domain for hostname in hostnames for domain in suffixes(hostname)}
+    return {domain for hostname in hostnames for domain in domain_suffixes(hostname)}

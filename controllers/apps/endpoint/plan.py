@@ -3,37 +3,46 @@
 A hostname that is in doubt keeps what was made for it: RecordSets go when the hostname goes, when their zone is going, or when others
 have taken their place. Others in the same zone have done so once they are applied; others in another zone once they are Programmed
 there, and until then the former ones follow the endpoint's targets.
+
+Which RecordSets of an endpoint nobody needs any more, and which stay although their hostname belongs to another zone now. Pure.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
+    CONVERSION_KIND,
     ENDPOINT_MANAGER,
     HOSTNAME_ANNOTATION,
-    LABEL_LIMIT_CHARS,
     MANAGED_BY_LABEL,
+    MAX_LABEL_CHARS,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
+    ConversionInput,
+    ConversionZone,
     EndpointReason,
+    Fragment,
 )
-from controllers.api.endpoint_conversion import CONVERSION_KIND, ConversionInput, ConversionZone, Fragment
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.answer import Converted, Unconverted
-from controllers.apps.endpoint.choice import candidates, choose, refusal_of
-from controllers.apps.endpoint.inputs import EndpointInputs, owner_of
-from controllers.apps.hostname_list import object_to_hostname
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
+from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
+from controllers.apps.endpoint.inputs import (
+    EndpointInputs,
+    candidate_zones,
+    find_zone_rejection,
+    owner_key,
+    select_zone,
+)
+from controllers.apps.shared.hostnames import validate_hostname
+from kube.objects import ObjectKey, ResourceRef
 from zonemodel.name import Fqdn, relative_to
 
 DIGEST_CHARS: Final = 10
@@ -41,16 +50,16 @@ COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION,)
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class HostnameRequest:
     """A hostname that can be converted: by which API, and what it is asked."""
 
     zone: Zone
     api: ResourceRef
-    given: ConversionInput
+    input: ConversionInput
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class GeneratedRecordSet:
     """One RecordSet as it has to be. `there` is the one of that name, if it exists."""
 
     key: ObjectKey
@@ -58,24 +67,28 @@ class Wanted:
     labels: Mapping[str, str]
     annotations: Mapping[str, str]
     fragment: int
-    there: RecordSet | None
+    existing: RecordSet | None
 
     @property
     def up_to_date(self) -> bool:
         """Whether the RecordSet is there and says all this."""
-        there = self.there
-        if there is None or there.deleting or there.spec != self.spec:
+        existing = self.existing
+        if existing is None or existing.deleting or existing.spec != self.spec:
             return False
-        stale = any(each in there.meta.annotations and each not in self.annotations for each in COPIED_ANNOTATIONS)
-        return not stale and _holds(there.meta.labels, self.labels) and _holds(there.meta.annotations, self.annotations)
+        stale = any(each in existing.meta.annotations and each not in self.annotations for each in COPIED_ANNOTATIONS)
+        return (
+            not stale
+            and _contains_all(existing.meta.labels, self.labels)
+            and _contains_all(existing.meta.annotations, self.annotations)
+        )
 
     @property
     def programmed(self) -> bool:
         """Whether the RecordSet is there as it has to be, and its provider has programmed just that."""
-        if self.there is None or not self.up_to_date:
+        if self.existing is None or not self.up_to_date:
             return False
-        found = find_condition(self.there.status.conditions, ConditionType.PROGRAMMED)
-        current = found is not None and found.observed_generation == self.there.meta.generation
+        found = find_condition(self.existing.status.conditions, ConditionType.PROGRAMMED)
+        current = found is not None and found.observed_generation == self.existing.meta.generation
         return current and found is not None and found.status is ConditionStatus.TRUE
 
     def manifest(self) -> dict[str, Any]:
@@ -86,8 +99,8 @@ class Wanted:
             "labels": dict(self.labels),
             "annotations": dict(self.annotations),
         }
-        if self.there is not None:
-            metadata["uid"] = self.there.meta.uid
+        if self.existing is not None:
+            metadata["uid"] = self.existing.meta.uid
         ref = RECORD_SETS
         return {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": self.spec.dump()}
 
@@ -101,47 +114,47 @@ class HostnamePlan:
 
     hostname: str
     zone: Zone | None
-    wanted: tuple[Wanted, ...] = ()
-    refusal: Unconverted | None = None
-    former: tuple[Wanted, ...] = ()
+    desired: tuple[GeneratedRecordSet, ...] = ()
+    failure: EndpointFailure | None = None
+    previous: tuple[GeneratedRecordSet, ...] = ()
 
     @property
     def resolved(self) -> bool:
-        return self.refusal is None
+        return self.failure is None
 
     @property
     def programmed(self) -> bool:
         """Whether everything that it wants is there, and DNS has it."""
-        return self.resolved and bool(self.wanted) and all(each.programmed for each in self.wanted)
+        return self.resolved and bool(self.desired) and all(record_set.programmed for record_set in self.desired)
 
-    def refused(self, reason: EndpointReason, message: str) -> HostnamePlan:
+    def with_failure(self, reason: EndpointReason, message: str) -> HostnamePlan:
         """Return this hostname with an objection that came up later; the first one stays."""
-        return self if self.refusal is not None else replace(self, refusal=Unconverted(reason, message))
+        return self if self.failure is not None else replace(self, failure=EndpointFailure(reason, message))
 
 
-def question_of(hostname: str, inputs: EndpointInputs) -> Question | HostnamePlan:
+def build_request(hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
     """Return what to ask for a hostname, or what is known to stand against it."""
-    if fault := object_to_hostname(hostname):
-        return _refused(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {fault}.")
-    zone = choose(hostname, inputs.zones_of)
-    return question_in(zone, hostname, inputs) if zone is not None else _without_zone(hostname, inputs)
+    if error := validate_hostname(hostname):
+        return _failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")
+    zone = select_zone(hostname, inputs.zones_for_domain)
+    return build_request_for_zone(zone, hostname, inputs) if zone is not None else _plan_without_zone(hostname, inputs)
 
 
-def question_in(zone: Zone, hostname: str, inputs: EndpointInputs) -> Question | HostnamePlan:
+def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
     """Return what to ask for a hostname in a zone that it lies within, or what stands against it."""
     provider = zone.spec.provider
     label = f"{provider.name}/{provider.version}"
-    capabilities = inputs.capabilities_of(provider)
+    capabilities = inputs.capabilities_for(provider)
     if not capabilities:
-        return _refused(
+        return _failed_plan(
             hostname,
             zone,
             EndpointReason.CONVERSION_UNSUPPORTED,
             f"No EndpointProviderCapability says how endpoints are converted for {label}.",
         )
     if len(capabilities) > 1:
-        names = ", ".join(sorted(each.meta.name for each in capabilities)[:3])
-        return _refused(
+        names = ", ".join(sorted(capability.meta.name for capability in capabilities)[:3])
+        return _failed_plan(
             hostname,
             zone,
             EndpointReason.CAPABILITY_CONFLICT,
@@ -155,32 +168,34 @@ def question_in(zone: Zone, hostname: str, inputs: EndpointInputs) -> Question |
         CONVERSION_KIND,
         namespaced=False,
     )
-    return Question(zone, api, _input(hostname, zone, inputs))
+    return HostnameRequest(zone, api, _conversion_input(hostname, zone, inputs))
 
 
-def plan_hostname(question: Question, converted: Converted, inputs: EndpointInputs) -> HostnamePlan:
+def plan_hostname(
+    request: HostnameRequest, converted: EndpointConversionResult, inputs: EndpointInputs
+) -> HostnamePlan:
     """Return what is to become of a hostname with the answer to its question."""
-    hostname, zone = question.given.hostname, question.zone
-    if isinstance(converted, Unconverted):
-        return HostnamePlan(hostname, zone, refusal=converted)
-    wanted = []
+    hostname, zone = request.input.hostname, request.zone
+    if isinstance(converted, EndpointFailure):
+        return HostnamePlan(hostname, zone, failure=converted)
+    desired = []
     for index, fragment in enumerate(converted):
-        refusal = _object_to_grant(zone, fragment, inputs)
-        if refusal is not None:
-            return HostnamePlan(hostname, zone, refusal=refusal)
-        each = _wanted(hostname, zone, index, fragment, inputs)
-        if each.there is not None and owner_of(each.there) != inputs.key:
-            return _refused(
+        failure = _check_grant(zone, fragment, inputs)
+        if failure is not None:
+            return HostnamePlan(hostname, zone, failure=failure)
+        each = _build_record_set(hostname, zone, index, fragment, inputs)
+        if each.existing is not None and owner_key(each.existing) != inputs.key:
+            return _failed_plan(
                 hostname,
                 zone,
                 EndpointReason.RECORD_SET_NOT_OWNED,
                 f"RecordSet {each.key} exists already and was not made for this EndpointRecordSet; it stays as it is.",
             )
-        wanted.append(each)
-    return HostnamePlan(hostname, zone, tuple(wanted))
+        desired.append(each)
+    return HostnamePlan(hostname, zone, tuple(desired))
 
 
-def _input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput:
+def _conversion_input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput:
     assert inputs.endpoint is not None, "only endpoints that are there have hostnames"
     name = relative_to(Fqdn(hostname), Fqdn(zone.spec.domain_name))
     assert name is not None, "the zone was chosen among the hostname's suffixes"
@@ -192,46 +207,48 @@ def _input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput
     )
 
 
-def _without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
-    found = candidates(hostname, inputs.zones_of)
+def _plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
+    found = candidate_zones(hostname, inputs.zones_for_domain)
     for zone in found:
-        refusal = refusal_of(zone)
-        if refusal is not None and not zone.deleting:
-            message = f"Zone {zone.key} is not accepted: {refusal.message or refusal.reason}"
-            return _refused(hostname, None, EndpointReason.ZONE_NOT_ACCEPTED, message)
+        failure = find_zone_rejection(zone)
+        if failure is not None and not zone.deleting:
+            message = f"Zone {zone.key} is not accepted: {failure.message or failure.reason}"
+            return _failed_plan(hostname, None, EndpointReason.ZONE_NOT_ACCEPTED, message)
     if found:
-        return _refused(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {found[0].key} is being deleted.")
-    return _refused(
+        return _failed_plan(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {found[0].key} is being deleted.")
+    return _failed_plan(
         hostname, None, EndpointReason.ZONE_NOT_FOUND, "No Zone has a domain name that the hostname lies within."
     )
 
 
-def _object_to_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> Unconverted | None:
+def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> EndpointFailure | None:
     """The Zone's own namespace needs no grant. Where a RecordSet is written to is no licence for whoever has it written there."""
     for namespace, labels in inputs.grantees.items():
         if namespace == zone.meta.namespace:
             continue
         if labels is None:
-            return Unconverted(
+            return EndpointFailure(
                 EndpointReason.NAMESPACE_NOT_RESOLVED, f"The labels of namespace {namespace} are not known yet."
             )
-        verdict = inputs.surroundings.grant(zone, labels, fragment.name, fragment.type)
-        if not verdict.accepted:
-            return Unconverted(EndpointReason.NOT_ALLOWED_BY_ZONE, f"Namespace {namespace}: {verdict.message}")
+        result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type)
+        if not result.accepted:
+            return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, f"Namespace {namespace}: {result.message}")
     return None
 
 
-def _wanted(hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: EndpointInputs) -> Wanted:
+def _build_record_set(
+    hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: EndpointInputs
+) -> GeneratedRecordSet:
     assert inputs.endpoint is not None, "only endpoints that are there want anything"
     name = record_set_name(inputs.key, hostname, zone, fragment)
     spec = {
         **fragment.dump(),
         "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
         "provider": zone.spec.provider.dump(),
-        **({"adoption": {"enabled": True}} if _adopts(zone, inputs) else {}),
+        **({"adoption": {"enabled": True}} if _is_adoption_enabled(zone, inputs) else {}),
     }
-    given = inputs.endpoint.meta.annotations
-    return Wanted(
+    source_annotations = inputs.endpoint.meta.annotations
+    return GeneratedRecordSet(
         key=ObjectKey(inputs.namespace, name),
         spec=RecordSetSpec.model_validate(spec),
         labels={
@@ -241,14 +258,14 @@ def _wanted(hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: E
         },
         annotations={
             HOSTNAME_ANNOTATION: hostname,
-            **{each: given[each] for each in COPIED_ANNOTATIONS if each in given},
+            **{each: source_annotations[each] for each in COPIED_ANNOTATIONS if each in source_annotations},
         },
         fragment=index,
-        there=inputs.record_set(name),
+        existing=inputs.record_set(name),
     )
 
 
-def _adopts(zone: Zone, inputs: EndpointInputs) -> bool:
+def _is_adoption_enabled(zone: Zone, inputs: EndpointInputs) -> bool:
     """Say whether a zone's RecordSets take over what is there: when it says so, and its Provider knows how that is said."""
     if zone.meta.annotations.get(ADOPTION_ANNOTATION) != "enabled":
         return False
@@ -261,18 +278,64 @@ def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragm
     """Return the one name that a RecordSet has; whatever is immutable in it makes another name."""
     provider = zone.spec.provider
     identity = (str(owner), hostname, str(zone.key), provider.name, provider.version, fragment.name, fragment.type)
-    return digested_name(f"{owner.name}-{fragment.type.lower()}", identity)
+    return hashed_name(f"{owner.name}-{fragment.type.lower()}", identity)
 
 
-def digested_name(stem: str, identity: tuple[str, ...]) -> str:
+def hashed_name(stem: str, identity: tuple[str, ...]) -> str:
     """Return `stem` and a digest of what the name stands for, short enough for a label's value."""
     digest = hashlib.sha256("\0".join(identity).encode()).hexdigest()[:DIGEST_CHARS]
-    return f"{stem[: LABEL_LIMIT_CHARS - DIGEST_CHARS - 1].rstrip('.-')}-{digest}"
+    return f"{stem[: MAX_LABEL_CHARS - DIGEST_CHARS - 1].rstrip('.-')}-{digest}"
 
 
-def _refused(hostname: str, zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
-    return HostnamePlan(hostname, zone, refusal=Unconverted(reason, message))
+def _failed_plan(hostname: str, zone: Zone | None, reason: EndpointReason, message: str) -> HostnamePlan:
+    return HostnamePlan(hostname, zone, failure=EndpointFailure(reason, message))
 
 
-def _holds(there: Mapping[str, str], wanted: Mapping[str, str]) -> bool:
-    return all(there.get(name) == value for name, value in wanted.items())
+def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bool:
+    return all(existing.get(name) == value for name, value in desired.items())
+
+
+def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
+    """Return the zones that have RecordSets of a hostname, stay, and are not the hostname's own; each once."""
+    found: dict[ObjectKey, Zone] = {}
+    for existing in inputs.record_sets_for(plan.hostname):
+        zone = inputs.zone_for(existing)
+        if zone is None or zone.deleting or existing.deleting:
+            continue
+        if plan.zone is None or zone.key != plan.zone.key:
+            found[zone.key] = zone
+    return list(found.values())
+
+
+def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> Iterator[RecordSet]:
+    """Yield the RecordSets that are no longer needed, with what came of applying the others known."""
+    desired = {record_set.key for plan in plans.values() for record_set in plan.desired}
+    for hostname, generated in inputs.by_hostname.items():
+        for existing in generated:
+            if (
+                not existing.deleting
+                and existing.key not in desired
+                and _is_orphaned(existing, hostname, plans, inputs)
+            ):
+                yield existing
+
+
+def _is_orphaned(
+    existing: RecordSet, hostname: str | None, plans: Mapping[str, HostnamePlan], inputs: EndpointInputs
+) -> bool:
+    """Say whether a RecordSet that nobody wants has nothing left to hold a name for."""
+    if inputs.live_endpoint is None:
+        return True
+    if hostname is None:
+        return False  # its zone is not there, and whoever took its annotation away did not say what it is for
+    zone, plan = inputs.zone_for(existing), plans.get(hostname)
+    if plan is None or (zone is not None and zone.deleting):
+        return True
+    if not plan.resolved or plan.zone is None:
+        return False
+    if zone is not None and zone.key == plan.zone.key:
+        return True
+    if zone is not None and find_zone_rejection(zone) is not None:
+        # A refused zone goes on with the records that it has, and may be accepted again; it takes no others.
+        return CORE_FINALIZER not in existing.meta.finalizers
+    return plan.programmed

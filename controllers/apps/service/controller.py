@@ -1,41 +1,150 @@
-"""The Service source: keeps one EndpointRecordSet for each load-balanced Service that names hostnames. Owns event mapping."""
+"""What a Service publishes. Pure: the Service in, hostnames and targets out.
+
+The Service source: keeps one EndpointRecordSet for each load-balanced Service that names hostnames. Owns event mapping.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.endpoint import EndpointRecordSet
-from controllers.apps.service.source import (
-    SERVICE_MANAGER,
-    SERVICES,
-    Service,
-    endpoint_key,
-    endpoint_of,
-    parse_service,
-    service_of,
+from controllers.api.endpoint import (
+    ENDPOINT_GROUP,
+    MANAGED_BY_LABEL,
+    RETIREMENT_ANNOTATION,
+    EndpointReason,
+    EndpointRecordSet,
 )
-from controllers.apps.source import EndpointKeeper
-from controllers.apps.surroundings import AppSurroundings, AttachedApp
-from controllers.runtime.controller import Controller, Requeue
-from controllers.runtime.event_map import EventMap
-from kube.informer import Informer
-from kube.object import ObjectKey, ObjectReference
-from kube.store import Change
+from controllers.apps.endpoint.plan import hashed_name
+from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.endpoint import DesiredEndpoint, EndpointWriter, Targets, parse_targets
+from controllers.apps.shared.hostnames import Hostnames, SkippedHostname, partition_hostnames, split_list
+from controllers.runtime.controller import Controller, Requeue, Watches
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+
+SERVICES: Final = ResourceRef("", "v1", "services", "Service")
+SERVICE_MANAGER: Final = "dns-api-service"
+HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostnames"
+LEGACY_PREFIX: Final = "external-dns.alpha.kubernetes.io/"
+LEGACY_ANNOTATION: Final = f"{LEGACY_PREFIX}hostname"
+LEGACY_TARGET: Final = f"{LEGACY_PREFIX}target"
+LEGACY_CONTROLLER: Final = f"{LEGACY_PREFIX}controller"
+LEGACY_CONTROLLER_NAME: Final = "dns-controller"
+"""What external-dns calls itself: it leaves objects of any other controller alone."""
+SERVICE_NAMESPACE_LABEL: Final = f"service.{ENDPOINT_GROUP}/service-namespace"
+SERVICE_NAME_LABEL: Final = f"service.{ENDPOINT_GROUP}/service-name"
+LOAD_BALANCER: Final = "LoadBalancer"
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """The part of a Service that counts here."""
+
+    meta: ObjectMeta
+    is_load_balancer: bool
+    ingress: Targets
+
+    @property
+    def has_hostnames(self) -> bool:
+        """Whether it names hostnames at all."""
+        return HOSTNAMES_ANNOTATION in self.meta.annotations or LEGACY_ANNOTATION in self.meta.annotations
+
+
+def parse_service(obj: Mapping[str, Any]) -> Service:
+    """Parse API JSON; raises ValueError for an object without a name."""
+    is_load_balancer = (obj.get("spec") or {}).get("type") == LOAD_BALANCER
+    ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    return Service(ObjectMeta.parse(obj), is_load_balancer, _parse_ingress(ingress) if is_load_balancer else Targets())
+
+
+def build_endpoint(service: Service) -> DesiredEndpoint:
+    """Return what a Service publishes; an empty endpoint when it has no address, is going, or is no load balancer."""
+    annotations = service.meta.annotations
+    live = service.is_load_balancer and not service.meta.deleting
+    retirement = annotations.get(RETIREMENT_ANNOTATION)
+    return DesiredEndpoint(
+        key=endpoint_key(service.meta.key),
+        labels=owner_labels(service.meta.key),
+        hostnames=parse_hostnames(annotations) if live else Hostnames(()),
+        targets=service.ingress if live else Targets(),
+        annotations={RETIREMENT_ANNOTATION: retirement} if retirement is not None else {},
+    )
+
+
+def endpoint_key(service: ObjectKey) -> ObjectKey:
+    """Return the key of a Service's EndpointRecordSet."""
+    return ObjectKey(service.namespace, hashed_name(service.name, ("Service", *service)))
+
+
+def owner_labels(service: ObjectKey) -> dict[str, str]:
+    """Return the labels that say whose EndpointRecordSet it is."""
+    return {
+        MANAGED_BY_LABEL: SERVICE_MANAGER,
+        SERVICE_NAMESPACE_LABEL: service.namespace,
+        SERVICE_NAME_LABEL: service.name,
+    }
+
+
+def owning_service(labels: Mapping[str, str]) -> ObjectKey | None:
+    """Return the Service that an EndpointRecordSet with these labels was made for, None when it was made by somebody else."""
+    namespace, name = labels.get(SERVICE_NAMESPACE_LABEL), labels.get(SERVICE_NAME_LABEL)
+    if labels.get(MANAGED_BY_LABEL) != SERVICE_MANAGER or not namespace or not name:
+        return None
+    return ObjectKey(namespace, name)
+
+
+def parse_hostnames(annotations: Mapping[str, str]) -> Hostnames:
+    """Return the hostnames that annotations list.
+
+    external-dns takes names in any case and with a last dot, so its list may have them. Where it would not publish the addresses of the
+    Service, neither do we.
+    """
+    own = annotations.get(HOSTNAMES_ANNOTATION)
+    if own is not None:
+        return partition_hostnames(split_list(own))
+    legacy = {each.lower().removesuffix(".") or each for each in split_list(annotations.get(LEGACY_ANNOTATION, ""))}
+    error = _validate_legacy_annotations(annotations)
+    if error is None:
+        return partition_hostnames(legacy)
+    skipped = (_skip_unsupported(each, error) for each in legacy)
+    return partition_hostnames((), skipped)
+
+
+def _skip_unsupported(hostname: str, error: str) -> SkippedHostname:
+    return SkippedHostname(hostname=hostname[:253], reason=EndpointReason.UNSUPPORTED_ANNOTATION, message=error)
+
+
+def _validate_legacy_annotations(annotations: Mapping[str, str]) -> str | None:
+    controller = annotations.get(LEGACY_CONTROLLER, LEGACY_CONTROLLER_NAME)
+    if controller != LEGACY_CONTROLLER_NAME:
+        detail = f"{LEGACY_CONTROLLER} gives the Service to {controller[:63]!r}"
+    elif LEGACY_TARGET in annotations:
+        detail = f"{LEGACY_TARGET} asks for another target than the Service's addresses, which is not read here"
+    else:
+        return None
+    return f"{detail}. Name hostnames in {HOSTNAMES_ANNOTATION} to publish the Service's addresses all the same."
+
+
+def _parse_ingress(ingress: Iterable[Mapping[str, Any]]) -> Targets:
+    points = list(ingress)
+    return parse_targets(
+        (each["ip"] for each in points if each.get("ip")), (each["hostname"] for each in points if each.get("hostname"))
+    )
+
 
 WORKERS: Final = 8
 
 
-def attach(
-    surroundings: AppSurroundings, endpoints: Informer[EndpointRecordSet], no_targets_grace_s: float
-) -> AttachedApp:
+def attach(context: AppContext, endpoints: Informer[EndpointRecordSet], no_targets_grace_s: float) -> AttachedApp:
     """Attach the source; it shares the cache of EndpointRecordSets."""
-    services = Informer(surroundings.client, SERVICES, parse_service)
+    services = Informer(context.client, SERVICES, parse_service)
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        source = ServiceSource(surroundings, services, endpoints, no_targets_grace_s)
+        source = ServiceController(context, services, endpoints, no_targets_grace_s)
         try:
             yield (source.controller,)
         finally:
@@ -44,23 +153,23 @@ def attach(
     return AttachedApp(lead, (services,))
 
 
-class ServiceSource:
+class ServiceController:
     """One leadership of the source."""
 
     def __init__(
         self,
-        surroundings: AppSurroundings,
+        context: AppContext,
         services: Informer[Service],
         endpoints: Informer[EndpointRecordSet],
         no_targets_grace_s: float,
     ) -> None:
         self._services = services
         self._endpoints = endpoints
-        self._keeper = EndpointKeeper(surroundings, endpoints, SERVICE_MANAGER, no_targets_grace_s)
+        self._writer = EndpointWriter(context, endpoints, SERVICE_MANAGER, no_targets_grace_s)
         self.controller: Controller[ObjectKey] = Controller("endpoint-service", self.reconcile, workers=WORKERS)
-        self._events = EventMap()
-        self._events.follow(services, _for_service, self.controller)
-        self._events.follow(endpoints, _for_endpoint, self.controller)
+        self._events = Watches()
+        self._events.watch(services, _map_service, self.controller)
+        self._events.watch(endpoints, _map_endpoint, self.controller)
 
     def close(self) -> None:
         """Stop following the caches."""
@@ -70,33 +179,39 @@ class ServiceSource:
         """Make the EndpointRecordSet of one Service as the Service has it."""
         service = self._services.get(key)
         if service is not None:
-            return await self._keeper.keep(endpoint_of(service), ObjectReference.of(SERVICES, service.meta))
+            return await self._writer.sync(build_endpoint(service), ObjectReference.from_meta(SERVICES, service.meta))
         if key not in self._services.undecodable:
-            there = self._endpoints.get(endpoint_key(key))
-            if there is not None and service_of(there.meta.labels) == key:
-                await self._keeper.remove(there)
+            existing = self._endpoints.get(endpoint_key(key))
+            if existing is not None and owning_service(existing.meta.labels) == key:
+                await self._writer.delete(existing)
         return None
 
 
-def _for_service(change: Change[Service]) -> Iterator[ObjectKey]:
+def _map_service(change: Change[Service]) -> Iterator[ObjectKey]:
     """Services that never named a hostname are none of ours."""
     old, new = change.old, change.new
-    if not any(each is not None and each.named for each in (old, new)):
+    if not any(each is not None and each.has_hostnames for each in (old, new)):
         return
-    if old is None or new is None or _said(old) != _said(new):
+    if old is None or new is None or _fingerprint(old) != _fingerprint(new):
         yield change.key
 
 
-def _for_endpoint(change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
+def _map_endpoint(change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
     """A change of its status concerns nobody here."""
     old, new = change.old, change.new
     if old is not None and new is not None:
         same = old.spec == new.spec and old.meta.labels == new.meta.labels
         if same and old.meta.annotations == new.meta.annotations and old.deleting == new.deleting:
             return
-    owners = {service_of(each.meta.labels) for each in (old, new) if each is not None}
+    owners = {owning_service(each.meta.labels) for each in (old, new) if each is not None}
     yield from (each for each in owners if each is not None)
 
 
-def _said(service: Service) -> tuple[object, ...]:
-    return service.meta.uid, dict(service.meta.annotations), service.balanced, service.ingress, service.meta.deleting
+def _fingerprint(service: Service) -> tuple[object, ...]:
+    return (
+        service.meta.uid,
+        dict(service.meta.annotations),
+        service.is_load_balancer,
+        service.ingress,
+        service.meta.deleting,
+    )

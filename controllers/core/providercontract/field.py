@@ -1,4 +1,8 @@
-"""`Field`: one place in a raw manifest, with its path, and the checks that hold for fields of any kind.
+"""`Fault`: one thing that is wrong with a manifest, as a value that names the field, what was found and what is allowed.
+
+Owns the words and their bounds: however large the refused value is, a fault stays short.
+
+`Field`: one place in a raw manifest, with its path, and the checks that hold for fields of any kind.
 
 Manifests are what a JSON parser gives: dicts, lists, texts, numbers. A null counts as absent, as it does in the Kubernetes
 API. Checks are generators of faults, so that callers chain them
@@ -7,17 +11,108 @@ in the order in which a person should read them. Knows no resource type.
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import Final
 
-from controllers.core.providercontract.fault import Fault, FaultReason, describe
+from controllers.api.condition import MAX_MESSAGE_CHARS
 
-NAME_LIMIT_CHARS: Final = 253
-LABEL_LIMIT_CHARS: Final = 63
-OBJECT_NAME: Final = "the name of an object: lowercase letters, digits, hyphens and dots, at most 253 characters"
-NAMESPACE_NAME: Final = "the name of a namespace: lowercase letters, digits and hyphens, at most 63 characters"
+MAX_VALUE_CHARS: Final = 80
+ABSENT_VALUE: Final = "nothing"
+
+
+class FieldErrorType(StrEnum):
+    """Why a field is refused: the cause types of the Kubernetes API (metav1.CauseType) and one of the product's own."""
+
+    REQUIRED = "FieldValueRequired"
+    INVALID = "FieldValueInvalid"
+    TYPE_INVALID = "FieldValueTypeInvalid"
+    NOT_SUPPORTED = "FieldValueNotSupported"
+    DUPLICATE = "FieldValueDuplicate"
+    FORBIDDEN = "FieldValueForbidden"
+    TOO_LONG = "FieldValueTooLong"
+    TOO_MANY = "FieldValueTooMany"
+    INVALID_PROVIDER = "InvalidProvider"
+
+
+@dataclass(frozen=True, slots=True)
+class FieldError:
+    """One refused field; `found` and `allowed` are phrases for people."""
+
+    field: str
+    found: str
+    allowed: str
+    reason: FieldErrorType = FieldErrorType.INVALID
+
+    @property
+    def message(self) -> str:
+        """What was found and what is allowed, without the field."""
+        name = f"{self.reason}: " if self.reason is FieldErrorType.INVALID_PROVIDER else ""
+        return f"{name}found {self.found}, allowed: {self.allowed}"
+
+    def __str__(self) -> str:
+        return f"{self.field}: {self.message}"
+
+
+def format_errors(errors: Iterable[FieldError]) -> str:
+    """Return faults as the message of a condition, all that fit in it."""
+    text = "; ".join(str(error) for error in errors)
+    return _truncate(text, MAX_MESSAGE_CHARS - len("..."))
+
+
+def describe_value(value: object) -> str:
+    """Return a JSON value for a message: short values as they are, long texts by their beginning, large ones by their size."""
+    match value:
+        case None:
+            return ABSENT_VALUE
+        case str():
+            return _quote(value)
+        case Mapping():
+            return (
+                _describe_size("an object", len(value), "field")
+                if len(value) > 1
+                else _excerpt(value, value.values(), "an object")
+            )
+        case list() | tuple():
+            return _describe_size("a list", len(value), "item") if len(value) > 3 else _excerpt(value, value, "a list")
+        case _:
+            return _truncate(json.dumps(value, default=repr), MAX_VALUE_CHARS)
+
+
+def _quote(text: str) -> str:
+    if len(text) <= MAX_VALUE_CHARS:
+        return json.dumps(text)
+    return f"{json.dumps(text[:MAX_VALUE_CHARS])}... ({len(text)} characters)"
+
+
+def _excerpt(value: object, leaves: Iterable[object], noun: str) -> str:
+    """JSON of a small container whose leaves may be large all the same."""
+    if not all(_is_short(leaf) for leaf in leaves):
+        return noun
+    return _truncate(json.dumps(value, default=repr), MAX_VALUE_CHARS)
+
+
+def _is_short(value: object) -> bool:
+    return value is None or isinstance(value, bool | int | float) or (isinstance(value, str) and len(value) <= 60)
+
+
+def _describe_size(noun: str, count: int, unit: str) -> str:
+    return f"{noun} of {count} {unit}s"
+
+
+def _truncate(text: str, limit: int) -> str:
+    return text if len(text) <= limit else f"{text[:limit]}..."
+
+
+MAX_NAME_CHARS: Final = 253
+MAX_LABEL_CHARS: Final = 63
+EXPECTED_OBJECT_NAME: Final = (
+    "the name of an object: lowercase letters, digits, hyphens and dots, at most 253 characters"
+)
+EXPECTED_NAMESPACE_NAME: Final = "the name of a namespace: lowercase letters, digits and hyphens, at most 63 characters"
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
 _NAMESPACE: Final = re.compile(rf"{_LABEL}\Z")
@@ -72,70 +167,70 @@ class Field:
         """How many items a list has, 0 for anything else."""
         return len(self.value) if isinstance(self.value, list) else 0
 
-    def fault(self, allowed: str, reason: FaultReason = FaultReason.INVALID) -> Fault:
+    def error(self, allowed: str, reason: FieldErrorType = FieldErrorType.INVALID) -> FieldError:
         """Return the fault that this field's value is not what is allowed."""
-        return Fault(self.path, describe(self.value), allowed, reason)
+        return FieldError(self.path, describe_value(self.value), allowed, reason)
 
 
-def require_object(field: Field, allowed: str) -> Iterator[Fault]:
+def require_object(field: Field, allowed: str) -> Iterator[FieldError]:
     """Object to a field that is absent or no JSON object."""
     if not field.present:
-        yield field.fault(allowed, FaultReason.REQUIRED)
+        yield field.error(allowed, FieldErrorType.REQUIRED)
     elif not isinstance(field.value, dict):
-        yield field.fault(allowed, FaultReason.TYPE_INVALID)
+        yield field.error(allowed, FieldErrorType.TYPE_INVALID)
 
 
-def require_text(field: Field, allowed: str) -> Iterator[Fault]:
+def require_string(field: Field, allowed: str) -> Iterator[FieldError]:
     """Object to a field that is absent, no text, or an empty one."""
     if not field.present or field.value == "":
-        yield field.fault(allowed, FaultReason.REQUIRED)
+        yield field.error(allowed, FieldErrorType.REQUIRED)
     elif field.text is None:
-        yield field.fault(allowed, FaultReason.TYPE_INVALID)
+        yield field.error(allowed, FieldErrorType.TYPE_INVALID)
 
 
-def require_list(field: Field, allowed: str, limit_items: int) -> Iterator[Fault]:
+def require_list(field: Field, allowed: str, max_items: int) -> Iterator[FieldError]:
     """Object to a field that is absent, no list, an empty one or one of more than `limit_items`."""
     if not field.present or field.value == []:
-        yield field.fault(allowed, FaultReason.REQUIRED)
+        yield field.error(allowed, FieldErrorType.REQUIRED)
     elif not isinstance(field.value, list):
-        yield field.fault(allowed, FaultReason.TYPE_INVALID)
-    elif field.size > limit_items:
-        yield field.fault(f"at most {limit_items} items", FaultReason.TOO_MANY)
+        yield field.error(allowed, FieldErrorType.TYPE_INVALID)
+    elif field.size > max_items:
+        yield field.error(f"at most {max_items} items", FieldErrorType.TOO_MANY)
 
 
-def require_integer(field: Field, low: int, high: int) -> Iterator[Fault]:
+def require_integer(field: Field, low: int, high: int) -> Iterator[FieldError]:
     """Object to a field that is absent or no integer from `low` to `high`."""
     allowed = f"an integer from {low} to {high}"
     if not field.present:
-        yield field.fault(allowed, FaultReason.REQUIRED)
+        yield field.error(allowed, FieldErrorType.REQUIRED)
     elif field.integer is None:
-        yield field.fault(allowed, FaultReason.TYPE_INVALID)
+        yield field.error(allowed, FieldErrorType.TYPE_INVALID)
     elif not low <= field.integer <= high:
-        yield field.fault(allowed)
+        yield field.error(allowed)
 
 
-def require_object_name(field: Field) -> Iterator[Fault]:
+def require_object_name(field: Field) -> Iterator[FieldError]:
     """Object to a field that cannot be the name of an object (RFC 1123 subdomain)."""
-    yield from require_text(field, OBJECT_NAME)
+    yield from require_string(field, EXPECTED_OBJECT_NAME)
     if field.text and not is_subdomain(field.text):
-        yield field.fault(OBJECT_NAME)
+        yield field.error(EXPECTED_OBJECT_NAME)
 
 
-def judge_reference(field: Field, what: str) -> Iterator[Fault]:
+def validate_reference(field: Field, description: str) -> Iterator[FieldError]:
     """Object to a field that is no `{namespace?, name}` reference; `what` says what it must name."""
-    faults = list(require_object(field, f"{what}: name, and namespace when it is another one"))
-    if faults:
-        yield from faults
+    errors = list(require_object(field, f"{description}: name, and namespace when it is another one"))
+    if errors:
+        yield from errors
         return
     yield from require_object_name(field.child("name"))
     namespace = field.child("namespace")
     if namespace.present and (namespace.text is None or not _NAMESPACE.match(namespace.text)):
-        yield namespace.fault(NAMESPACE_NAME)
+        yield namespace.error(EXPECTED_NAMESPACE_NAME)
 
 
-def judge_duplicates(
-    items: Sequence[Field], identity: Callable[[Field], Hashable | None], what: str
-) -> Iterator[Fault]:
+def validate_unique(
+    items: Sequence[Field], identity: Callable[[Field], Hashable | None], description: str
+) -> Iterator[FieldError]:
     """Object to each item whose identity stood before; an identity of None is not compared."""
     first: dict[Hashable, str] = {}
     for item in items:
@@ -143,25 +238,25 @@ def judge_duplicates(
         if key is None:
             continue
         if key in first:
-            yield item.fault(f"each {what} once; it is the same as {first[key]}", FaultReason.DUPLICATE)
+            yield item.error(f"each {description} once; it is the same as {first[key]}", FieldErrorType.DUPLICATE)
         else:
             first[key] = item.path
 
 
-def judge_choice(field: Field, choices: Collection[str]) -> Iterator[Fault]:
+def validate_enum(field: Field, choices: Collection[str]) -> Iterator[FieldError]:
     """Object to a present field that is none of the choices."""
     if field.present and field.value not in list(choices):
-        yield field.fault(f"one of {', '.join(choices)}", FaultReason.NOT_SUPPORTED)
+        yield field.error(f"one of {', '.join(choices)}", FieldErrorType.NOT_SUPPORTED)
 
 
-def judge_immutable(new: Field, old: Field, names: Sequence[str]) -> Iterator[Fault]:
+def validate_immutable(new: Field, old: Field, names: Sequence[str]) -> Iterator[FieldError]:
     """Object to each field below `new` that differs from the one below `old`."""
     for name in names:
         before, after = old.at(name), new.at(name)
         if before.value != after.value:
-            yield after.fault(f"{describe(before.value)}, since the field is immutable", FaultReason.FORBIDDEN)
+            yield after.error(f"{describe_value(before.value)}, since the field is immutable", FieldErrorType.FORBIDDEN)
 
 
 def is_subdomain(text: str) -> bool:
     """Say whether a text is a lowercase RFC 1123 subdomain of at most 253 characters."""
-    return len(text) <= NAME_LIMIT_CHARS and _SUBDOMAIN.match(text) is not None
+    return len(text) <= MAX_NAME_CHARS and _SUBDOMAIN.match(text) is not None

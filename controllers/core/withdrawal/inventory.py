@@ -1,4 +1,9 @@
-"""The withdrawals of one zone: what each claim is told, and what stands in tomorrow's ledger.
+"""Whether a withdrawal can be observed: its shape, the binding of its zone, what the Provider supports, and who grants it.
+
+Pure. Each rule looks at one thing and either objects or passes. There is no "not yet": a binding that cannot be told is an
+objection, so that nobody ever takes a withdrawal for accepted that nobody observes. Messages about grants are coarse on purpose.
+
+The withdrawals of one zone: what each claim is told, and what stands in tomorrow's ledger.
 
 Pure. A claim is an obligation: it stays in the ledger for as long as it exists, whatever is decided about it, and nothing is left out
 for want of room. A claim that has gone was taken away by a person, and goes.
@@ -6,100 +11,250 @@ for want of room. A claim that has gone was taken away by a person, and goes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.api.record_withdrawal import RecordWithdrawal, address_type
-from controllers.api.record_withdrawal_item import WITHDRAWAL_LIMIT, AddressType, UnitWithdrawal
+from controllers.api.condition import ConditionStatus, Reason
+from controllers.api.record_withdrawal import (
+    ADDRESS_LABEL,
+    MAX_WITHDRAWALS,
+    AddressType,
+    RecordWithdrawal,
+    UnitWithdrawal,
+    WithdrawalReason,
+    address_label,
+    address_type,
+    is_canonical_address,
+)
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
-from controllers.core.inputs import ZoneInputs
-from controllers.core.withdrawal.rule import Acceptance, invalid, judge_shape, judge_withdrawal, too_many
-from controllers.core.withdrawal.waiver import first_waiver
-from kube.object import ObjectKey
+from controllers.core.declaration.grant import NAME_DENIED, NAMESPACE_DENIED, evaluate_grants
+from controllers.core.declaration.zone_rule import validate_references
+from controllers.core.providercontract.contract import Contract
+from controllers.core.withdrawal.waiver import find_waiver
+from controllers.core.zoneunit.inputs import Resolution, ZoneInputs
+from kube.objects import ObjectKey
+from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
 
 
 @dataclass(frozen=True, slots=True)
-class Inventory:
+class WithdrawalAcceptance:
+    """Accepted of a withdrawal: True or False, why, and the sentence for people."""
+
+    reason: WithdrawalReason
+    message: str = ""
+
+    @property
+    def accepted(self) -> bool:
+        return self.reason is WithdrawalReason.ACCEPTED
+
+    @property
+    def status(self) -> ConditionStatus:
+        return ConditionStatus.TRUE if self.accepted else ConditionStatus.FALSE
+
+
+ACCEPTED: Final = WithdrawalAcceptance(WithdrawalReason.ACCEPTED)
+TYPE_DENIED: Final = "RecordWithdrawal type is not allowed for this name by the referenced Zone."
+
+Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
+
+
+def evaluate_spec(claim: RecordWithdrawal) -> WithdrawalAcceptance:
+    """Judge what the claim tells by itself; admission has refused what is objected to here."""
+    spec = claim.spec
+    if error := validate_owner_name(spec.name, allow_underscore=False):
+        return invalid_withdrawal(f"spec.name: found {spec.name!r}, which {error}.")
+    if not is_canonical_address(spec.address):
+        return invalid_withdrawal(
+            f"spec.address: found {spec.address!r}, allowed: an IPv4 or IPv6 address in canonical form."
+        )
+    if claim.meta.labels.get(ADDRESS_LABEL) != address_label(spec.address):
+        return invalid_withdrawal(f"metadata.labels: {ADDRESS_LABEL} must be {address_label(spec.address)}.")
+    return ACCEPTED
+
+
+def evaluate_withdrawal(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    """Return the first rule's objection to a claim of good shape, or acceptance when none objects."""
+    return next((result for rule in RULES if not (result := rule(claim, zone, inputs)).accepted), ACCEPTED)
+
+
+def limit_exceeded(count: int) -> WithdrawalAcceptance:
+    """The objection to every claim of a zone that has more than a ledger may hold."""
+    return invalid_withdrawal(
+        f"The Zone has {count} RecordWithdrawals, allowed are {MAX_WITHDRAWALS}; none of them is observed."
+    )
+
+
+def invalid_withdrawal(message: str) -> WithdrawalAcceptance:
+    """The objection that the claim means nothing that can be observed."""
+    return WithdrawalAcceptance(WithdrawalReason.INVALID_WITHDRAWAL, message)
+
+
+def _denied(message: str) -> WithdrawalAcceptance:
+    return WithdrawalAcceptance(WithdrawalReason.NOT_ALLOWED, message)
+
+
+def _check_name_length(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    error = validate_name_length(OwnerName(claim.spec.name), Fqdn(zone.spec.domain_name))
+    return invalid_withdrawal(f"spec.name: {error}.") if error else ACCEPTED
+
+
+def _check_zone_binding(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    result = validate_references(zone, inputs)
+    if result.accepted:
+        return ACCEPTED
+    if result.reason in (Reason.NOT_ALLOWED_BY_ZONE_CLASS, Reason.DENIED_BY_POLICY):
+        return _denied(result.message)
+    return invalid_withdrawal(f"Zone {zone.key} is not bound to its provider: {result.reason}: {result.message}")
+
+
+def _check_provider_matches(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    if claim.spec.provider.name != zone.spec.provider.name:
+        return invalid_withdrawal(
+            f"spec.provider.name: found {claim.spec.provider.name}, but Zone {zone.key} has {zone.spec.provider.name}."
+        )
+    return ACCEPTED
+
+
+def _check_served_version(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    version = claim.spec.provider.version
+    return _check_withdrawal_support(inputs.withdrawal_versions.get(version), f"{claim.spec.provider.name}/{version}")
+
+
+def _check_storage_version(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    return _check_withdrawal_support(inputs.versions.storage, "the storage version of the Provider")
+
+
+def _check_withdrawal_support(resolution: Resolution | None, description: str) -> WithdrawalAcceptance:
+    if not isinstance(resolution, Contract):
+        message = resolution.message if resolution is not None else f"{description} is not known"
+        return invalid_withdrawal(f"spec.provider: {message}.")
+    if resolution.version.record_withdrawal is None:
+        return WithdrawalAcceptance(
+            WithdrawalReason.UNSUPPORTED_PROVIDER, f"{resolution.label} cannot prove withdrawals."
+        )
+    return ACCEPTED
+
+
+def _check_grant(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    """Another namespace needs a grant, and so does a wildcard, which speaks of names that nobody has written down."""
+    name, namespace = claim.spec.name, claim.meta.namespace
+    is_wildcard = name == "*" or name.startswith("*.")
+    if namespace == zone.meta.namespace and not is_wildcard:
+        return ACCEPTED
+    labels = inputs.labels_of(namespace)
+    if labels is None:
+        return invalid_withdrawal(f"The labels of namespace {namespace} are not known.")
+    result = evaluate_grants(zone, labels, name, address_type(claim.spec.address))
+    if result.accepted:
+        return ACCEPTED
+    message = result.message.replace("RecordSet", "RecordWithdrawal")
+    return _denied(message if result.message in (NAMESPACE_DENIED, NAME_DENIED) else TYPE_DENIED)
+
+
+RULES: Final[tuple[Rule, ...]] = (
+    _check_name_length,
+    _check_provider_matches,
+    _check_zone_binding,
+    _check_served_version,
+    _check_storage_version,
+    _check_grant,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class WithdrawalInventory:
     """What each claim is told, and the items that stand for them in part 0, None when that is left as it is."""
 
-    acceptances: Mapping[ObjectKey, Acceptance] = field(default_factory=dict)
+    acceptances: Mapping[ObjectKey, WithdrawalAcceptance] = field(default_factory=dict)
     items: tuple[UnitWithdrawal, ...] | None = None
 
 
-NOTHING: Final = Inventory()
+EMPTY_INVENTORY: Final = WithdrawalInventory()
 
 
-def take_inventory(inputs: ZoneInputs, tomorrow: ZoneUnitSpec | None) -> Inventory:
+def compose_withdrawals(inputs: ZoneInputs, desired: ZoneUnitSpec | None) -> WithdrawalInventory:
     """Decide about every withdrawal of a zone; `tomorrow` is what part 0 of its ledger is about to be, None when there is none."""
     claims = sorted(inputs.withdrawals, key=lambda claim: claim.key)
-    main = _main(inputs)
-    if tomorrow is None and not claims:
-        return NOTHING
+    primary = _primary_part(inputs)
+    if desired is None and not claims:
+        return EMPTY_INVENTORY
     if inputs.zone is None:
-        return Inventory({claim.key: invalid(f"Zone {inputs.key} does not exist.") for claim in claims})
-    if tomorrow is None or (main is not None and main.deleting):
-        return Inventory({claim.key: _without_ledger(claim, inputs.zone, inputs) for claim in claims})
-    before = {item.key: item for item in main.spec.withdrawals} if main is not None else {}
-    if len(claims) > WITHDRAWAL_LIMIT:
-        return _refuse_all(claims, before)
-    return _decide(claims, before, inputs, tomorrow)
+        return WithdrawalInventory(
+            {claim.key: invalid_withdrawal(f"Zone {inputs.key} does not exist.") for claim in claims}
+        )
+    if desired is None or (primary is not None and primary.deleting):
+        return WithdrawalInventory(
+            {claim.key: _evaluate_without_zone_unit(claim, inputs.zone, inputs) for claim in claims}
+        )
+    before = {item.key: item for item in primary.spec.withdrawals} if primary is not None else {}
+    if len(claims) > MAX_WITHDRAWALS:
+        return _reject_all(claims, before)
+    return _build_inventory(claims, before, inputs, desired)
 
 
-def _main(inputs: ZoneInputs) -> ZoneUnit | None:
+def _primary_part(inputs: ZoneInputs) -> ZoneUnit | None:
     return next((unit for unit in inputs.units if unit.spec.part == 0), None)
 
 
-def _without_ledger(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> Acceptance:
-    shape = judge_shape(claim)
-    judged = judge_withdrawal(claim, zone, inputs) if shape.accepted else shape
-    return invalid(f"Zone {inputs.key} has no ledger that the claim could stand in.") if judged.accepted else judged
+def _evaluate_without_zone_unit(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
+    shape = evaluate_spec(claim)
+    evaluated = evaluate_withdrawal(claim, zone, inputs) if shape.accepted else shape
+    return (
+        invalid_withdrawal(f"Zone {inputs.key} has no ledger that the claim could stand in.")
+        if evaluated.accepted
+        else evaluated
+    )
 
 
-def _refuse_all(claims: list[RecordWithdrawal], before: Mapping[ObjectKey, UnitWithdrawal]) -> Inventory:
+def _reject_all(claims: list[RecordWithdrawal], before: Mapping[ObjectKey, UnitWithdrawal]) -> WithdrawalInventory:
     """Refuse the inventory as a whole; what stood in the ledger goes on standing there, with nothing that would release it."""
-    refusal = too_many(len(claims))
-    there = {claim.key for claim in claims}
-    kept = tuple(_disallowed(item) for key, item in sorted(before.items()) if key in there)
-    return Inventory({claim.key: refusal for claim in claims}, kept)
+    rejection = limit_exceeded(len(claims))
+    existing = {claim.key for claim in claims}
+    retained = tuple(_as_disallowed(item) for key, item in sorted(before.items()) if key in existing)
+    return WithdrawalInventory({claim.key: rejection for claim in claims}, retained)
 
 
-def _decide(
+def _build_inventory(
     claims: Iterable[RecordWithdrawal],
     before: Mapping[ObjectKey, UnitWithdrawal],
     inputs: ZoneInputs,
-    tomorrow: ZoneUnitSpec,
-) -> Inventory:
-    acceptances: dict[ObjectKey, Acceptance] = {}
+    desired: ZoneUnitSpec,
+) -> WithdrawalInventory:
+    acceptances: dict[ObjectKey, WithdrawalAcceptance] = {}
     items: list[UnitWithdrawal] = []
     for claim in claims:
-        shape = judge_shape(claim)
+        shape = evaluate_spec(claim)
         if not shape.accepted:
             acceptances[claim.key] = shape
             if (item := before.get(claim.key)) is not None:
-                items.append(_disallowed(item))
+                items.append(_as_disallowed(item))
             continue
-        acceptance = _judge(claim, inputs, tomorrow)
+        acceptance = _evaluate_claim(claim, inputs, desired)
         acceptances[claim.key] = acceptance
-        items.append(_item(claim, inputs, allowed=acceptance.accepted))
-    kept = tuple(known if (known := before.get(item.key)) == item and known is not None else item for item in items)
-    return Inventory(acceptances, kept)
+        items.append(_build_item(claim, inputs, allowed=acceptance.accepted))
+    retained = tuple(
+        cached if (cached := before.get(item.key)) == item and cached is not None else item for item in items
+    )
+    return WithdrawalInventory(acceptances, retained)
 
 
-def _judge(claim: RecordWithdrawal, inputs: ZoneInputs, tomorrow: ZoneUnitSpec) -> Acceptance:
+def _evaluate_claim(claim: RecordWithdrawal, inputs: ZoneInputs, desired: ZoneUnitSpec) -> WithdrawalAcceptance:
     zone = inputs.zone
     assert zone is not None, "take_inventory has looked"
-    acceptance = judge_withdrawal(claim, zone, inputs)
+    acceptance = evaluate_withdrawal(claim, zone, inputs)
     if not acceptance.accepted:
         return acceptance
     # Deletion gives a Zone a new generation, which its ledger is not composed for any more.
-    if tomorrow.zone.observed_generation != zone.meta.generation and not zone.deleting:
-        return invalid(f"The ledger of Zone {zone.key} is not composed for its generation {zone.meta.generation}.")
+    if desired.zone.observed_generation != zone.meta.generation and not zone.deleting:
+        return invalid_withdrawal(
+            f"The ledger of Zone {zone.key} is not composed for its generation {zone.meta.generation}."
+        )
     return acceptance
 
 
-def _item(claim: RecordWithdrawal, inputs: ZoneInputs, *, allowed: bool) -> UnitWithdrawal:
+def _build_item(claim: RecordWithdrawal, inputs: ZoneInputs, *, allowed: bool) -> UnitWithdrawal:
     waivers = inputs.waivers.get(claim.meta.namespace, ())
     return UnitWithdrawal(
         claim_namespace=claim.meta.namespace,
@@ -110,11 +265,11 @@ def _item(claim: RecordWithdrawal, inputs: ZoneInputs, *, allowed: bool) -> Unit
         type=AddressType(address_type(claim.spec.address)),
         address=claim.spec.address,
         allowed=allowed,
-        waiver=first_waiver(claim, waivers) if allowed else None,
+        waiver=find_waiver(claim, waivers) if allowed else None,
     )
 
 
-def _disallowed(item: UnitWithdrawal) -> UnitWithdrawal:
+def _as_disallowed(item: UnitWithdrawal) -> UnitWithdrawal:
     return item.model_copy(update={"allowed": False, "waiver": None})
 
 

@@ -3,28 +3,45 @@
 Pure. An observation counts only when all of it was made for exactly what is wanted now: the claim by UID and generation, the class by
 UID and generation, the ledger's newest spec, the item with its authorization and waiver. Each of these is a fence of its own; whatever
 stands on the wrong side of one is as good as nothing observed. Public evidence goes over, private state never does.
+
+The statuses of one zone's withdrawals: which of them have changed, and how they are written.
+
+A status is written to exactly the object that it was decided for: a claim of the same name that came later gets nothing of it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import Condition, ConditionStatus, find_condition, merge_conditions
-from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalStatus
-from controllers.api.record_withdrawal_item import ClassBinding, UnitWithdrawal, UnitWithdrawalStatus
-from controllers.api.record_withdrawal_reason import WithdrawalCondition, WithdrawalReason
+from controllers.api.patch import replacing_merge_patch
+from controllers.api.record_withdrawal import (
+    ClassBinding,
+    RecordWithdrawal,
+    RecordWithdrawalStatus,
+    UnitWithdrawal,
+    UnitWithdrawalStatus,
+    WithdrawalCondition,
+    WithdrawalReason,
+)
 from controllers.api.zone import ProviderData
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.withdrawal.rule import Acceptance
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
+from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.zoneunit.projection import ProjectedStatus
+from kube.client import Client
+from kube.errors import NotFound
+from kube.objects import ObjectMeta, ResourceRef
+from zonemodel.model import Model
 
-NOTHING_CURRENT: Final = "No current identity-bound withdrawal observation is available."
+NO_OBSERVATION_MESSAGE: Final = "No current identity-bound withdrawal observation is available."
 
 
 @dataclass(frozen=True, slots=True)
-class Ground:
+class ProjectionInputs:
     """What a projection is made on: the claim, its item as composed now, the ledger's part 0 and the class."""
 
     claim: RecordWithdrawal
@@ -36,16 +53,16 @@ class Ground:
     def result(self) -> UnitWithdrawalStatus | None:
         """The provider's result under the claim's name, whoever's it is."""
         results = self.unit.status.withdrawals if self.unit is not None else ()
-        return next((each for each in results if each.key == self.claim.key), None)
+        return next((result for result in results if result.key == self.claim.key), None)
 
 
-Fence = Callable[[Ground, UnitWithdrawalStatus], bool]
+FenceCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
 
 
-def project_withdrawal(ground: Ground, acceptance: Acceptance, now: str) -> RecordWithdrawalStatus:
+def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptance, now: str) -> RecordWithdrawalStatus:
     """Return the next status of a withdrawal."""
-    generation = ground.claim.meta.generation
-    result = _current(ground)
+    generation = inputs.claim.meta.generation
+    result = _current_result(inputs)
     accepted = Condition(
         type=WithdrawalCondition.ACCEPTED,
         status=acceptance.status,
@@ -53,80 +70,87 @@ def project_withdrawal(ground: Ground, acceptance: Acceptance, now: str) -> Reco
         reason=acceptance.reason,
         message=acceptance.message,
     )
-    observed = _carried(result) if result is not None else _nothing_observed(generation)
+    observed = _provider_conditions(result) if result is not None else _unobserved_conditions(generation)
     public = result.provider.data if result is not None and result.provider is not None else None
-    before = [each for each in ground.claim.status.conditions if each.type in {one.type for one in observed}]
+    before = [
+        condition
+        for condition in inputs.claim.status.conditions
+        if condition.type in {other.type for other in observed}
+    ]
     return RecordWithdrawalStatus(
         observed_generation=generation,
         provider=ProviderData(data=public) if public is not None else None,
         conditions=merge_conditions(
-            [*before, *(each for each in ground.claim.status.conditions if each.type == accepted.type)],
+            [*before, *(condition for condition in inputs.claim.status.conditions if condition.type == accepted.type)],
             [accepted, *observed],
             now,
         ),
     )
 
 
-def _current(ground: Ground) -> UnitWithdrawalStatus | None:
+def _current_result(inputs: ProjectionInputs) -> UnitWithdrawalStatus | None:
     """Return the result when no fence keeps it out."""
-    result = ground.result
-    return result if result is not None and all(fence(ground, result) for fence in FENCES) else None
+    result = inputs.result
+    return result if result is not None and all(fence(inputs, result) for fence in FENCES) else None
 
 
-def _unit_is_seen(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    unit = ground.unit
+def _unit_is_observed(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    unit = inputs.unit
     return unit is not None and not unit.deleting and unit.status.observed_generation == unit.meta.generation
 
 
-def _item_is_the_wanted_one(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    items = ground.unit.spec.withdrawals if ground.unit is not None else ()
-    return ground.item is not None and any(each == ground.item for each in items)
+def _item_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    items = inputs.unit.spec.withdrawals if inputs.unit is not None else ()
+    return inputs.item is not None and any(item == inputs.item for item in items)
 
 
-def _claim_is_the_same(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    meta = ground.claim.meta
+def _claim_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    meta = inputs.claim.meta
     return (result.claim_uid, result.claim_generation) == (meta.uid, meta.generation)
 
 
-def _waiver_is_the_same(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    return ground.item is not None and result.waiver == ground.item.waiver
+def _waiver_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    return inputs.item is not None and result.waiver == inputs.item.waiver
 
 
-def _class_is_the_same(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    return ground.zone_class is not None and result.zone_class == class_binding(ground.zone_class)
+def _class_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    return inputs.zone_class is not None and result.zone_class == class_binding(inputs.zone_class)
 
 
-def _conditions_are_current(ground: Ground, result: UnitWithdrawalStatus) -> bool:
-    found = [
+def _conditions_are_current(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
+    conditions = [
         find_condition(result.conditions, kind) for kind in (WithdrawalCondition.WITHDRAWN, WithdrawalCondition.READY)
     ]
-    return all(each is not None and each.observed_generation == ground.claim.meta.generation for each in found)
+    return all(
+        condition is not None and condition.observed_generation == inputs.claim.meta.generation
+        for condition in conditions
+    )
 
 
-def _override_is_the_composed_one(ground: Ground, result: UnitWithdrawalStatus) -> bool:
+def _override_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
     """An override needs a waiver, which the fence before has compared, and the provider's word that it took it."""
     ready = find_condition(result.conditions, WithdrawalCondition.READY)
     if ready is None or ready.reason != WithdrawalReason.OPERATOR_AUTHORIZED_RELEASE:
         return True
-    waiver = ground.item.waiver if ground.item is not None else None
+    waiver = inputs.item.waiver if inputs.item is not None else None
     override = find_condition(result.conditions, WithdrawalCondition.OVERRIDE_ACCEPTED)
     return (
         waiver is not None
         and override is not None
         and override.status is ConditionStatus.TRUE
         and override.reason == WithdrawalReason.OPERATOR_AUTHORIZED_RELEASE
-        and override.observed_generation == ground.claim.meta.generation
+        and override.observed_generation == inputs.claim.meta.generation
     )
 
 
-FENCES: Final[tuple[Fence, ...]] = (
-    _unit_is_seen,
-    _item_is_the_wanted_one,
-    _claim_is_the_same,
-    _waiver_is_the_same,
-    _class_is_the_same,
+FENCES: Final[tuple[FenceCheck, ...]] = (
+    _unit_is_observed,
+    _item_matches,
+    _claim_matches,
+    _waiver_matches,
+    _class_matches,
     _conditions_are_current,
-    _override_is_the_composed_one,
+    _override_matches,
 )
 
 
@@ -135,24 +159,63 @@ def class_binding(zone_class: ZoneClass) -> ClassBinding:
     return ClassBinding(uid=zone_class.meta.uid, generation=zone_class.meta.generation)
 
 
-def _carried(result: UnitWithdrawalStatus) -> list[Condition]:
+def _provider_conditions(result: UnitWithdrawalStatus) -> list[Condition]:
     """The provider's conditions as they are; one that says of a waiver what no current condition says is left out."""
     kinds = (WithdrawalCondition.WITHDRAWN, WithdrawalCondition.READY, WithdrawalCondition.OVERRIDE_ACCEPTED)
-    found = (find_condition(result.conditions, kind) for kind in kinds)
-    return [each for each in found if each is not None and each.observed_generation == result.claim_generation]
+    conditions = (find_condition(result.conditions, kind) for kind in kinds)
+    return [
+        condition
+        for condition in conditions
+        if condition is not None and condition.observed_generation == result.claim_generation
+    ]
 
 
-def _nothing_observed(generation: int) -> list[Condition]:
+def _unobserved_conditions(generation: int) -> list[Condition]:
     return [
         Condition(
             type=kind,
             status=status,
             observed_generation=generation,
             reason=WithdrawalReason.DNS_PROBE_FAILED,
-            message=NOTHING_CURRENT,
+            message=NO_OBSERVATION_MESSAGE,
         )
         for kind, status in (
             (WithdrawalCondition.WITHDRAWN, ConditionStatus.UNKNOWN),
             (WithdrawalCondition.READY, ConditionStatus.FALSE),
         )
     ]
+
+
+def changed_withdrawals(
+    inputs: ZoneInputs, inventory: WithdrawalInventory, now: str
+) -> Iterator[tuple[RecordWithdrawal, ProjectedStatus]]:
+    """Yield the withdrawals whose status has to change, and the status that each has to have."""
+    unit = next((unit for unit in inputs.units if unit.spec.part == 0), None)
+    items = {item.key: item for item in inventory.items or ()}
+    for claim in inputs.withdrawals:
+        acceptance = inventory.acceptances.get(claim.key)
+        if acceptance is None:
+            continue
+        projection_inputs = ProjectionInputs(claim, items.get(claim.key), unit, inputs.zone_class)
+        status = project_withdrawal(projection_inputs, acceptance, now)
+        if status != claim.status:
+            yield claim, ProjectedStatus(status, provisional=_can_delay(claim, status))
+
+
+def _can_delay(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> bool:
+    """What is not known yet may wait for a moment, but nobody may go on reading that an address is free when it is not known."""
+    ready = find_condition(claim.status.conditions, WithdrawalCondition.READY)
+    if ready is not None and ready.status is ConditionStatus.TRUE:
+        return False
+    withdrawn = find_condition(status.conditions, WithdrawalCondition.WITHDRAWN)
+    return withdrawn is not None and withdrawn.status is ConditionStatus.UNKNOWN
+
+
+async def replace_status(client: Client, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
+    """Replace the status of this very version of an object. Raises Conflict when there is a newer one; one that has gone needs none."""
+    metadata = {"resourceVersion": meta.resource_version, "uid": meta.uid}
+    patch = {"metadata": metadata, "status": replacing_merge_patch(status)}
+    try:
+        await client.patch_merge(ref, patch, name=meta.name, namespace=meta.namespace, subresource="status")
+    except NotFound:
+        return

@@ -1,4 +1,6 @@
-"""Whether a waiver releases a claim. Pure.
+"""The digest that a waiver names its claim by. Pure.
+
+Whether a waiver releases a claim. Pure.
 
 A waiver counts for one claim, known by its UID and by the digest of its spec, in its own namespace. What it reserves the address with is
 for people to read and is never looked up.
@@ -6,15 +8,24 @@ for people to read and is never looked up.
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 
-from controllers.api.record_withdrawal import RecordWithdrawal, is_canonical_address
-from controllers.api.record_withdrawal_item import WaiverBinding
-from controllers.api.record_withdrawal_waiver import RecordWithdrawalWaiver
-from controllers.core.withdrawal.digest import spec_digest
+from controllers.api.record_withdrawal import (
+    RecordWithdrawal,
+    RecordWithdrawalWaiver,
+    WaiverBinding,
+    is_canonical_address,
+)
+from zonemodel.model import encode_canonical
 
 
-def object_to_waiver(waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | None) -> str | None:
+def spec_digest(claim: RecordWithdrawal) -> str:
+    """Return `sha256:` and the hex digest over the claim's spec as canonical JSON: sorted keys, no spaces, UTF-8."""
+    return f"sha256:{hashlib.sha256(encode_canonical(claim.spec.dump())).hexdigest()}"
+
+
+def waiver_mismatch(waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | None) -> str | None:
     """Say why the waiver does not release the claim that it names, or None when it does; `claim` is None when there is none."""
     spec = waiver.spec
     name = f"{waiver.meta.namespace}/{spec.claim_ref.name}"
@@ -29,10 +40,10 @@ def object_to_waiver(waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | N
     return None
 
 
-def first_waiver(claim: RecordWithdrawal, waivers: Iterable[RecordWithdrawalWaiver]) -> WaiverBinding | None:
+def find_waiver(claim: RecordWithdrawal, waivers: Iterable[RecordWithdrawalWaiver]) -> WaiverBinding | None:
     """Return the first waiver, by namespace and name, that releases the claim; one that is being deleted releases nothing."""
-    for waiver in sorted(waivers, key=lambda each: each.key):
-        if not waiver.deleting and object_to_waiver(waiver, claim) is None:
+    for waiver in sorted(waivers, key=lambda item: item.key):
+        if not waiver.deleting and waiver_mismatch(waiver, claim) is None:
             return WaiverBinding(
                 namespace=waiver.meta.namespace,
                 name=waiver.meta.name,

@@ -1,4 +1,8 @@
-"""The one place where Cloudflare's API is called: one method for each request that the provider makes, through Cloudflare's SDK.
+"""The envelope that every answer of Cloudflare's API comes in: `success`, `errors`, `result`, `result_info`.
+
+Owns the judgement whether an answer is one at all: a page of a proxy in between, or a success without a result, is a `BadAnswerError`.
+
+The one place where Cloudflare's API is called: one method for each request that the provider makes, through Cloudflare's SDK.
 
 Owns the translation of foreign exceptions and answers into our own values and errors, and taking turns. Retries nothing, keeps
 nothing, and shows the token to nobody. The SDK is asked for raw answers, since it takes a success without a result for an empty one.
@@ -8,7 +12,7 @@ from __future__ import annotations
 
 import functools
 import ssl
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -16,42 +20,112 @@ from typing import Any, Final
 
 import cloudflare
 import httpx
+import orjson
 from cloudflare import AsyncCloudflare
 
-from controllers.providers.cloudflare.batch import Change
-from controllers.providers.cloudflare.binding import ApiAddress
-from controllers.providers.cloudflare.envelope import NOT_JSON, faults_of, parse, read_object, read_page, read_result
-from controllers.providers.cloudflare.failure import (
-    BadAnswerError,
-    CloudflareError,
-    NotFoundError,
-    ThrottledError,
-    UnavailableError,
-    classify,
-)
-from controllers.providers.cloudflare.name import spellings
-from controllers.providers.cloudflare.pace import Pace
-from controllers.providers.cloudflare.record import CloudflareRecord, parse_record, parse_records
-from controllers.providers.cloudflare.zone_fact import (
-    FULL,
-    AccountFact,
-    TokenFact,
-    ZoneFact,
+from controllers.providers.cloudflare.codec import (
+    FULL_ZONE_TYPE,
+    Change,
+    CloudflareAccount,
+    CloudflareRecord,
+    CloudflareZone,
+    TokenInfo,
+    name_variants,
     parse_account,
+    parse_record,
+    parse_records,
     parse_token,
     parse_zone,
 )
+from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.errors import (
+    ApiErrorDetail,
+    CloudflareError,
+    InvalidResponseError,
+    NotFoundError,
+    ThrottledError,
+    UnavailableError,
+    classify_error,
+)
+from controllers.providers.cloudflare.ratelimit import AccountRateLimiter
 from controllers.runtime.metrics import provider_call
-from kube.http_time import http_date, retry_after_s
-from kube.leadership import assert_leading
+from kube.fencing import assert_leading
+from kube.timestamp import parse_http_date, parse_retry_after
 from kube.tls import set_verify_flags
+
+NOT_JSON: Final = "Cloudflare API gave no JSON answer"
+
+
+@dataclass(frozen=True, slots=True)
+class ResultPage:
+    """One page of a listing, with what the envelope says of the whole."""
+
+    items: Sequence[Any]
+    total_count: int
+    total_pages: int
+
+
+def read_result(body: bytes, status: int, *, authenticating: bool = False) -> Any:
+    """Return `result` of a successful answer. Raises CloudflareError."""
+    return _require_success(body, status, authenticating).get("result")
+
+
+def read_page(body: bytes, status: int) -> ResultPage:
+    """Return one page of a successful answer. Raises CloudflareError, BadAnswerError when the page does not say how many there are."""
+    envelope = _require_success(body, status, authenticating=False)
+    items, info = envelope.get("result"), envelope.get("result_info")
+    if not isinstance(items, list) or not isinstance(info, Mapping):
+        raise InvalidResponseError("Cloudflare API gave a listing without its items or without their number")
+    total, pages = info.get("total_count"), info.get("total_pages")
+    if not isinstance(total, int) or not isinstance(pages, int):
+        raise InvalidResponseError("Cloudflare API gave a listing without the number of its items")
+    return ResultPage(items, total, pages)
+
+
+def read_object(body: bytes, status: int, *, authenticating: bool = False) -> Mapping[str, Any]:
+    """Return `result` where it has to be an object. Raises CloudflareError."""
+    result = read_result(body, status, authenticating=authenticating)
+    if not isinstance(result, Mapping):
+        raise InvalidResponseError("Cloudflare API answered with a success that has no result")
+    return result
+
+
+def parse_api_errors(envelope: Mapping[str, Any]) -> list[ApiErrorDetail]:
+    """Return the errors of an envelope that have a code and a message."""
+    errors = envelope.get("errors")
+    if not isinstance(errors, list):
+        return []
+    return [
+        ApiErrorDetail(each["code"], str(each.get("message", "")))
+        for each in errors
+        if isinstance(each, Mapping) and isinstance(each.get("code"), int)
+    ]
+
+
+def parse_envelope(body: bytes) -> Mapping[str, Any] | None:
+    """Return an answer's envelope, None when it is none."""
+    try:
+        envelope = orjson.loads(body)
+    except orjson.JSONDecodeError:
+        return None
+    return envelope if isinstance(envelope, dict) and isinstance(envelope.get("success"), bool) else None
+
+
+def _require_success(body: bytes, status: int, authenticating: bool) -> Mapping[str, Any]:
+    envelope = parse_envelope(body)
+    if envelope is None:
+        raise InvalidResponseError(f"{NOT_JSON}: HTTP {status}")
+    if not envelope["success"]:
+        raise classify_error(status, parse_api_errors(envelope), 0.0, authenticating=authenticating)
+    return envelope
+
 
 TIMEOUT_S: Final = 30.0
 CONNECT_TIMEOUT_S: Final = 10.0
 ZONES_PER_PAGE: Final = 50
-PAGES_AT_MOST: Final = 1000
+MAX_PAGES: Final = 1000
 
-RawCall = Callable[[int], Awaitable[Any]]
+PageFetcher = Callable[[int], Awaitable[Any]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,15 +133,15 @@ class RecordListing:
     """All records of a zone as of `at`, by the clock of the API."""
 
     records: tuple[CloudflareRecord, ...]
-    at: datetime
+    listed_at: datetime
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneListing:
     """The zones of a name as of `at`, by the clock of the API."""
 
-    zones: tuple[ZoneFact, ...]
-    at: datetime
+    zones: tuple[CloudflareZone, ...]
+    listed_at: datetime
 
 
 @functools.cache
@@ -79,7 +153,7 @@ def _tls_context() -> ssl.SSLContext:
 class CloudflareClient:
     """Calls the API with one token. Every method raises CloudflareError; close it when it is no longer needed."""
 
-    def __init__(self, token: str, address: ApiAddress, pace: Pace) -> None:
+    def __init__(self, token: str, address: ApiEndpoint, limiter: AccountRateLimiter) -> None:
         timeout = httpx.Timeout(TIMEOUT_S, connect=CONNECT_TIMEOUT_S)
         http = cloudflare.DefaultAsyncHttpxClient(verify=_tls_context())
         self._sdk = AsyncCloudflare(
@@ -88,91 +162,91 @@ class CloudflareClient:
         # The SDK would add credentials that it finds in the environment, which are nobody's here.
         self._sdk.api_key = self._sdk.api_email = self._sdk.user_service_key = None
         self._per_page = address.records_per_page
-        self.pace = pace
+        self.limiter = limiter
 
     async def close(self) -> None:
         """Close connections."""
         await self._sdk.close()
 
-    async def verify_token(self) -> TokenFact:
+    async def verify_token(self) -> TokenInfo:
         """Return what the API says of the token (`GET /user/tokens/verify`)."""
-        answer = await self._call(self._sdk.user.tokens.with_raw_response.verify, authenticating=True)
-        return parse_token(read_object(_body(answer), answer.status_code, authenticating=True))
+        response = await self._call(self._sdk.user.tokens.with_raw_response.verify, authenticating=True)
+        return parse_token(read_object(_response_body(response), response.status_code, authenticating=True))
 
-    async def accounts(self) -> tuple[AccountFact, ...]:
+    async def list_accounts(self) -> tuple[CloudflareAccount, ...]:
         """Return the accounts that the token sees (`GET /accounts`)."""
-        found, _ = await self._pages(
+        items, _ = await self._paginate(
             lambda page: self._sdk.accounts.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
         )
-        return tuple(parse_account(each) for each in found)
+        return tuple(parse_account(each) for each in items)
 
-    async def zone(self, zone_id: str) -> ZoneFact:
+    async def get_zone(self, zone_id: str) -> CloudflareZone:
         """Return a zone. Raises NotFoundError."""
-        answer = await self._call(lambda: self._sdk.zones.with_raw_response.get(zone_id=zone_id))
-        zone = parse_zone(read_object(_body(answer), answer.status_code))
+        response = await self._call(lambda: self._sdk.zones.with_raw_response.get(zone_id=zone_id))
+        zone = parse_zone(read_object(_response_body(response), response.status_code))
         if zone.id != zone_id:
-            raise BadAnswerError("Cloudflare API gave another zone than the one that was asked for")
+            raise InvalidResponseError("Cloudflare API gave another zone than the one that was asked for")
         return zone
 
-    async def zones_named(self, name: str, account_id: str) -> ZoneListing:
+    async def list_zones_by_name(self, name: str, account_id: str) -> ZoneListing:
         """Return the account's zones of a name."""
-        listings = [await self._zones_spelled(each, account_id) for each in spellings(name)]
-        zones = {zone.id: zone for found, _ in listings for zone in map(parse_zone, found)}
+        listings = [await self._list_zones(each, account_id) for each in name_variants(name)]
+        zones = {zone.id: zone for items, _ in listings for zone in map(parse_zone, items)}
         named = (zone for zone in zones.values() if (zone.name, zone.account_id) == (name, account_id))
         return ZoneListing(tuple(named), listings[0][1])
 
-    async def _zones_spelled(self, name: str, account_id: str) -> tuple[list[object], datetime]:
-        return await self._pages(
+    async def _list_zones(self, name: str, account_id: str) -> tuple[list[object], datetime]:
+        return await self._paginate(
             lambda page: self._sdk.zones.with_raw_response.list(
                 name=name, account={"id": account_id}, page=page, per_page=ZONES_PER_PAGE
             )
         )
 
-    async def create_zone(self, name: str, account_id: str) -> ZoneFact:
+    async def create_zone(self, name: str, account_id: str) -> CloudflareZone:
         """Create a full zone, without importing records. Raises AlreadyExistsError."""
-        answer = await self._call(
-            lambda: self._sdk.zones.with_raw_response.create(account={"id": account_id}, name=name, type=FULL)
+        response = await self._call(
+            lambda: self._sdk.zones.with_raw_response.create(account={"id": account_id}, name=name, type=FULL_ZONE_TYPE)
         )
-        return parse_zone(read_object(_body(answer), answer.status_code))
+        return parse_zone(read_object(_response_body(response), response.status_code))
 
     async def delete_zone(self, zone_id: str) -> None:
         """Delete a zone; one that is gone already is as good."""
         try:
-            answer = await self._call(lambda: self._sdk.zones.with_raw_response.delete(zone_id=zone_id))
-            read_result(_body(answer), answer.status_code)
+            response = await self._call(lambda: self._sdk.zones.with_raw_response.delete(zone_id=zone_id))
+            read_result(_response_body(response), response.status_code)
         except NotFoundError:
             return
 
-    async def records(self, zone_id: str) -> RecordListing:
+    async def list_records(self, zone_id: str) -> RecordListing:
         """Return all records of a zone; a listing that is not whole, or changes from page to page, is UnavailableError."""
-        found, at = await self._pages(
+        items, listed_at = await self._paginate(
             lambda page: self._sdk.dns.records.with_raw_response.list(
                 zone_id=zone_id, page=page, per_page=self._per_page
             )
         )
-        return RecordListing(parse_records(found), at)
+        return RecordListing(parse_records(items), listed_at)
 
-    async def record(self, zone_id: str, record_id: str) -> CloudflareRecord:
+    async def get_record(self, zone_id: str, record_id: str) -> CloudflareRecord:
         """Return one record. Raises NotFoundError."""
-        answer = await self._call(
+        response = await self._call(
             lambda: self._sdk.dns.records.with_raw_response.get(dns_record_id=record_id, zone_id=zone_id)
         )
-        record = parse_record(read_object(_body(answer), answer.status_code))
+        record = parse_record(read_object(_response_body(response), response.status_code))
         if record.id != record_id:
-            raise BadAnswerError("Cloudflare API gave another record than the one that was asked for")
+            raise InvalidResponseError("Cloudflare API gave another record than the one that was asked for")
         return record
 
-    async def texts_at(self, zone_id: str, name: str) -> RecordListing:
+    async def list_txt_records(self, zone_id: str, name: str) -> RecordListing:
         """Return the TXT records of a name."""
-        found, at = await self._pages(
+        items, listed_at = await self._paginate(
             lambda page: self._sdk.dns.records.with_raw_response.list(
                 zone_id=zone_id, name={"exact": name}, type="TXT", page=page, per_page=self._per_page
             )
         )
-        records = parse_records(found)
-        return RecordListing(tuple(each for each in records if (each.name, each.type) == (name, "TXT")), at)
+        records = parse_records(items)
+        return RecordListing(tuple(each for each in records if (each.name, each.type) == (name, "TXT")), listed_at)
 
-    async def batch(self, zone_id: str, change: Change) -> tuple[CloudflareRecord, ...]:
+    async def submit_batch(self, zone_id: str, change: Change) -> tuple[CloudflareRecord, ...]:
         """Apply a change as a whole; returns the records that it has posted, in their order. Raises BadAnswerError."""
         body: dict[str, Any] = {}
         if change.deletes:
@@ -181,48 +255,48 @@ class CloudflareClient:
             body["patches"] = [{"id": each, **fields} for each, fields in change.patches]
         if change.posts:
             body["posts"] = list(change.posts)
-        answer = await self._call(lambda: self._sdk.dns.records.with_raw_response.batch(zone_id=zone_id, **body))
-        result = read_object(_body(answer), answer.status_code)
+        response = await self._call(lambda: self._sdk.dns.records.with_raw_response.batch(zone_id=zone_id, **body))
+        result = read_object(_response_body(response), response.status_code)
         posted = parse_records(result.get("posts") or ())
         if len(posted) != len(change.posts):
-            raise BadAnswerError("Cloudflare API did not name the records of a batch")
+            raise InvalidResponseError("Cloudflare API did not name the records of a batch")
         return posted
 
-    async def _pages(self, fetch: RawCall) -> tuple[list[Any], datetime]:
+    async def _paginate(self, fetch: PageFetcher) -> tuple[list[Any], datetime]:
         """Return the items of all pages, and when the first one was given. All or nothing."""
-        found: list[Any] = []
-        total, at, number = 0, datetime.now(UTC), 0
-        while number < PAGES_AT_MOST:
+        items: list[Any] = []
+        total, listed_at, number = 0, datetime.now(UTC), 0
+        while number < MAX_PAGES:
             number += 1
-            answer = await self._call(lambda number=number: fetch(number))  # type: ignore[misc] # a default is typed by no lambda
-            page = read_page(_body(answer), answer.status_code)
+            response = await self._call(lambda number=number: fetch(number))  # type: ignore[misc] # a default is typed by no lambda
+            page = read_page(_response_body(response), response.status_code)
             if number == 1:
-                total, at = page.total_count, http_date(answer.headers.get("date", "")) or at
-            found += page.items
-            if page.total_count != total or len(found) > total or (not page.items and len(found) < total):
-                raise BadAnswerError("Cloudflare API gave pages that do not fit together")
-            if len(found) == total:
-                return found, at
-        raise BadAnswerError(f"Cloudflare API gave more than {PAGES_AT_MOST} pages")
+                total, listed_at = page.total_count, parse_http_date(response.headers.get("date", "")) or listed_at
+            items += page.items
+            if page.total_count != total or len(items) > total or (not page.items and len(items) < total):
+                raise InvalidResponseError("Cloudflare API gave pages that do not fit together")
+            if len(items) == total:
+                return items, listed_at
+        raise InvalidResponseError(f"Cloudflare API gave more than {MAX_PAGES} pages")
 
     async def _call(self, request: Callable[[], Awaitable[Any]], *, authenticating: bool = False) -> Any:
-        await self.pace.take_turn()
+        await self.limiter.acquire()
         assert_leading()
         try:
-            with provider_call("cloudflare"), _translated(authenticating):
+            with provider_call("cloudflare"), _translate_errors(authenticating):
                 return await request()
         except ThrottledError as error:
-            error.retry_after_s = self.pace.pause(error.retry_after_s)
+            error.retry_after_s = self.limiter.pause(error.retry_after_s)
             raise
 
 
-def _body(answer: Any) -> bytes:
-    content: bytes = answer.http_response.content
+def _response_body(response: Any) -> bytes:
+    content: bytes = response.http_response.content
     return content
 
 
 @contextmanager
-def _translated(authenticating: bool) -> Iterator[None]:
+def _translate_errors(authenticating: bool) -> Iterator[None]:
     """Raise what the SDK and its transport raise as errors of ours, without their texts."""
     try:
         yield
@@ -236,14 +310,14 @@ def _translated(authenticating: bool) -> Iterator[None]:
 
 def _status_error(error: cloudflare.APIStatusError, authenticating: bool) -> CloudflareError:
     response = error.response
-    envelope = parse(response.content)
+    envelope = parse_envelope(response.content)
     if envelope is None and response.status_code not in {429, *range(500, 600)}:
         # Not the API's word: a proxy or a wrong address. Nothing is missing, and no token is wrong, because a stranger says so.
-        return BadAnswerError(f"{NOT_JSON}: HTTP {response.status_code}")
-    faults = faults_of(envelope) if envelope is not None else []
-    return classify(
+        return InvalidResponseError(f"{NOT_JSON}: HTTP {response.status_code}")
+    errors = parse_api_errors(envelope) if envelope is not None else []
+    return classify_error(
         response.status_code,
-        faults,
-        retry_after_s(response.headers.get("retry-after")) or 0.0,
+        errors,
+        parse_retry_after(response.headers.get("retry-after")) or 0.0,
         authenticating=authenticating,
     )

@@ -5,33 +5,36 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from controllers.ledger.registration import AttachedProvider, Choice, EnabledProvider, Registration, Setting
-from controllers.ledger.surroundings import Surroundings
-from controllers.providers.cloudflare.binding import BINDING, ApiAddress, CloudflareConfig
-from controllers.providers.cloudflare.contract import provider_manifest
-from controllers.providers.cloudflare.endpoint import ENDPOINT
-from controllers.providers.cloudflare.identity.rule import KINDS
+from controllers.providers.cloudflare.config import BINDING, ApiEndpoint, CloudflareConfig
+from controllers.providers.cloudflare.contract import ENDPOINT, provider_manifest
+from controllers.providers.cloudflare.webhook import KINDS
+from controllers.providers.shared.context import ProviderContext
+from controllers.providers.shared.registration import (
+    AttachedProvider,
+    EnabledProvider,
+    ProviderFlag,
+    ProviderOptions,
+    ProviderRegistration,
+)
 
 
-def cloudflare(config: CloudflareConfig) -> EnabledProvider:
+def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
     """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config), KINDS)
 
 
-def _attach(config: CloudflareConfig, surroundings: Surroundings) -> AttachedProvider:
-    from controllers.providers.cloudflare.controller import (
-        attach,
-    )  # the SDK is there where the provider is enabled only
+def _attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
+    from controllers.providers.cloudflare.provider import attach  # the SDK is there where the provider is enabled only
 
-    return attach(config, surroundings)
+    return attach(config, context)
 
 
-def _configure(choice: Choice) -> EnabledProvider:
-    url = str(choice.settings.get("api_url", "")) or None
-    return cloudflare(CloudflareConfig(binding=choice.binding, address=ApiAddress(url)))
+def _configure(options: ProviderOptions) -> EnabledProvider:
+    url = str(options.flags.get("api_url", "")) or None
+    return enable_cloudflare(CloudflareConfig(binding=options.binding, address=ApiEndpoint(url)))
 
 
-CLOUDFLARE: Final = Registration(
+CLOUDFLARE: Final = ProviderRegistration(
     name="cloudflare",
     title="Cloudflare",
     binding=BINDING,
@@ -39,7 +42,7 @@ CLOUDFLARE: Final = Registration(
     configure=_configure,
     endpoint=ENDPOINT,
     kinds=KINDS,
-    settings=(Setting("api_url", "", "Base URL of the API, when it is not Cloudflare's own."),),
+    flags=(ProviderFlag("api_url", "", "Base URL of the API, when it is not Cloudflare's own."),),
     enabled=True,
     libraries=("cloudflare",),
 )

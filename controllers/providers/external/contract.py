@@ -1,14 +1,18 @@
-"""The Provider object of the external provider: what its claims may say, for admission, tools and people.
+"""What endpoints become in an external zone: addresses A and AAAA records, one name a CNAME, which the apex cannot have. Pure.
+
+The Provider object of the external provider: what its claims may say, for admission, tools and people.
 
 Made from the same types that the controllers parse with. Reconciled by nobody.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
+from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
 from controllers.api.provider import (
     Display,
     ProviderSpec,
@@ -21,17 +25,24 @@ from controllers.api.provider import (
     ZoneClassSchemas,
     ZoneContract,
     ZoneSchemas,
+    build_provider_manifest,
+    empty_payload_schema,
+    payload_schema,
 )
-from controllers.api.provider_object import empty_payload, payload_schema, provider_object
-from controllers.ledger.withdrawal import Evidence
-from controllers.providers.external.binding import BINDING
+from controllers.providers.external.comparison import MAX_LINES
+from controllers.providers.external.config import BINDING
 from controllers.providers.external.parameters import ATOMIC, Parameters
-from controllers.providers.external.wanted import LINE_LIMIT
+from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
 from zonemodel.record import RecordType
 
-_ABOUT: Final = "Zones that somebody else edits: the product asks their servers and says what is still missing."
-PENDING_LIMIT: Final = 2 * LINE_LIMIT
+convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
+
+ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
+
+
+_DESCRIPTION: Final = "Zones that somebody else edits: the product asks their servers and says what is still missing."
+MAX_PENDING_LINES: Final = 2 * MAX_LINES
 
 
 class ServerData(Model):
@@ -57,7 +68,7 @@ class RecordSetData(Model):
     pending: Annotated[
         tuple[str, ...],
         Field(
-            max_length=PENDING_LIMIT,
+            max_length=MAX_PENDING_LINES,
             description="Zone file lines that a person has yet to put into the zone; comments say what to take out.",
             json_schema_extra=ATOMIC,
         ),
@@ -75,15 +86,15 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=empty_payload("External zones are never changed, so there is nothing to take over."),
+                adoption=empty_payload_schema("External zones are never changed, so there is nothing to take over."),
                 status_provider_data=payload_schema(ZoneData, "Public facts about an external zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(RecordType),
             schemas=RecordSetSchemas(
-                options=empty_payload("External record sets have no settings beyond the core ones."),
-                adoption=empty_payload("External records are never changed, so there is nothing to take over."),
+                options=empty_payload_schema("External record sets have no settings beyond the core ones."),
+                adoption=empty_payload_schema("External records are never changed, so there is nothing to take over."),
                 status_provider_data=payload_schema(RecordSetData, "Public facts about an external record set."),
             ),
         ),
@@ -91,5 +102,5 @@ def provider_manifest() -> dict[str, Any]:
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),
     )
-    spec = ProviderSpec(display=Display(name="External", description=_ABOUT), versions=(version,))
-    return provider_object(BINDING.provider_name, spec)
+    spec = ProviderSpec(display=Display(name="External", description=_DESCRIPTION), versions=(version,))
+    return build_provider_manifest(BINDING.provider_name, spec)

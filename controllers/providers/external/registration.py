@@ -1,37 +1,64 @@
-"""The provider as a part of the product. Off unless it is switched on."""
+"""The provider's controllers as the manager runs them: classes, zones, and the rounds that ask servers.
+
+Owns registration only.
+
+The provider as a part of the product. Off unless it is switched on.
+"""
 
 from __future__ import annotations
 
 from functools import partial
 from typing import Final
 
-from controllers.ledger.registration import AttachedProvider, Choice, EnabledProvider, Registration
-from controllers.ledger.surroundings import Surroundings
-from controllers.probe.exchange import NetworkExchange
-from controllers.probe.pace import Pace
+from controllers.core.providercontract.conversion_queue import Converter
+from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
-from controllers.providers.external.binding import BINDING, ExternalConfig
-from controllers.providers.external.contract import provider_manifest
-from controllers.providers.external.controller import ExternalProvider
-from controllers.providers.external.endpoint import ENDPOINT
+from controllers.probe.ratelimit import ServerRateLimiter
+from controllers.providers.external.config import BINDING, ExternalConfig
+from controllers.providers.external.contract import ENDPOINT, provider_manifest
+from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
+from controllers.providers.external.zoneunit.controller import ZoneUnitReconciler
+from controllers.providers.shared.context import ControllerContext, ProviderContext
+from controllers.providers.shared.controllers import ProbingProvider, ProviderControllers
+from controllers.providers.shared.registration import (
+    AttachedProvider,
+    EnabledProvider,
+    ProviderOptions,
+    ProviderRegistration,
+)
 
 
-def external(config: ExternalConfig) -> EnabledProvider:
+class ExternalProvider(ProbingProvider[ProbeSettings]):
+    """Everything of the provider while its manager leads; `converter` asks the conversion webhook of our Provider, if it has one."""
+
+    def __init__(
+        self, context: ProviderContext, prober: Prober, config: ExternalConfig, *, converter: Converter | None = None
+    ) -> None:
+        super().__init__("external", context, prober)
+        self.provider_controllers = ProviderControllers(
+            "external", context, config.binding, evaluate_parameters, self._make_reconciler, converter=converter
+        )
+
+    def _make_reconciler(self, context: ControllerContext) -> ZoneUnitReconciler:
+        return ZoneUnitReconciler(context, self.scheduler)
+
+
+def enable_external(config: ExternalConfig) -> EnabledProvider:
     """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config))
 
 
-def _attach(config: ExternalConfig, surroundings: Surroundings) -> AttachedProvider:
+def _attach(config: ExternalConfig, context: ProviderContext) -> AttachedProvider:
     """The pace outlives a leadership: servers do not care who of us asks."""
-    prober = Prober(NetworkExchange(Pace(config.queries_per_s)), config.port, surroundings.wall_clock)
-    return AttachedProvider(lambda: ExternalProvider(surroundings, prober, config))
+    prober = Prober(NetworkDnsClient(ServerRateLimiter(config.queries_per_s)), config.port, context.wall_clock)
+    return AttachedProvider(lambda: ExternalProvider(context, prober, config))
 
 
-def _configure(choice: Choice) -> EnabledProvider:
-    return external(ExternalConfig(choice.binding))
+def _configure(options: ProviderOptions) -> EnabledProvider:
+    return enable_external(ExternalConfig(options.binding))
 
 
-EXTERNAL: Final = Registration(
+EXTERNAL: Final = ProviderRegistration(
     name="external",
     title="external",
     binding=BINDING,

@@ -1,14 +1,22 @@
-"""The Provider object of the hosted provider: what its claims may say, for admission, tools and people.
+"""The CustomResourceDefinition of HostedZone.
+
+What endpoints become in a hosted zone: addresses A and AAAA records, one name a CNAME, which the apex cannot have. Pure.
+
+The Provider object of the hosted provider: what its claims may say, for admission, tools and people.
 
 Made from the same types that the controllers parse with. Reconciled by nobody.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
+from controllers.api.crd import AGE, KindDefinition, PrinterColumn
+from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.group import HOSTED_ZONES
 from controllers.api.provider import (
     Display,
     ProviderSpec,
@@ -21,15 +29,39 @@ from controllers.api.provider import (
     ZoneClassSchemas,
     ZoneContract,
     ZoneSchemas,
+    build_provider_manifest,
+    empty_payload_schema,
+    payload_schema,
 )
-from controllers.api.provider_object import empty_payload, payload_schema, provider_object
-from controllers.ledger.withdrawal import Evidence
-from controllers.providers.hosted.binding import PROVIDER_NAME, PROVIDER_VERSION
+from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.parameters import Parameters
+from controllers.providers.shared.withdrawal import Evidence
+from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
 from zonemodel.record import RecordType
 
-_ABOUT: Final = "Zones served by the product's own authoritative name servers, without an account anywhere."
+HOSTED_ZONE: Final = KindDefinition(
+    HOSTED_ZONES,
+    "Snapshot of a zone for the authoritative name servers, or one page of it. Written by controllers and servers only.",
+    HostedZoneSpec,
+    HostedZoneStatus,
+    (
+        PrinterColumn("Domain", ".spec.domainName"),
+        PrinterColumn("Serial", ".spec.serial", "integer"),
+        PrinterColumn("Digest", ".spec.digest", wide=True),
+        PrinterColumn("Servers", ".status.servers[*].name", wide=True),
+        AGE,
+    ),
+    immutable=("page.zone", "page.digest"),
+)
+
+
+convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
+
+ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
+
+
+_DESCRIPTION: Final = "Zones served by the product's own authoritative name servers, without an account anywhere."
 
 
 class ZoneData(Model):
@@ -52,16 +84,20 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=empty_payload("Hosted zones are made by the provider, so there is nothing to take over."),
+                adoption=empty_payload_schema(
+                    "Hosted zones are made by the provider, so there is nothing to take over."
+                ),
                 status_provider_data=payload_schema(ZoneData, "Public facts about a hosted zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(RecordType),
             schemas=RecordSetSchemas(
-                options=empty_payload("Hosted record sets have no settings beyond the core ones."),
-                adoption=empty_payload("Hosted records are made by the provider, so there is nothing to take over."),
-                status_provider_data=empty_payload(
+                options=empty_payload_schema("Hosted record sets have no settings beyond the core ones."),
+                adoption=empty_payload_schema(
+                    "Hosted records are made by the provider, so there is nothing to take over."
+                ),
+                status_provider_data=empty_payload_schema(
                     "Nothing is to be told of a hosted record set beyond its conditions."
                 ),
             ),
@@ -70,5 +106,5 @@ def provider_manifest() -> dict[str, Any]:
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),
     )
-    spec = ProviderSpec(display=Display(name="Hosted", description=_ABOUT), versions=(version,))
-    return provider_object(PROVIDER_NAME, spec)
+    spec = ProviderSpec(display=Display(name="Hosted", description=_DESCRIPTION), versions=(version,))
+    return build_provider_manifest(PROVIDER_NAME, spec)

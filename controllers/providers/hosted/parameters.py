@@ -1,21 +1,51 @@
-"""ZoneClass parameters of the hosted provider, and the head of a zone that they give.
+"""What a schema can say of the texts in ZoneClass parameters, so that admission names a wrong one by its field at once.
+
+Looser than `parameter_rule`, which has the last word: a pattern never refuses what the rule accepts.
+
+ZoneClass parameters of the hosted provider, and the head of a zone that they give.
 
 Owns the types and their meaning for a zone. What makes a payload wrong is said in `parameter_rule`.
+
+What makes hosted ZoneClass parameters wrong, all of it at once, by field path.
+
+The Provider's schema catches most of it at admission; this is the controller's own word, which stands when admission was not there.
+
+What a hosted ZoneClass has to say for itself.
+
+Pure. Whose class it is and whether its Provider fits is judged for every provider alike, before.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+import re
+from collections.abc import Callable, Container, Iterator, Mapping
 from dataclasses import dataclass, replace
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Annotated, Any, Final
 
-from pydantic import ConfigDict, Field
+import orjson
+from pydantic import ConfigDict, Field, ValidationError
+from pydantic_core import ErrorDetails
 
-from controllers.providers.hosted import parameter_pattern
+from controllers.api.condition import ConditionResult
+from controllers.api.zone_class import ZoneClass
+from controllers.core.providercontract.field import FieldError, FieldErrorType, describe_value
+from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
 from zonemodel.model import Model
-from zonemodel.name import Fqdn, OwnerName, relative_to
-from zonemodel.record import TTL_MAX_S
+from zonemodel.name import Fqdn, OwnerName, relative_to, validate_domain_name, validate_target_name
+from zonemodel.record import MAX_TTL_S
+
+_LABEL: Final = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
+_ADDRESS: Final = "([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)"
+_PORT: Final = ":[0-9]{1,5}"
+
+DOMAIN_PATTERN: Final = rf"^{_LABEL}([.]{_LABEL})*$"
+MAILBOX_PATTERN: Final = rf"^_?{_LABEL}([.]_?{_LABEL})*$"
+ADDRESS_PATTERN: Final = rf"^{_ADDRESS}$"
+ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_.-]+)$"
+NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})$"
+
 
 DEFAULT_MAILBOX: Final = "hostmaster"
 DEFAULT_NEGATIVE_TTL_S: Final = 300
@@ -27,7 +57,7 @@ class Payload(Model):
     model_config = ConfigDict(extra="forbid")
 
 
-def _texts(pattern: str, description: str) -> dict[str, Any]:
+def _string_set_schema(pattern: str, description: str) -> dict[str, Any]:
     """Say of a list what its items look like; what is wrong with them in detail is `parameter_rule`'s to say."""
     return {
         "items": {"type": "string", "description": description, "pattern": pattern},
@@ -42,14 +72,14 @@ class NameServerParameter(Payload, NameServer):
         str,
         Field(
             description="Name of the server: absolute, lowercase, no trailing dot.",
-            json_schema_extra={"pattern": parameter_pattern.DOMAIN},
+            json_schema_extra={"pattern": DOMAIN_PATTERN},
         ),
     ]
     addresses: Annotated[
         tuple[str, ...],
         Field(
             description="IPv4 and IPv6 addresses, needed when the name lies inside the zone.",
-            json_schema_extra=_texts(parameter_pattern.ADDRESS, "An IPv4 or IPv6 address."),
+            json_schema_extra=_string_set_schema(ADDRESS_PATTERN, "An IPv4 or IPv6 address."),
         ),
     ] = ()
 
@@ -61,14 +91,16 @@ class TransferParameter(Payload, Transfer):
         tuple[str, ...],
         Field(
             description="Addresses, prefixes or key:<name> entries that may transfer the zone.",
-            json_schema_extra=_texts(parameter_pattern.ALLOW, "An address, a prefix without host bits, or key:<name>."),
+            json_schema_extra=_string_set_schema(
+                ALLOW_PATTERN, "An address, a prefix without host bits, or key:<name>."
+            ),
         ),
     ] = ()
     notify: Annotated[
         tuple[str, ...],
         Field(
             description="Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).",
-            json_schema_extra=_texts(parameter_pattern.NOTIFY, "An address, with a port when it is not 53."),
+            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An address, with a port when it is not 53."),
         ),
     ] = ()
 
@@ -80,19 +112,19 @@ class SOAParameter(Payload, SOATimers):
         str | None,
         Field(
             description="Primary name server in the SOA record; the first of nameServers when left out.",
-            json_schema_extra={"pattern": parameter_pattern.DOMAIN},
+            json_schema_extra={"pattern": DOMAIN_PATTERN},
         ),
     ] = None
     rname: Annotated[
         str | None,
         Field(
             description="Mailbox of the person responsible, as a domain name; hostmaster.<zone> when left out.",
-            json_schema_extra={"pattern": parameter_pattern.MAILBOX},
+            json_schema_extra={"pattern": MAILBOX_PATTERN},
         ),
     ] = None
     minimum: Annotated[
         int | None,
-        Field(ge=0, le=TTL_MAX_S, description="Same as negativeTTL; give one of them."),
+        Field(ge=0, le=MAX_TTL_S, description="Same as negativeTTL; give one of them."),
     ] = None
 
 
@@ -114,7 +146,7 @@ class Parameters(Payload):
         Field(
             alias="negativeTTL",
             ge=0,
-            le=TTL_MAX_S,
+            le=MAX_TTL_S,
             description="Seconds that a negative answer may be cached (RFC 2308); 300 when left out.",
         ),
     ] = None
@@ -128,7 +160,7 @@ class Parameters(Payload):
 
 
 @dataclass(frozen=True, slots=True)
-class Head:
+class ZoneHeader:
     """Everything in a snapshot but the record sets and the serial."""
 
     domain_name: Fqdn
@@ -137,11 +169,11 @@ class Head:
     transfer: Transfer
 
 
-def head_of(parameters: Parameters, domain: Fqdn) -> Head:
+def build_header(parameters: Parameters, domain: Fqdn) -> ZoneHeader:
     """Return the head of a zone of the class."""
     soa = parameters.soa
     negative = soa.minimum if parameters.negative_ttl is None else parameters.negative_ttl
-    return Head(
+    return ZoneHeader(
         domain_name=domain,
         soa=SOA(
             mname=soa.mname or parameters.name_servers[0].name,
@@ -166,18 +198,176 @@ def servers_without_addresses(parameters: Parameters, domain: Fqdn) -> Iterator[
             yield index, server.name
 
 
-def hosts_of(head: Head) -> frozenset[OwnerName]:
+def in_zone_name_servers(header: ZoneHeader) -> frozenset[OwnerName]:
     """Return the owners inside the zone at which the head puts the addresses of name servers."""
-    owners = (relative_to(Fqdn(server.name), head.domain_name) for server in head.name_servers if server.addresses)
+    owners = (relative_to(Fqdn(server.name), header.domain_name) for server in header.name_servers if server.addresses)
     return frozenset(owner for owner in owners if owner is not None)
 
 
-def without_addresses(head: Head, owners: Container[str]) -> Head:
+def without_addresses(header: ZoneHeader, owners: Container[str]) -> ZoneHeader:
     """Return the head without the addresses that it puts at these owners."""
     servers = tuple(
         NameServer(name=server.name)
-        if server.addresses and relative_to(Fqdn(server.name), head.domain_name) in owners
+        if server.addresses and relative_to(Fqdn(server.name), header.domain_name) in owners
         else server
-        for server in head.name_servers
+        for server in header.name_servers
     )
-    return replace(head, name_servers=servers)
+    return replace(header, name_servers=servers)
+
+
+PARAMETERS_PATH: Final = "spec.parameters"
+KEY_PREFIX: Final = "key:"
+ADDRESS_DESCRIPTION: Final = "an IPv4 or IPv6 address"
+ALLOW_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, a prefix such as 192.0.2.0/24 without host bits, or key:<name>"
+NOTIFY_DESCRIPTION: Final = (
+    f"{ADDRESS_DESCRIPTION}, with a port as 192.0.2.1:5300 or [2001:db8::1]:5300 when it is not 53"
+)
+
+_WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
+_TYPE_DESCRIPTIONS: Final = {
+    "int_type": "an integer",
+    "int_from_float": "an integer",
+    "string_type": "a text",
+    "tuple_type": "a list",
+    "model_type": "an object",
+    "model_attributes_type": "an object",
+    "dict_type": "an object",
+}
+
+
+def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[FieldError, ...]:
+    """Return the parameters, or every fault of the payload; a null counts as left out."""
+    try:
+        parameters = Parameters.model_validate_json(orjson.dumps(_without_nulls(payload or {})), strict=True)
+    except ValidationError as error:
+        return tuple(_schema_error(each) for each in error.errors(include_url=False) if not _is_cascading_error(each))
+    return tuple(_validate(parameters)) or parameters
+
+
+def _validate(parameters: Parameters) -> Iterator[FieldError]:
+    yield from _validate_name_servers(parameters)
+    yield from _validate_soa(parameters)
+    yield from _validate_unique(
+        f"{PARAMETERS_PATH}.transfer.allow", parameters.transfer.allow, ALLOW_DESCRIPTION, _parse_acl_entry
+    )
+    yield from _validate_unique(
+        f"{PARAMETERS_PATH}.transfer.notify", parameters.transfer.notify, NOTIFY_DESCRIPTION, _parse_notify_target
+    )
+
+
+def _validate_name_servers(parameters: Parameters) -> Iterator[FieldError]:
+    first: dict[str, int] = {}
+    for index, server in enumerate(parameters.name_servers):
+        path = f"{PARAMETERS_PATH}.nameServers[{index}]"
+        if error := validate_domain_name(server.name):
+            yield FieldError(f"{path}.name", describe_value(server.name), f"a domain name; it {error}")
+        elif server.name in first:
+            expected = f"each name once; it is the same as {PARAMETERS_PATH}.nameServers[{first[server.name]}].name"
+            yield FieldError(f"{path}.name", describe_value(server.name), expected, FieldErrorType.DUPLICATE)
+        first.setdefault(server.name, index)
+        yield from _validate_unique(f"{path}.addresses", server.addresses, ADDRESS_DESCRIPTION, _parse_address)
+
+
+def _validate_soa(parameters: Parameters) -> Iterator[FieldError]:
+    soa = parameters.soa
+    if soa.mname is not None and (error := validate_domain_name(soa.mname)):
+        yield FieldError(f"{PARAMETERS_PATH}.soa.mname", describe_value(soa.mname), f"a domain name; it {error}")
+    if soa.rname is not None and (error := validate_target_name(soa.rname)):
+        hint = ", with a dot where a mail address has the @" if "@" in soa.rname else ""
+        yield FieldError(
+            f"{PARAMETERS_PATH}.soa.rname", describe_value(soa.rname), f"a mailbox as a domain name{hint}; it {error}"
+        )
+    if soa.minimum is not None and parameters.negative_ttl not in (None, soa.minimum):
+        expected = f"the same as {PARAMETERS_PATH}.soa.minimum, which is {soa.minimum}, or only one of them"
+        yield FieldError(f"{PARAMETERS_PATH}.negativeTTL", describe_value(parameters.negative_ttl), expected)
+
+
+def _validate_unique(
+    path: str, texts: tuple[str, ...], allowed: str, parse: Callable[[str], object]
+) -> Iterator[FieldError]:
+    """Object to texts that `parse` refuses with ValueError, and to those that mean the same as an earlier one."""
+    first: dict[object, int] = {}
+    for index, text in enumerate(texts):
+        try:
+            parsed = parse(text)
+        except ValueError:
+            yield FieldError(f"{path}[{index}]", describe_value(text), allowed)
+            continue
+        if parsed in first:
+            expected = f"each entry once; it is the same as {path}[{first[parsed]}]"
+            yield FieldError(f"{path}[{index}]", describe_value(text), expected, FieldErrorType.DUPLICATE)
+        first.setdefault(parsed, index)
+
+
+def _parse_address(text: str) -> IPv4Address | IPv6Address:
+    if "%" in text:
+        raise ValueError("a scope means something on one host only")
+    return ip_address(text)
+
+
+def _parse_acl_entry(text: str) -> object:
+    if text.startswith(KEY_PREFIX):
+        name = text.removeprefix(KEY_PREFIX)
+        if error := validate_target_name(name):
+            raise ValueError(error)
+        return text
+    _parse_address(text.partition("/")[0])
+    return ip_network(text)
+
+
+def _parse_notify_target(text: str) -> object:
+    match = _WITH_PORT.match(text)
+    if match is None:
+        return _parse_address(text), 53
+    address, port = _parse_address(match["v6"] or match["v4"]), int(match["port"])
+    if not 1 <= port <= 65535 or (match["v6"] is not None) != (address.version == 6):
+        raise ValueError(text)
+    return address, port
+
+
+def _is_cascading_error(error: ErrorDetails) -> bool:
+    """Say whether a list is called too short only because its items, which are faults of their own, were not counted."""
+    return error["type"] == "too_short" and len(error["input"]) >= error["ctx"]["min_length"]
+
+
+def _schema_error(error: ErrorDetails) -> FieldError:
+    path = PARAMETERS_PATH + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in error["loc"])
+    kind, limits = error["type"], error.get("ctx", {})
+    match kind:
+        case "missing":
+            return FieldError(path, "nothing", "a value, since the field is required", FieldErrorType.REQUIRED)
+        case "extra_forbidden":
+            return FieldError(
+                path, describe_value(error["input"]), "nothing, since there is no such field", FieldErrorType.FORBIDDEN
+            )
+        case "too_short":
+            return FieldError(
+                path, describe_value(error["input"]), f"at least {limits['min_length']} item", FieldErrorType.REQUIRED
+            )
+        case "too_long":
+            return FieldError(
+                path, describe_value(error["input"]), f"at most {limits['max_length']} items", FieldErrorType.TOO_MANY
+            )
+        case "greater_than_equal":
+            return FieldError(path, describe_value(error["input"]), f"{limits['ge']} or more")
+        case "less_than_equal":
+            return FieldError(path, describe_value(error["input"]), f"{limits['le']} or less")
+    return FieldError(
+        path, describe_value(error["input"]), _TYPE_DESCRIPTIONS.get(kind, error["msg"]), FieldErrorType.TYPE_INVALID
+    )
+
+
+def _without_nulls(value: Any) -> Any:
+    if isinstance(value, Mapping):
+        return {key: _without_nulls(child) for key, child in value.items() if child is not None}
+    if isinstance(value, list | tuple):
+        return [_without_nulls(child) for child in value]
+    return value
+
+
+def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
+    """Return the parameters of a class in the storage version, or what is wrong with it."""
+    if rejection := forbid_identity_ref(zone_class):
+        return rejection
+    parameters = parse_parameters(zone_class.spec.parameters)
+    return parameters if isinstance(parameters, Parameters) else invalid_parameters(parameters)

@@ -1,52 +1,448 @@
-"""The Provider object of the Route 53 provider: what its claims may say, for admission, tools and people.
+"""ZoneClass parameters of the Route 53 provider, what makes them wrong, and the tags of a zone that follow from them.
+
+Pure. The Provider's schema catches most faults at admission; `parse_parameters` is the controller's own word, which stands when admission
+was not there.
+
+What Zones and RecordSets say to the Route 53 provider alone: adoption and alias targets.
+
+Pure. Owns the types and their reading from the ledger. Admission has judged them by the Provider's schemas; what cannot be read here is
+told to the claim.
+
+Which hosted zone an Elastic Load Balancer's name belongs to: AWS publishes one per region and family of balancers.
+
+The table is that of the Elastic Load Balancing endpoints page of the AWS General Reference. Owns it; never asks AWS.
+
+What endpoints become in Route 53: addresses plain records, load balancers of AWS aliases. Pure; never asks AWS.
+
+The Provider object of the Route 53 provider: what its claims may say, for admission, tools and people.
 
 Made from the same types that the controllers parse with. Reconciled by nobody.
 """
 
 from __future__ import annotations
 
-from typing import Any, Final
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Annotated, Any, Final
 
+import orjson
+from pydantic import ConfigDict, Field, ValidationError
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.endpoint import (
+    DEFAULT_TTL_S,
+    ConversionInput,
+    EndpointConversion,
+    Fragment,
+    Unconvertible,
+    address_fragments,
+    split_targets,
+)
 from controllers.api.provider import (
     Display,
-    Identity,
     IdentityResource,
+    ProviderIdentity,
     ProviderSpec,
     ProviderVersion,
     RecordSetContract,
     RecordSetSchemas,
-    Rule,
-    Toggle,
+    ValidationRule,
+    ValidationToggle,
     ZoneClassContract,
     ZoneClassSchemas,
     ZoneContract,
     ZoneSchemas,
     ZoneUnitContract,
+    build_provider_manifest,
+    empty_payload_schema,
+    payload_schema,
 )
-from controllers.api.provider_object import empty_payload, payload_schema, provider_object
-from controllers.ledger.binding import VERSION
-from controllers.ledger.ownership import OWNERSHIP_RULE
-from controllers.providers.route53.binding import PROVIDER_NAME
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import UnitZone
+from controllers.core.providercontract.field import FieldError, FieldErrorType, describe_value, format_errors
+from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
-from controllers.providers.route53.parameters import Parameters
-from controllers.providers.route53.payload import Options, RecordAdoption, ZoneAdoption, ZoneData
+from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPolicy, ProviderBinding
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from zonemodel.model import Model
 from zonemodel.record import RecordType
 
-_ABOUT: Final = "Public hosted zones and record sets in Amazon Route 53."
-_HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
-_BODIES: Final = ("ttl", *(each.field for each in RecordType))
+PARAMETERS_PATH: Final = "spec.parameters"
+MAX_TAGS: Final = 45
+MAX_TAG_KEY_CHARS: Final = 128
+MAX_TAG_VALUE_CHARS: Final = 256
+AWS_PREFIX: Final = "aws:"
 
-RULES: Final = (
-    Rule(
+MANAGED_BY: Final = "appthrust.io/managed-by"
+MANAGER: Final = "dns-api"
+ZONE_NAMESPACE: Final = "appthrust.io/zone-namespace"
+ZONE_NAME: Final = "appthrust.io/zone-name"
+CLASS_NAMESPACE: Final = "appthrust.io/zone-class-namespace"
+CLASS_NAME: Final = "appthrust.io/zone-class-name"
+RESERVED_TAGS: Final = frozenset({MANAGED_BY, ZONE_NAMESPACE, ZONE_NAME, CLASS_NAMESPACE, CLASS_NAME})
+
+
+class SameNamePolicy(StrEnum):
+    """Whether a hosted zone may be created beside another one of its name."""
+
+    ALLOW = "Allow"
+    DENY = "Deny"
+
+
+class Parameters(Model):
+    """Parameters of a Route 53 ZoneClass."""
+
+    model_config = ConfigDict(extra="forbid")
+
+    zone_creation_policy: Annotated[
+        CreationPolicy,
+        Field(
+            description="Whether dns-api may create a public hosted zone for a Zone that adopts none: Create (the default) or Deny.",
+        ),
+    ] = CreationPolicy.CREATE
+    zone_deletion_policy: Annotated[
+        DeletionPolicy,
+        Field(
+            description="What becomes of the hosted zone when its Zone is deleted: Retain (the default) leaves it, Delete deletes it.",
+        ),
+    ] = DeletionPolicy.RETAIN
+    same_name_zone_policy: Annotated[
+        SameNamePolicy,
+        Field(
+            description=(
+                "Whether dns-api may create a hosted zone when the account has a public one of that name already: "
+                "Deny (the default) or Allow."
+            ),
+        ),
+    ] = SameNamePolicy.DENY
+    tags: Annotated[
+        dict[str, str],
+        Field(
+            default_factory=dict,
+            max_length=MAX_TAGS,
+            description="Tags to put on created hosted zones, beside those that dns-api keeps for itself.",
+            json_schema_extra={
+                "additionalProperties": {
+                    "type": "string",
+                    "maxLength": MAX_TAG_VALUE_CHARS,
+                    "description": "Value of the tag with this key.",
+                }
+            },
+        ),
+    ]
+    ownership: Annotated[
+        OwnershipParameter, Field(description="Ownership in zones that several programs write to; none when left out.")
+    ] = OwnershipParameter()
+
+
+def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
+    """Return the parameters of a class, or the verdict against them."""
+    parsed = parse_parameters(zone_class.spec.parameters)
+    if not isinstance(parsed, Parameters):
+        return condition_false(Reason.INVALID_PARAMETERS, format_errors(parsed))
+    reserved = sorted(RESERVED_TAGS & parsed.tags.keys())
+    if reserved:
+        message = (
+            f"{PARAMETERS_PATH}.tags: found {', '.join(reserved)}, which dns-api keeps for itself; allowed: other keys."
+        )
+        return condition_false(Reason.DENIED_BY_POLICY, message)
+    if error := parsed.ownership.validation_error:
+        return condition_false(Reason.INVALID_PARAMETERS, f"{PARAMETERS_PATH}.ownership.{error}.")
+    return parsed
+
+
+def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[FieldError, ...]:
+    """Return the parameters, or every fault of the payload; a null counts as left out."""
+    fields = {key: value for key, value in (payload or {}).items() if value is not None}
+    try:
+        parameters = Parameters.model_validate_json(orjson.dumps(fields), strict=True)
+    except ValidationError as error:
+        return tuple(
+            _schema_error(".".join(map(str, each["loc"])), each["input"]) for each in error.errors(include_url=False)
+        )
+    return tuple(_validate_tags(parameters.tags)) or parameters
+
+
+def desired_tags(parameters: Parameters, zone: UnitZone) -> dict[str, str]:
+    """Return the tags of a created hosted zone: whose it is, and what its class asks for."""
+    zone_class = zone.zone_class_ref
+    class_tags = {CLASS_NAMESPACE: zone_class.namespace, CLASS_NAME: zone_class.name}
+    return {**parameters.tags, **owner_tags(zone), **class_tags}
+
+
+def owner_tags(zone: UnitZone) -> dict[str, str]:
+    """Return the tags that say which Zone a hosted zone belongs to."""
+    return {MANAGED_BY: MANAGER, ZONE_NAMESPACE: zone.ref.namespace, ZONE_NAME: zone.ref.name}
+
+
+def _schema_error(field: str, found: object) -> FieldError:
+    allowed = {
+        "zoneCreationPolicy": "Create or Deny",
+        "zoneDeletionPolicy": "Delete or Retain",
+        "sameNameZonePolicy": "Allow or Deny",
+        "tags": f"at most {MAX_TAGS} tags, each with a text as its value",
+        "ownership": "mode Disabled, or mode Snapshot with an ownerID of printable text without commas",
+    }
+    name = field.partition(".")[0]
+    known = name in allowed
+    expected = allowed.get(name, "nothing, since there is no such parameter")
+    return FieldError(
+        f"{PARAMETERS_PATH}.{field}",
+        describe_value(found),
+        expected,
+        FieldErrorType.INVALID if known else FieldErrorType.FORBIDDEN,
+    )
+
+
+def _validate_tags(tags: Mapping[str, str]) -> Iterator[FieldError]:
+    for key, value in tags.items():
+        if not 1 <= len(key) <= MAX_TAG_KEY_CHARS or key.lower().startswith(AWS_PREFIX):
+            allowed = f"keys of 1 to {MAX_TAG_KEY_CHARS} characters that do not begin with {AWS_PREFIX}"
+            yield FieldError(f"{PARAMETERS_PATH}.tags", describe_value(key), allowed)
+        if len(value) > MAX_TAG_VALUE_CHARS:
+            yield FieldError(
+                f"{PARAMETERS_PATH}.tags.{key[:40]}", describe_value(value), f"at most {MAX_TAG_VALUE_CHARS} characters"
+            )
+
+
+HOSTED_ZONE_ID_PATTERN: Final = "^Z[A-Z0-9]{1,31}$"
+DNS_NAME_PATTERN: Final = "^[!-~]+$"
+MAX_DNS_NAME_CHARS: Final = 1024
+
+
+class Payload(Model):
+    """A payload: a field that it does not know is an error, since it would be without effect."""
+
+    model_config = ConfigDict(extra="forbid")
+
+
+class ZoneAdoption(Payload):
+    """An existing hosted zone to take over."""
+
+    hosted_zone_id: Annotated[
+        str,
+        Field(
+            pattern=HOSTED_ZONE_ID_PATTERN,
+            description="ID of the existing public hosted zone to take over, such as Z10219583PPQMV0U1KGN2: no path, no ARN.",
+        ),
+    ]
+
+
+class ZoneData(Model):
+    """Public facts about a hosted zone."""
+
+    hosted_zone_id: Annotated[
+        str, Field(alias="hostedZoneID", description="ID of the Route 53 hosted zone that is managed for this Zone.")
+    ]
+
+
+class AliasTarget(Payload):
+    """What an alias record points to."""
+
+    dns_name: Annotated[
+        str,
+        Field(
+            pattern=DNS_NAME_PATTERN,
+            max_length=MAX_DNS_NAME_CHARS,
+            description="DNS name of the alias target; write it with its last dot.",
+        ),
+    ]
+    hosted_zone_id: Annotated[
+        str,
+        Field(
+            alias="hostedZoneID",
+            pattern=HOSTED_ZONE_ID_PATTERN,
+            description=(
+                "Hosted zone ID of the resource that the alias points to, such as the CanonicalHostedZoneId of an Elastic "
+                "Load Balancer; not the one of the Zone, unless the target is a record in it."
+            ),
+        ),
+    ]
+    evaluate_target_health: Annotated[
+        bool, Field(description="Whether Route 53 answers with the alias only while its target is healthy.")
+    ]
+
+
+class Options(Payload):
+    """Settings of a record set."""
+
+    alias: Annotated[
+        AliasTarget | None,
+        Field(
+            description="Target of a Route 53 alias in an A or AAAA RecordSet, which then has neither TTL nor addresses."
+        ),
+    ] = None
+
+
+class RecordAdoption(Payload):
+    """Whether an existing record set may be taken over."""
+
+    enabled: Annotated[
+        bool,
+        Field(
+            description="Whether dns-api may take over an existing record set that has this name, type, TTL and these values."
+        ),
+    ] = False
+
+
+def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
+    """Return the ID of the hosted zone to take over, None when there is none. Raises ValueError, naming the field."""
+    if not payload:
+        return None
+    try:
+        return ZoneAdoption.model_validate(payload, strict=True).hosted_zone_id
+    except ValidationError as error:
+        raise ValueError(_format_first_error(error, "adoption")) from error
+
+
+def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
+    """Return the alias target of a record set's options, None when it has none. Raises ValueError, naming the field."""
+    if not payload:
+        return None
+    try:
+        return Options.model_validate(payload, strict=True).alias
+    except ValidationError as error:
+        raise ValueError(_format_first_error(error, "options")) from error
+
+
+def is_adoption_enabled(payload: Mapping[str, Any] | None) -> bool:
+    """Say whether a record set may be taken over; in doubt it may not."""
+    return bool(payload) and dict(payload or {}) == {"enabled": True}
+
+
+def _format_first_error(error: ValidationError, payload: str) -> str:
+    detail = error.errors(include_url=False, include_input=False)[0]
+    field = ".".join((payload, *map(str, detail["loc"])))
+    return f"{field}: {detail['msg'][:1].lower()}{detail['msg'][1:]}"
+
+
+ELB_HOSTED_ZONES: Final = {
+    # region: application and classic load balancers, network load balancers
+    "us-east-1": ("Z35SXDOTRQ7X7K", "Z26RNL4JYFTOTI"),
+    "us-east-2": ("Z3AADJGX6KTTL2", "ZLMOA37VPKANP"),
+    "us-west-1": ("Z368ELLRRE2KJ0", "Z24FKFUX50B4VW"),
+    "us-west-2": ("Z1H1FL5HABSF5", "Z18D5FSROUN65G"),
+    "ca-central-1": ("ZQSVJUPU6J1EY", "Z2EPGBW3API2WT"),
+    "ca-west-1": ("Z06473681N0SF6OS049SD", "Z02754302KBB00W2LKWZ9"),
+    "mx-central-1": ("Z023552324OKD1BB28BH5", "Z02031231H3ID6HYJ9A7U"),
+    "ap-east-1": ("Z3DQVH9N71FHZ0", "Z12Y7K3UBGUAD1"),
+    "ap-east-2": ("Z02789141MW7T1WBU19PO", "Z09176273OC2HWIAUNYW"),
+    "ap-south-1": ("ZP97RAFLXTNZK", "ZVDDRBQ08TROA"),
+    "ap-south-2": ("Z0173938T07WNTVAEPZN", "Z0711778386UTO08407HT"),
+    "ap-northeast-1": ("Z14GRHDCWA56QT", "Z31USIVHYNEOWT"),
+    "ap-northeast-2": ("ZWKZPGTI48KDX", "ZIBE1TIR4HY56"),
+    "ap-northeast-3": ("Z5LXEXXYW11ES", "Z1GWIQ4HH19I5X"),
+    "ap-southeast-1": ("Z1LMS91P8CMLE5", "ZKVM4W9LS7TM"),
+    "ap-southeast-2": ("Z1GM3OXH4ZPM65", "ZCT6FZBF4DROD"),
+    "ap-southeast-3": ("Z08888821HLRG5A9ZRTER", "Z01971771FYVNCOVWJU1G"),
+    "ap-southeast-4": ("Z09517862IB2WZLPXG76F", "Z01156963G8MIIL7X90IV"),
+    "ap-southeast-5": ("Z06010284QMVVW7WO5J", "Z026317210H9ACVTRO6FB"),
+    "ap-southeast-6": ("Z023301818UFJ50CIO0MV", "Z01392953RKV2Q3RBP0KU"),
+    "ap-southeast-7": ("Z0390008CMBRTHFGWBCB", "Z054363131YWATEMWRG5L"),
+    "eu-central-1": ("Z215JYRZR1TBD5", "Z3F0SRJ5LGBH90"),
+    "eu-central-2": ("Z06391101F2ZOEP8P5EB3", "Z02239872DOALSIDCX66S"),
+    "eu-west-1": ("Z32O12XQLNTSW2", "Z2IFOLAFXWLO4F"),
+    "eu-west-2": ("ZHURV8PSTC4K8", "ZD4D7Y8KGAS4G"),
+    "eu-west-3": ("Z3Q77PNBQS71R4", "Z1CMS0P5QUZ6D5"),
+    "eu-north-1": ("Z23TAZ6LKFMNIO", "Z1UDT6IFJ4EJM"),
+    "eu-south-1": ("Z3ULH7SSC9OV64", "Z23146JA1KNAFP"),
+    "eu-south-2": ("Z0956581394HF5D5LXGAP", "Z1011216NVTVYADP1SSV"),
+    "sa-east-1": ("Z2P70J7HTTTPLU", "ZTK26PT1VY4CU"),
+    "il-central-1": ("Z09170902867EHPV2DABU", "Z0313266YDI6ZRHTGQY4"),
+    "me-central-1": ("Z08230872XQRWHG2XF6I", "Z00282643NTTLPANJJG2P"),
+    "me-south-1": ("ZS929ML54UICD", "Z3QSRYVP46NYYV"),
+    "af-south-1": ("Z268VQBMOI5EKX", "Z203XCE67M25HM"),
+    "us-gov-west-1": ("Z33AYJ8TM3BH4J", "ZMG1MZ2THAWF1"),
+    "us-gov-east-1": ("Z166TLBEWOO7G0", "Z1ZSMQQ6Q24QQ8"),
+    "cn-north-1": ("Z1GDH35T77C1KE", "Z3QFB96KMJ7ED6"),
+    "cn-northwest-1": ("ZM7IZAIOVVDZF", "ZQEIKTCZ8352D"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class LoadBalancer:
+    """Where a load balancer is, as its name tells; `zone_id` is None in a region whose hosted zones are not known here."""
+
+    region: str
+    zone_id: str | None
+
+
+def parse_load_balancer(hostname: str) -> LoadBalancer | None:
+    """Return the load balancer that a name is one of, None for any other name.
+
+    Application and classic balancers are called `<name>.<region>.elb.amazonaws.com`, network balancers
+    `<name>.elb.<region>.amazonaws.com`; in China both end in `.com.cn`. Whole labels count.
+    """
+    match hostname.split("."):
+        case [*names, region, "elb", "amazonaws", "com"] if names and not _is_china_region(region):
+            return _lookup_load_balancer(region, 0)
+        case [*names, region, "elb", "amazonaws", "com", "cn"] if names and _is_china_region(region):
+            return _lookup_load_balancer(region, 0)
+        case [*names, "elb", region, "amazonaws", "com"] if names and not _is_china_region(region):
+            return _lookup_load_balancer(region, 1)
+        case [*names, "elb", region, "amazonaws", "com", "cn"] if names and _is_china_region(region):
+            return _lookup_load_balancer(region, 1)
+        case _:
+            return None
+
+
+def _lookup_load_balancer(region: str, family: int) -> LoadBalancer:
+    zone_ids = ELB_HOSTED_ZONES.get(region)
+    return LoadBalancer(region, zone_ids[family] if zone_ids is not None else None)
+
+
+def _is_china_region(region: str) -> bool:
+    return region.startswith("cn-")
+
+
+def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
+    """Return A and AAAA records of the addresses, or A and AAAA aliases of the one load balancer."""
+    split = split_targets(request)
+    if isinstance(split, Unconvertible):
+        return split
+    addresses, names = split
+    if addresses:
+        return address_fragments(request.name, addresses, DEFAULT_TTL_S)
+    if len(names) > 1:
+        return Unconvertible("SeveralHostnames", f"An alias has one target, found {len(names)} names.")
+    balancer = parse_load_balancer(names[0])
+    if balancer is None:
+        return Unconvertible(
+            "UnknownAliasTarget", f"{names[0]} is not the name of an Elastic Load Balancer, so there is no alias to it."
+        )
+    if balancer.zone_id is None:
+        return Unconvertible(
+            "UnknownRegion",
+            f"{names[0]} is an Elastic Load Balancer in the region {balancer.region}, whose hosted zone ID is not known here, "
+            "so there is no alias to it.",
+        )
+    options = _alias_options(names[0], balancer.zone_id)
+    return tuple(Fragment(type=each, name=request.name, options=options) for each in (RecordType.A, RecordType.AAAA))
+
+
+def _alias_options(hostname: str, zone_id: str) -> dict[str, Any]:
+    return {"alias": {"dnsName": f"{hostname}.", "hostedZoneID": zone_id, "evaluateTargetHealth": False}}
+
+
+ENDPOINT: Final = EndpointConversion(ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint)
+
+
+_DESCRIPTION: Final = "Public hosted zones and record sets in Amazon Route 53."
+_HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
+_NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in RecordType))
+
+RECORD_SET_RULES: Final = (
+    ValidationRule(
         rule=f"!({_HAS_ALIAS}) || self.spec.type == 'A' || self.spec.type == 'AAAA'",
         message="spec.options.alias is for RecordSets of type A and AAAA only.",
     ),
     *(
-        Rule(
+        ValidationRule(
             rule=f"!({_HAS_ALIAS}) || !has(self.spec.{field})",
             message=f"spec.{field} must be left out beside spec.options.alias: an alias takes TTL and values from its target.",
         )
-        for field in _BODIES
+        for field in _NON_ALIAS_FIELDS
     ),
 )
 
@@ -57,7 +453,9 @@ def provider_manifest() -> dict[str, Any]:
         name=VERSION,
         served=True,
         storage=True,
-        identity=Identity(resource=IdentityResource(group=ROUTE53_IDENTITIES.group, kind=ROUTE53_IDENTITIES.kind)),
+        identity=ProviderIdentity(
+            resource=IdentityResource(group=ROUTE53_IDENTITIES.group, kind=ROUTE53_IDENTITIES.kind)
+        ),
         zone_class=ZoneClassContract(
             schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of a Route 53 ZoneClass.")),
             validation_rules=(OWNERSHIP_RULE,),
@@ -73,11 +471,13 @@ def provider_manifest() -> dict[str, Any]:
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Route 53 settings of the record set."),
                 adoption=payload_schema(RecordAdoption, "Whether an existing record set may be taken over."),
-                status_provider_data=empty_payload("Nothing: a record set is identified by its Zone, name and type."),
+                status_provider_data=empty_payload_schema(
+                    "Nothing: a record set is identified by its Zone, name and type."
+                ),
             ),
-            validation_rules=RULES,
+            validation_rules=RECORD_SET_RULES,
             disable_validations=tuple(
-                Toggle(name=name, when=when)
+                ValidationToggle(name=name, when=when)
                 for name, when in (
                     ("require-ttl", _HAS_ALIAS),
                     ("require-a-addresses", _HAS_ALIAS),
@@ -87,8 +487,8 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_unit=ZoneUnitContract(
             # A record set that leaves and the CNAME that comes in its place, or the other way round, go in one batch.
-            disable_validations=(Toggle(name="forbid-cname-coexistence", when="self.deletionRequested"),)
+            disable_validations=(ValidationToggle(name="forbid-cname-coexistence", when="self.deletionRequested"),)
         ),
     )
-    spec = ProviderSpec(display=Display(name="Amazon Route 53", description=_ABOUT), versions=(version,))
-    return provider_object(PROVIDER_NAME, spec)
+    spec = ProviderSpec(display=Display(name="Amazon Route 53", description=_DESCRIPTION), versions=(version,))
+    return build_provider_manifest(PROVIDER_NAME, spec)

@@ -24,16 +24,16 @@ from botocore.loaders import create_loader
 from botocore.parsers import ResponseParserError
 from botocore.regions import EndpointResolver
 
-from controllers.providers.route53.failure import (
-    CredentialUnavailable,
-    Failure,
-    RoleRefused,
-    Unavailable,
-    read_bare_refusal,
-    translate,
+from controllers.providers.route53.errors import (
+    AssumeRoleError,
+    CredentialUnavailableError,
+    Route53Error,
+    ServiceUnavailableError,
+    classify_error,
+    parse_invalid_change_batch,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec, Role
-from kube.object import ObjectKey
+from kube.objects import ObjectKey
 
 if TYPE_CHECKING:
     from mypy_boto3_route53 import Route53Client
@@ -41,20 +41,20 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger(__name__)
 
-CONNECT_S: Final = 5
-READ_S: Final = 30
-UNKNOWN: Final = "The AWS SDK failed in a way that is not known; the log of the controller tells its kind."
+CONNECT_TIMEOUT_S: Final = 5
+READ_TIMEOUT_S: Final = 30
+UNKNOWN_SDK_ERROR: Final = "The AWS SDK failed in a way that is not known; the log of the controller tells its kind."
 RENEW_BEFORE: Final = timedelta(minutes=5)
-SESSION_NAME_LIMIT: Final = 64
-CHANGE_ANSWERED: Final = "before-parse.route-53.ChangeResourceRecordSets"
+MAX_SESSION_NAME_CHARS: Final = 64
+BEFORE_PARSE_CHANGE_EVENT: Final = "before-parse.route-53.ChangeResourceRecordSets"
 SDK_ERRORS: Final = (BotoCoreError, ClientError, ResponseParserError)
 
 _LOADER: Final = create_loader()
 
 # Retries are ours: the SDK's own would repeat a submission whose outcome is not known.
 SDK_CONFIG: Final = Config(
-    connect_timeout=CONNECT_S,
-    read_timeout=READ_S,
+    connect_timeout=CONNECT_TIMEOUT_S,
+    read_timeout=READ_TIMEOUT_S,
     retries={"total_max_attempts": 1, "mode": "standard"},
     max_pool_connections=8,
     user_agent_extra="dns-api",
@@ -62,7 +62,7 @@ SDK_CONFIG: Final = Config(
 
 
 @dataclass(frozen=True, slots=True)
-class Chain:
+class CredentialChain:
     """What a session is made from; equal chains share one."""
 
     identity: ObjectKey
@@ -70,92 +70,96 @@ class Chain:
 
 
 @dataclass(slots=True)
-class _Opened:
+class _CachedSession:
     """The end of a chain; `ends` is None when the SDK renews its credential by itself."""
 
     session: boto3.Session
-    ends: datetime | None
+    expires: datetime | None
     route53: Route53Client | None = None
 
 
-class Sessions:
+class SessionCache:
     """Opens chains and keeps them open."""
 
     def __init__(self, endpoint_url: str | None, now: Callable[[], datetime]) -> None:
         self._endpoint_url = endpoint_url
         self._now = now
-        self._opened: dict[ObjectKey, tuple[IdentitySpec, _Opened]] = {}
+        self._sessions: dict[ObjectKey, tuple[IdentitySpec, _CachedSession]] = {}
         self._locks: dict[ObjectKey, threading.Lock] = {}
         self._lock = threading.Lock()
 
-    def route53(self, chain: Chain) -> Route53Client:
+    def route53(self, chain: CredentialChain) -> Route53Client:
         """Return a client with a credential that is not about to end. Raises Failure."""
-        with self._lock_of(chain.identity):
-            opened = self._open(chain)
-            if opened.route53 is None:
-                opened.route53 = opened.session.client("route53", endpoint_url=self._endpoint_url, config=SDK_CONFIG)
-                opened.route53.meta.events.register(CHANGE_ANSWERED, read_bare_refusal)
-            return opened.route53
+        with self._lock_for(chain.identity):
+            entry = self._get_session(chain)
+            if entry.route53 is None:
+                entry.route53 = entry.session.client("route53", endpoint_url=self._endpoint_url, config=SDK_CONFIG)
+                entry.route53.meta.events.register(BEFORE_PARSE_CHANGE_EVENT, parse_invalid_change_batch)
+            return entry.route53
 
-    def account_of(self, chain: Chain) -> str:
+    def get_caller_account(self, chain: CredentialChain) -> str:
         """Open the chain anew, and return the account that STS says its credential belongs to. Raises Failure."""
-        with self._lock_of(chain.identity), told_in_our_words():
-            self._opened.pop(chain.identity, None)
-            opened = self._open(chain)
-            return self._sts(opened.session).get_caller_identity()["Account"]
+        with self._lock_for(chain.identity), translate_errors():
+            self._sessions.pop(chain.identity, None)
+            entry = self._get_session(chain)
+            return self._sts(entry.session).get_caller_identity()["Account"]
 
     def forget(self, identity: ObjectKey) -> None:
         """Drop what is open for an identity: it is gone, or has to be opened anew."""
         with self._lock:
-            self._opened.pop(identity, None)
+            self._sessions.pop(identity, None)
 
-    def _lock_of(self, identity: ObjectKey) -> threading.Lock:
+    def _lock_for(self, identity: ObjectKey) -> threading.Lock:
         with self._lock:
             return self._locks.setdefault(identity, threading.Lock())
 
-    def _open(self, chain: Chain) -> _Opened:
-        kept = self._opened.get(chain.identity)
-        if kept is not None and kept[0] == chain.spec and not self._is_ending(kept[1]):
-            return kept[1]
-        opened = self._open_anew(chain)
-        self._opened[chain.identity] = chain.spec, opened
-        return opened
+    def _get_session(self, chain: CredentialChain) -> _CachedSession:
+        cached = self._sessions.get(chain.identity)
+        if cached is not None and cached[0] == chain.spec and not self._is_expiring(cached[1]):
+            return cached[1]
+        entry = self._create_session(chain)
+        self._sessions[chain.identity] = chain.spec, entry
+        return entry
 
-    def _open_anew(self, chain: Chain) -> _Opened:
+    def _create_session(self, chain: CredentialChain) -> _CachedSession:
         region = chain.spec.region
-        session = _base(region)
-        ends: datetime | None = None
+        session = _base_session(region)
+        expires: datetime | None = None
         for index, role in enumerate(chain.spec.assume_role_chain):
             try:
-                session, role_ends = self._assume(session, region, role, session_name(chain.identity, index, role))
+                session, role_expires = self._assume_role(
+                    session, region, role, session_name(chain.identity, index, role)
+                )
             except SDK_ERRORS as error:
-                failure = translate(error)
-                if isinstance(failure, Unavailable):
+                failure = classify_error(error)
+                if isinstance(failure, ServiceUnavailableError):
                     raise failure from None
-                raise RoleRefused(f"Step {index + 1} of spec.assumeRoleChain was refused.") from None
-            ends = min(ends, role_ends) if ends is not None else role_ends
-        return _Opened(session, ends)
+                raise AssumeRoleError(f"Step {index + 1} of spec.assumeRoleChain was refused.") from None
+            expires = min(expires, role_expires) if expires is not None else role_expires
+        return _CachedSession(session, expires)
 
-    def _assume(self, session: boto3.Session, region: str, role: Role, name: str) -> tuple[boto3.Session, datetime]:
+    def _assume_role(
+        self, session: boto3.Session, region: str, role: Role, name: str
+    ) -> tuple[boto3.Session, datetime]:
         sts = self._sts(session)
         if role.external_id is not None:
-            answer = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name, ExternalId=role.external_id)
+            response = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name, ExternalId=role.external_id)
         else:
-            answer = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name)
-        found = answer["Credentials"]
-        following = _new_session(
-            aws_access_key_id=found["AccessKeyId"],
-            aws_secret_access_key=found["SecretAccessKey"],
-            aws_session_token=found["SessionToken"],
+            response = sts.assume_role(RoleArn=role.role_arn, RoleSessionName=name)
+        credentials = response["Credentials"]
+        assumed = _new_session(
+            aws_access_key_id=credentials["AccessKeyId"],
+            aws_secret_access_key=credentials["SecretAccessKey"],
+            aws_session_token=credentials["SessionToken"],
             region_name=region,
         )
-        return following, found["Expiration"].astimezone(UTC)
+        return assumed, credentials["Expiration"].astimezone(UTC)
 
     def _sts(self, session: boto3.Session) -> STSClient:
         return session.client("sts", endpoint_url=self._endpoint_url, config=SDK_CONFIG)
 
-    def _is_ending(self, opened: _Opened) -> bool:
-        return opened.ends is not None and opened.ends - RENEW_BEFORE <= self._now()
+    def _is_expiring(self, entry: _CachedSession) -> bool:
+        return entry.expires is not None and entry.expires - RENEW_BEFORE <= self._now()
 
 
 def session_name(identity: ObjectKey, index: int, role: Role) -> str:
@@ -164,7 +168,7 @@ def session_name(identity: ObjectKey, index: int, role: Role) -> str:
         return role.session_name
     name = f"dns-api.{identity.namespace}.{identity.name}"
     digest = hashlib.sha256(f"{identity}/{index}/{role.role_arn}".encode()).hexdigest()[:8]
-    return f"{name[: SESSION_NAME_LIMIT - len(digest) - 1]}-{digest}"
+    return f"{name[: MAX_SESSION_NAME_CHARS - len(digest) - 1]}-{digest}"
 
 
 @functools.cache
@@ -183,20 +187,20 @@ def is_region(name: str) -> bool:
 
 
 @contextmanager
-def told_in_our_words() -> Iterator[None]:
+def translate_errors() -> Iterator[None]:
     """Have whatever goes wrong in the SDK be a Failure; this is where a worker thread ends.
 
     Raised `from None`: a traceback with the SDK's error in it would hold its text.
     """
     try:
         yield
-    except Failure:
+    except Route53Error:
         raise
     except SDK_ERRORS as error:
-        raise translate(error) or Failure(UNKNOWN) from None
+        raise classify_error(error) or Route53Error(UNKNOWN_SDK_ERROR) from None
     except Exception as error:  # noqa: BLE001 - the edge of a worker thread
         _log.error("the aws sdk failed in an unknown way", kind=f"{type(error).__module__}.{type(error).__name__}")
-        raise Failure(UNKNOWN) from None
+        raise Route53Error(UNKNOWN_SDK_ERROR) from None
 
 
 def _new_session(**options: Any) -> boto3.Session:
@@ -207,7 +211,7 @@ def _new_session(**options: Any) -> boto3.Session:
     return session
 
 
-def _base(region: str) -> boto3.Session:
+def _base_session(region: str) -> boto3.Session:
     """Return a session with the runtime's own credential, which is there."""
     try:
         session = _new_session(region_name=region)
@@ -216,9 +220,9 @@ def _base(region: str) -> boto3.Session:
             credentials.get_frozen_credentials()
             return session
     except SDK_ERRORS as error:
-        failure = translate(error)
-        if isinstance(failure, Unavailable):
+        failure = classify_error(error)
+        if isinstance(failure, ServiceUnavailableError):
             raise failure from None
     except (OSError, ValueError):
         pass  # a token file or a credential process that the environment names and does not have, or that makes no sense
-    raise CredentialUnavailable("The runtime environment gives no AWS credential.")
+    raise CredentialUnavailableError("The runtime environment gives no AWS credential.")

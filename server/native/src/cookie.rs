@@ -1,4 +1,4 @@
-//! Server cookies that servers of any make understand when they share the secret (RFC 7873, RFC 9018), as `server/edns/cookie.py` has them.
+//! Server cookies that servers of any make understand when they share the secret (RFC 7873, RFC 9018), as `server/protocol/cookie.py` has them.
 //!
 //! Owns how a cookie is made and whether one is ours. Never decides what becomes of a query without one.
 #![forbid(unsafe_code)]

@@ -1,4 +1,4 @@
-//! Record sets of a HostedZone snapshot as canonical lines of JSON (`server/hosted/content.py`), as far as they are plain.
+//! Record sets of a HostedZone snapshot as canonical lines of JSON (`server/sources/hosted/content.py`), as far as they are plain.
 //!
 //! Owns what of a line is plain: sets of the common types, with names and texts that hold nothing to escape. All others are Python's.
 #![forbid(unsafe_code)]

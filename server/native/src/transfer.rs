@@ -1,6 +1,6 @@
 //! The messages of a transfer that goes out (RFC 5936 section 2.2): as many records in each as fit well.
 //!
-//! The same packing as `server/transfer/message.py`, octet for octet: names are compressed only where the very same octets stand before.
+//! The same packing as `server/transfer/message_writer.py`, octet for octet: names are compressed only where the very same octets stand before.
 //! Never signs, and never knows what a zone is.
 #![forbid(unsafe_code)]
 

@@ -9,80 +9,80 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
-from standalone.apiserver.api import Api
-from standalone.apiserver.cleanup.worklist import Worklist, together
-from standalone.apiserver.delete import DeleteOptions, Propagation, delete
-from standalone.apiserver.kinds.builtin import NAMESPACE
-from standalone.apiserver.kinds.namespace import FINALIZER
+from standalone.apiserver.cleanup.workqueue import WorkQueue, run_concurrently
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
+from standalone.apiserver.kinds.resources import NAMESPACE
+from standalone.apiserver.request import NAMESPACE_CONTROLLER, RequestTarget
 from standalone.apiserver.status import ApiError
-from standalone.apiserver.target import NAMESPACE_CONTROLLER, Target
-from standalone.apiserver.update import store_or_finish
+from standalone.apiserver.write import store_or_delete
 from standalone.store.record import Event, EventType, Record
 
 JsonObject = dict[str, Any]
 
 
-class NamespaceCleaner:
+class NamespaceController:
     """Follows every event; `run` does the work."""
 
-    def __init__(self, api: Api) -> None:
+    def __init__(self, api: ApiContext) -> None:
         self._api = api
         self._terminating: set[str] = set()
-        self._work = Worklist[str]("namespace termination", self._empty)
+        self._queue = WorkQueue[str]("namespace termination", self._finalize)
 
     def start(self) -> None:
         """Go on with namespaces that were terminating when the last process ended."""
         for record in self._api.store.records(*NAMESPACE.storage_key):
-            self._note(record)
+            self._enqueue_if_terminating(record)
 
     async def run(self) -> None:
-        await self._work.run()
+        await self._queue.run()
 
-    def follow(self, event: Event) -> None:
+    def on_event(self, event: Event) -> None:
         """Note namespaces that began to terminate, and content that went from one that does."""
         key = event.record.key
         if (key.group, key.plural) == NAMESPACE.storage_key:
             if event.type is EventType.DELETED:
                 self._terminating.discard(key.name)
             else:
-                self._note(event.record)
+                self._enqueue_if_terminating(event.record)
         elif event.type is EventType.DELETED and key.namespace in self._terminating:
-            if self._api.store.is_empty(key.namespace):
-                self._work.add(key.namespace)
+            if self._api.store.is_namespace_empty(key.namespace):
+                self._queue.add(key.namespace)
             else:
-                self._work.add_later(key.namespace)  # one look for many that go, not one look for each
+                self._queue.requeue(key.namespace)  # one look for many that go, not one look for each
 
-    def _note(self, record: Record) -> None:
+    def _enqueue_if_terminating(self, record: Record) -> None:
         if record.terminating and record.key.name not in self._terminating:
             self._terminating.add(record.key.name)
-            self._work.add(record.key.name)
+            self._queue.add(record.key.name)
 
-    async def _empty(self, name: str) -> None:
+    async def _finalize(self, name: str) -> None:
         """Delete what is in the namespace; remove the namespace's own finalizer when that is nothing."""
         store = self._api.store
-        target = Target(NAMESPACE, name=name)
+        target = RequestTarget(NAMESPACE, name=name)
         record = store.get(target.key)
         if record is None or not record.terminating:
             return
-        await store.settled()  # writes that began before it was terminating end before the look at what is in it
-        failures = await self._delete_all(list(store.in_namespace(name)))
-        remaining = list(store.in_namespace(name))
+        await store.flush()  # writes that began before it was terminating end before the look at what is in it
+        failures = await self._delete_all(list(store.list_namespace(name)))
+        remaining = list(store.list_namespace(name))
         async with store.locked(target.key) as record:
             if record is None:
                 return
             obj = record.object()
             if remaining:
-                conditions = _conditions(
+                conditions = _build_conditions(
                     remaining, failures, obj.get("status", {}).get("conditions", ()), self._api.now()
                 )
                 changed = {**obj, "status": {**obj.get("status", {}), "conditions": conditions}}
             else:
-                kept = [each for each in obj.get("spec", {}).get("finalizers", ()) if each != FINALIZER]
-                changed = {**obj, "spec": {"finalizers": kept} if kept else {}}
+                retained = [item for item in obj.get("spec", {}).get("finalizers", ()) if item != NAMESPACE_FINALIZER]
+                changed = {**obj, "spec": {"finalizers": retained} if retained else {}}
             if changed != obj:
-                await store_or_finish(self._api, target, changed)
+                await store_or_delete(self._api, target, changed)
         if failures:
-            self._work.add_later(name)
+            self._queue.requeue(name)
 
     async def _delete_all(self, records: list[Record]) -> list[str]:
         """Delete all; return the reasons of those that were refused."""
@@ -91,7 +91,7 @@ class NamespaceCleaner:
         async def work(record: Record) -> None:
             failures.extend(await self._delete(record))
 
-        await together(records, work)
+        await run_concurrently(records, work)
         return failures
 
     async def _delete(self, record: Record) -> list[str]:
@@ -102,23 +102,23 @@ class NamespaceCleaner:
         resource = self._api.registry.lookup_stored(key.group, key.plural)
         if resource is None:
             return [f"{key.plural}.{key.group} is not served"]
-        options = DeleteOptions(propagation=Propagation.BACKGROUND, uid=record.uid)
+        options = DeleteOptions(propagation=PropagationPolicy.BACKGROUND, uid=record.uid)
         try:
-            await delete(self._api, Target(resource, key.namespace, key.name), options, NAMESPACE_CONTROLLER)
+            await delete(self._api, RequestTarget(resource, key.namespace, key.name), options, NAMESPACE_CONTROLLER)
         except ApiError as error:
             return [] if error.code in (404, 409) else [error.message]
         return []
 
 
-def _conditions(
+def _build_conditions(
     remaining: Iterable[Record], failures: list[str], previous: Iterable[JsonObject], now: str
 ) -> list[JsonObject]:
     """The conditions Kubernetes sets on a terminating namespace (v1 NamespaceCondition)."""
     kinds = Counter(f"{key.plural}.{key.group}" for key in (record.key for record in remaining))
     finalizers = Counter(finalizer for record in remaining for finalizer in record.finalizers)
     resources = ", ".join(f"{kind} has {count} resource instances" for kind, count in sorted(kinds.items()))
-    holders = ", ".join(f"{name} in {count} resource instances" for name, count in sorted(finalizers.items()))
-    stated = [
+    finalizer_summary = ", ".join(f"{name} in {count} resource instances" for name, count in sorted(finalizers.items()))
+    conditions = [
         ("NamespaceDeletionDiscoveryFailure", False, "ResourcesDiscovered", "All resources successfully discovered"),
         (
             "NamespaceDeletionGroupVersionParsingFailure",
@@ -137,17 +137,23 @@ def _conditions(
     ]
     if failures:
         message = f"Failed to delete all resource types, {len(failures)} remaining: {'; '.join(failures)}"
-        stated[2] = ("NamespaceDeletionContentFailure", True, "ContentDeletionFailed", message)
-    if holders:
-        message = f"Some content in the namespace has finalizers remaining: {holders}"
-        stated[4] = ("NamespaceFinalizersRemaining", True, "SomeFinalizersRemain", message)
-    before = {each["type"]: each for each in previous}
-    return [_condition(before.get(each[0]), *each, now) for each in stated]
+        conditions[2] = ("NamespaceDeletionContentFailure", True, "ContentDeletionFailed", message)
+    if finalizer_summary:
+        message = f"Some content in the namespace has finalizers remaining: {finalizer_summary}"
+        conditions[4] = ("NamespaceFinalizersRemaining", True, "SomeFinalizersRemain", message)
+    before = {item["type"]: item for item in previous}
+    return [_build_condition(before.get(item[0]), *item, now) for item in conditions]
 
 
-def _condition(
-    previous: JsonObject | None, condition_type: str, holds: bool, reason: str, message: str, now: str
+def _build_condition(
+    previous: JsonObject | None, condition_type: str, is_true: bool, reason: str, message: str, now: str
 ) -> JsonObject:
-    status = "True" if holds else "False"
-    since = previous["lastTransitionTime"] if previous is not None and previous["status"] == status else now
-    return {"type": condition_type, "status": status, "lastTransitionTime": since, "reason": reason, "message": message}
+    status = "True" if is_true else "False"
+    transition_time = previous["lastTransitionTime"] if previous is not None and previous["status"] == status else now
+    return {
+        "type": condition_type,
+        "status": status,
+        "lastTransitionTime": transition_time,
+        "reason": reason,
+        "message": message,
+    }

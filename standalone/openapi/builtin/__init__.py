@@ -16,7 +16,7 @@ META_DOCUMENT = "meta.v1"
 
 
 @lru_cache(maxsize=32)
-def document(name: str) -> Mapping[str, Any]:
+def load_document(name: str) -> Mapping[str, Any]:
     """The content of one file by its name without the suffix; an unknown name is an empty document."""
     source = resources.files(__name__).joinpath(f"{name}.yaml")
     if not source.is_file():
@@ -25,10 +25,10 @@ def document(name: str) -> Mapping[str, Any]:
     return content
 
 
-def builtin_schema(group: str, version: str, kind: str) -> Mapping[str, Any] | None:
+def get_builtin_schema(group: str, version: str, kind: str) -> Mapping[str, Any] | None:
     """The `openAPIV3Schema`-shaped root schema of a built-in kind, or None when we describe none.
 
     `metadata` is a plain object there, as in a CustomResourceDefinition; publishing fills it in.
     """
-    schema: Mapping[str, Any] | None = document(f"{group or 'core'}.{version}").get(kind)
+    schema: Mapping[str, Any] | None = load_document(f"{group or 'core'}.{version}").get(kind)
     return schema

@@ -56,7 +56,7 @@ class CompileError(ValueError):
     """An expression the engine refuses, with its reason and the place in the expression."""
 
 
-class WrongResultError(CompileError):
+class ResultTypeError(CompileError):
     """An expression that compiles but yields another type than it must."""
 
 
@@ -81,7 +81,7 @@ def map_type(element: Any) -> Any:
     return cel.Type.Map(cel.Type.STRING, element)
 
 
-def known_type(name: str) -> Any:
+def simple_type(name: str) -> Any:
     """Return a type without parameters: `dyn`, `int`, `timestamp` and the like."""
     return _TYPES[name]
 
@@ -96,10 +96,10 @@ class Program:
         """Return the plain value; raise EvaluationError or BudgetExceededError."""
         try:
             outcome = self.compiled.eval(data=data)
-        except RuntimeError as stopped:
-            raise BudgetExceededError(str(stopped)) from stopped
+        except RuntimeError as error:
+            raise BudgetExceededError(str(error)) from error
         if outcome.type() == cel.Type.ERROR:
-            raise EvaluationError(_reworded(str(outcome.value())))
+            raise EvaluationError(_translate_error(str(outcome.value())))
         return outcome.plain_value()
 
 
@@ -111,7 +111,7 @@ class Environment:
         self._env: Any = cel.NewEnv(
             config=cel.NewEnvConfigFromYaml(_CONFIG),
             variables=dict(variables),
-            functions=[_declaration(name, overloads) for name, overloads in FUNCTIONS.items()],
+            functions=[_declare_function(name, overloads) for name, overloads in FUNCTIONS.items()],
             **options,
         )
 
@@ -119,15 +119,15 @@ class Environment:
         """Return the program; raise CompileError when it does not compile or is not of type `result`."""
         try:
             compiled = self._env.compile(expression)
-        except RuntimeError as refused:
-            raise CompileError(_located(str(refused))) from refused
+        except RuntimeError as error:
+            raise CompileError(_strip_status(str(error))) from error
         if result is not None and compiled.return_type() != _TYPES[result.value]:
             article = "a bool" if result is ResultType.BOOL else "a string"
-            raise WrongResultError(f"must evaluate to {article}")
+            raise ResultTypeError(f"must evaluate to {article}")
         return Program(compiled)
 
 
-def _declaration(name: str, overloads: tuple[Overload, ...]) -> Any:
+def _declare_function(name: str, overloads: tuple[Overload, ...]) -> Any:
     return cel.FunctionDecl(
         name,
         [
@@ -143,11 +143,11 @@ def _declaration(name: str, overloads: tuple[Overload, ...]) -> Any:
     )
 
 
-def _located(text: str) -> str:
+def _strip_status(text: str) -> str:
     return _STATUS.sub("", text).removesuffix(" [INVALID_ARGUMENT]")
 
 
-def _reworded(text: str) -> str:
+def _translate_error(text: str) -> str:
     """Say what went wrong as kube-apiserver says it."""
     if (missing := _MISSING_KEY.search(text)) is not None:
         return f"no such key: {missing[1]}"

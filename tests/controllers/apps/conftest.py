@@ -11,38 +11,48 @@ from typing import Any
 
 import pytest
 
-from controllers.api.crd import definition_of
-from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
-from controllers.api.endpoint_conversion import CONVERSION_PLURAL, EndpointConversion, convert_plainly
+from controllers.api.crd import build_crd
+from controllers.api.endpoint import (
+    CONVERSION_PLURAL,
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ENDPOINT_RECORD_SETS,
+    EndpointConversion,
+    convert_to_standard_records,
+)
 from controllers.api.group import API_VERSION, NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.apps.gateway.kind import GATEWAYS, HTTP_ROUTES
+from controllers.apps.gateway.plan import GATEWAYS, HTTP_ROUTES
 from controllers.apps.registry import AppsConfig
-from controllers.apps.service.source import HOSTNAMES_ANNOTATION, SERVICES
-from controllers.ledger.registration import Choice
+from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
 from controllers.manager import Manager, ManagerConfig
-from controllers.providers.cloudflare.endpoint import ENDPOINT as CLOUDFLARE
-from controllers.providers.external.endpoint import ENDPOINT as EXTERNAL
-from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
-from controllers.providers.route53.endpoint import ENDPOINT as ROUTE53
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
+from controllers.providers.external.contract import ENDPOINT as EXTERNAL
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
+from controllers.providers.shared.registration import ProviderOptions
 from kube.client import Client, Manifest
 from kube.errors import NotFound
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 from standalone.apiserver.server import ApiServer
 from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.install import DEFINITIONS, install
+from standalone.up.install import CRDS, install
 from standalone.up.run import serve_conversions
-from tests.cluster.api import access_to, allow_manager, installed_api, manager_access_to
+from tests.cluster.api import admin_access, allow_manager, installed_api, manager_access_for
 from tests.controllers.apps.gateway_api import definitions
-from tests.controllers.ledger.notebook import BINDING, KINDS, Notebook, provider_manifest, registration
+from tests.controllers.providers.shared.example_provider import (
+    BINDING,
+    KINDS,
+    Notebook,
+    provider_manifest,
+    registration,
+)
 
 NAMESPACE = "default"
 WAIT_S = 60.0
-ASK_AGAIN_S = 0.02
+POLL_INTERVAL_S = 0.02
 PROVIDER = HOSTED.provider.dump()
 MISSING_CLASS = {"name": "class"}
-NOTEBOOK = EndpointConversion(BINDING.provider, partial(convert_plainly, apex_alias=False))
+NOTEBOOK = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
 
 Fault = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
 
@@ -63,19 +73,19 @@ class ConvertingClient(Client):
 
 async def install_all(client: Client) -> None:
     for definition in definitions():
-        await client.apply(DEFINITIONS, definition, manager="test", force=True)
+        await client.apply(CRDS, definition, manager="test", force=True)
     await install(client)
 
 
 async def install_with_notebook(client: Client) -> None:
     await install_all(client)
     for own in KINDS:
-        await client.apply(DEFINITIONS, definition_of(own.kind), manager="test", force=True)
+        await client.apply(CRDS, build_crd(own.kind), manager="test", force=True)
     await client.create(PROVIDERS, provider_manifest())
     await client.create(ENDPOINT_PROVIDER_CAPABILITIES, NOTEBOOK.capability())
 
 
-class World:
+class Harness:
     """Use as an asynchronous context manager."""
 
     def __init__(self, folder: Path, apps: AppsConfig, book: Notebook | None = None) -> None:
@@ -86,11 +96,11 @@ class World:
         self._book = book
         self._stack = AsyncExitStack()
 
-    async def __aenter__(self) -> World:
+    async def __aenter__(self) -> Harness:
         how = install_all if self._book is None else install_with_notebook
         self.api = await self._stack.enter_async_context(installed_api(self._data_dir, how))
-        self.client = await self._stack.enter_async_context(Client(access_to(self.api), field_manager="test"))
-        converting = ConvertingClient(manager_access_to(self.api), field_manager="manager")
+        self.client = await self._stack.enter_async_context(Client(admin_access(self.api), field_manager="test"))
+        converting = ConvertingClient(manager_access_for(self.api), field_manager="manager")
         self.converting = await self._stack.enter_async_context(converting)
         served = [HOSTED, EXTERNAL, ROUTE53, CLOUDFLARE]
         if self._book is not None:
@@ -108,7 +118,7 @@ class World:
 
     async def start_manager(self) -> None:
         book = self._book
-        enabled = [] if book is None else [registration(book).enable(Choice(SYSTEM_NAMESPACE, BINDING))]
+        enabled = [] if book is None else [registration(book).enable(ProviderOptions(SYSTEM_NAMESPACE, BINDING))]
         config = ManagerConfig("apps", SYSTEM_NAMESPACE, tuple(enabled), apps=self._apps)
         manager = Manager(self.converting, config)
         if not hasattr(self, "_task"):
@@ -144,9 +154,9 @@ class World:
     async def service(self, name: str, hostnames: str, *ips: str, annotation: str = HOSTNAMES_ANNOTATION) -> None:
         spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
         await self.create(SERVICES, name, spec, annotations={annotation: hostnames})
-        await self.balance(name, *ips)
+        await self.set_load_balancer(name, *ips)
 
-    async def balance(self, name: str, *ips: str) -> None:
+    async def set_load_balancer(self, name: str, *ips: str) -> None:
         ingress = [{"ip": each} if each[0].isdigit() else {"hostname": each} for each in ips]
         await self.status(SERVICES, name, {"loadBalancer": {"ingress": ingress}})
 
@@ -158,9 +168,11 @@ class World:
     async def route(self, name: str, gateway: str, *hostnames: str, accepted: bool | None = True) -> None:
         await self.create(HTTP_ROUTES, name, {"hostnames": list(hostnames), "parentRefs": [{"name": gateway}]})
         if accepted is not None:
-            await self.judge(name, gateway, accepted)
+            await self.set_route_status(name, gateway, accepted)
 
-    async def judge(self, route: str, gateway: str, accepted: bool, since: str = "2020-01-01T00:00:00Z") -> None:
+    async def set_route_status(
+        self, route: str, gateway: str, accepted: bool, since: str = "2020-01-01T00:00:00Z"
+    ) -> None:
         condition = {
             "type": "Accepted",
             "status": str(accepted),
@@ -250,22 +262,22 @@ class World:
         """Return once the condition holds."""
         async with asyncio.timeout(WAIT_S):
             while not await condition():  # noqa: ASYNC110 - only the API knows
-                await asyncio.sleep(ASK_AGAIN_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
 
 
-class Gate:
+class WriteBlocker:
     """Refuses to have anything of a kind written until it is open, as somebody else's webhook or a quota would."""
 
-    def __init__(self, world: World, ref: ResourceRef) -> None:
+    def __init__(self, world: Harness, ref: ResourceRef) -> None:
         self.open = False
         self.asked = 0
         operations = ("CREATE", "UPDATE")
-        world.api.register_admission(ref.group, ref.version, ref.plural, None, operations, self._judge, name="gate")
+        world.api.register_admission(ref.group, ref.version, ref.plural, None, operations, self._review, name="gate")
 
-    async def was_asked(self) -> bool:
+    async def was_called(self) -> bool:
         return self.asked > 0
 
-    async def _judge(self, review: Mapping[str, Any]) -> dict[str, Any]:
+    async def _review(self, review: Mapping[str, Any]) -> dict[str, Any]:
         self.asked += 1
         status = {"code": 403, "message": "The gate is shut."}
         response = {"uid": review["request"]["uid"], "allowed": self.open, **({} if self.open else {"status": status})}
@@ -285,7 +297,7 @@ def grant(namespace: str, pattern: str) -> dict[str, Any]:
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[World]:
+async def world(tmp_path: Path) -> AsyncIterator[Harness]:
     apps = AppsConfig(gateway=True, conversion_timeout_s=0.3, acceptance_grace_s=3600.0)
-    async with World(tmp_path, apps) as found:
+    async with Harness(tmp_path, apps) as found:
         yield found

@@ -12,19 +12,23 @@ from typing import Any
 import aiohttp
 import pytest
 
-from controllers.apps.endpoint.aggregation import Aggregation
-from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.apps.endpoint.front_proxy import CONFIG_MAPS, NAME, NAMESPACE, front_proxy_informer, trust
-from controllers.apps.endpoint.installation import api_service
-from controllers.core.admission.certificate import ServingCertificate
-from controllers.core.admission.handler import Admission
-from controllers.core.admission.lookup import NoLookups
-from controllers.core.admission.server import WebhookServer
-from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
-from controllers.providers.route53.endpoint import ENDPOINT as ROUTE53
-from kube.access import Access
+from controllers.apps.endpoint.conversion_api import (
+    AUTH_CONFIG_NAME,
+    AUTH_CONFIG_NAMESPACE,
+    CONFIG_MAPS,
+    AggregatedApi,
+    ConversionApi,
+    front_proxy_informer,
+    watch_client_ca,
+)
+from controllers.apps.endpoint.resources import build_api_service
+from controllers.core.webhook.handler import AdmissionHandlers, NullReader
+from controllers.core.webhook.server import ServingCertificate, WebhookServer
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.client import Client
-from tests.controllers.core.admission.authority import Authority, ServingPair
+from kube.transport import ClientConfig
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.standalone.insecure import InsecureApiServer
 
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
@@ -51,22 +55,22 @@ class Cluster:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.serving, self.proxies = Authority(), Authority()
+        self.serving, self.proxies = CertificateAuthority(), CertificateAuthority()
         self._stack = AsyncExitStack()
 
     async def __aenter__(self) -> Cluster:
-        pair = ServingPair(self.folder)
+        pair = KeyPairFiles(self.folder)
         self.serving.write(pair, serial=2)
         certificate = ServingCertificate(pair.certificate, pair.key)
         api = await self._stack.enter_async_context(InsecureApiServer(self.folder / "data"))
-        self.client = await self._stack.enter_async_context(Client(Access(api.url)))
+        self.client = await self._stack.enter_async_context(Client(ClientConfig(api.url)))
         informer = front_proxy_informer(self.client)
-        trust(informer, certificate.ask_clients)
+        watch_client_ca(informer, certificate.set_client_ca)
         task = asyncio.create_task(informer.run())
         self._stack.callback(task.cancel)
         await informer.synced.wait()
-        mounts = [Aggregation([ConversionApi(HOSTED), ConversionApi(ROUTE53)], informer).mount]
-        hooks = Admission(NoLookups()).hooks()
+        mounts = [AggregatedApi([ConversionApi(HOSTED), ConversionApi(ROUTE53)], informer).mount]
+        hooks = AdmissionHandlers(NullReader()).hooks()
         server = WebhookServer(hooks, certificate, host="127.0.0.1", port=0, mounts=mounts)
         self.server = await self._stack.enter_async_context(server)
         self.informer = informer
@@ -83,7 +87,7 @@ class Cluster:
             "requestheader-allowed-names": f"[{quoted}]",
             "requestheader-username-headers": '["X-Remote-User"]',
         }
-        metadata = {"namespace": NAMESPACE, "name": NAME}
+        metadata = {"namespace": AUTH_CONFIG_NAMESPACE, "name": AUTH_CONFIG_NAME}
         await self.client.apply(
             CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
         )
@@ -91,11 +95,11 @@ class Cluster:
             while not list(self.informer.items()):  # noqa: ASYNC110 - only the cache knows
                 await asyncio.sleep(0.01)
 
-    def identity(self, name: str | None, authority: Authority | None = None) -> ssl.SSLContext:
+    def identity(self, name: str | None, authority: CertificateAuthority | None = None) -> ssl.SSLContext:
         """Return what a client connects with: a certificate for `name`, or none."""
         context = self.serving.client_context()
         if name is not None:
-            pair = ServingPair(self.folder / f"client-{name}")
+            pair = KeyPairFiles(self.folder / f"client-{name}")
             pair.directory.mkdir(exist_ok=True)
             (authority or self.proxies).write(pair, serial=3, host=name)
             context.load_cert_chain(pair.certificate, pair.key)
@@ -141,7 +145,7 @@ async def test_everybody_else_is_nobody(cluster: Cluster) -> None:
     assert (await cluster.ask(proxy, headers={}))[0] == 401, "without a user"
     assert (await cluster.ask(proxy, method="GET", path="/apis", headers={}))[0] == 401
     with pytest.raises(aiohttp.ClientError):
-        await cluster.ask(cluster.identity("front-proxy-client", Authority()))
+        await cluster.ask(cluster.identity("front-proxy-client", CertificateAuthority()))
 
 
 async def test_without_allowed_names_every_certificate_of_the_authority_will_do(cluster: Cluster) -> None:
@@ -198,6 +202,6 @@ async def test_a_malformed_question_is_refused_with_its_faults(cluster: Cluster)
 
 
 def test_the_api_service_leads_to_the_webhook_service() -> None:
-    service = api_service(HOSTED)
+    service = build_api_service(HOSTED)
     assert service["metadata"]["name"] == "v1alpha1.endpoint.hosted.dns.appthrust.io"
     assert service["spec"]["service"] == {"namespace": "dns-api-system", "name": "dns-api-webhook-service", "port": 443}

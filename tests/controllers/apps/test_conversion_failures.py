@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
-from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.errors import BadRequest, Forbidden, KubeError, ResourceNotServed, ServerTimeout, Unauthorized, Unavailable
-from tests.controllers.apps.conftest import NAMESPACE, Fault, World
+from tests.controllers.apps.conftest import NAMESPACE, Fault, Harness
 
 UNAVAILABLE = "Unknown/EndpointRecordSetConversionUnavailable"
 DENIED = "False/EndpointRecordSetConversionDenied"
@@ -107,7 +107,7 @@ def failure(status: dict[str, Any]) -> None:
         pytest.param(answering(failure), FAILED, id="failure"),
     ],
 )
-async def test_a_failure_has_its_reason(world: World, fault: Fault, reason: str) -> None:
+async def test_a_failure_has_its_reason(world: Harness, fault: Fault, reason: str) -> None:
     world.converting.fault = fault
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
@@ -115,7 +115,7 @@ async def test_a_failure_has_its_reason(world: World, fault: Fault, reason: str)
     assert await world.records() == set()
 
 
-async def test_a_failure_tells_what_the_provider_said(world: World) -> None:
+async def test_a_failure_tells_what_the_provider_said(world: Harness) -> None:
     world.converting.fault = answering(failure)
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
@@ -124,7 +124,7 @@ async def test_a_failure_tells_what_the_provider_said(world: World) -> None:
     assert told == "UnknownAliasTarget: It is no load balancer."
 
 
-async def test_without_a_capability_it_is_unsupported(world: World) -> None:
+async def test_without_a_capability_it_is_unsupported(world: Harness) -> None:
     await world.client.delete(ENDPOINT_PROVIDER_CAPABILITIES, name=HOSTED.capability()["metadata"]["name"])
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
@@ -133,7 +133,7 @@ async def test_without_a_capability_it_is_unsupported(world: World) -> None:
     await world.until_records(APP)
 
 
-async def test_two_capabilities_for_one_provider_version_are_a_conflict(world: World) -> None:
+async def test_two_capabilities_for_one_provider_version_are_a_conflict(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -147,7 +147,7 @@ async def test_two_capabilities_for_one_provider_version_are_a_conflict(world: W
 
 
 @pytest.mark.parametrize("fault", [silent, raising(Unavailable("down", code=503)), raising(Forbidden("no", code=403))])
-async def test_conversions_go_away_and_come_back_without_losing_records(world: World, fault: Fault) -> None:
+async def test_conversions_go_away_and_come_back_without_losing_records(world: Harness, fault: Fault) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_reason("one", "app.example.test", "True/Resolved")
@@ -170,7 +170,7 @@ async def test_conversions_go_away_and_come_back_without_losing_records(world: W
     assert {each["metadata"]["uid"] for each in (await all_record_sets(world))} == uids
 
 
-async def test_an_api_that_is_away_is_not_asked_for_each_endpoint(world: World) -> None:
+async def test_an_api_that_is_away_is_not_asked_for_each_endpoint(world: Harness) -> None:
     world.converting.fault = silent
     await world.zone("zone", "example.test")
     for number in range(40):
@@ -182,7 +182,7 @@ async def test_an_api_that_is_away_is_not_asked_for_each_endpoint(world: World) 
         await world.until_reason(f"e{number}", f"app{number}.example.test", "True/Resolved")
 
 
-async def all_record_sets(world: World) -> list[dict[str, Any]]:
+async def all_record_sets(world: Harness) -> list[dict[str, Any]]:
     from controllers.api.group import RECORD_SETS
 
     return (await world.client.list(RECORD_SETS)).items

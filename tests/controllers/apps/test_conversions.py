@@ -9,14 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from controllers.api.endpoint_conversion import ConversionInput, EndpointConversion, Fragment, Unconvertible
-from controllers.apps.gateway.hostname import in_common
-from controllers.providers.cloudflare.endpoint import ENDPOINT as CLOUDFLARE
-from controllers.providers.external.endpoint import ENDPOINT as EXTERNAL
-from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
-from controllers.providers.route53.endpoint import ENDPOINT as ROUTE53
-from controllers.providers.route53.load_balancer import ZONES, load_balancer_of
-from controllers.providers.route53.payload import Options
+from controllers.api.endpoint import ConversionInput, EndpointConversion, Fragment, Unconvertible
+from controllers.apps.gateway.plan import intersect_hostnames
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
+from controllers.providers.external.contract import ENDPOINT as EXTERNAL
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.providers.route53.contract import ELB_HOSTED_ZONES, Options, parse_load_balancer
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 
 ALL = [HOSTED, EXTERNAL, CLOUDFLARE, ROUTE53]
 
@@ -103,7 +102,7 @@ def test_load_balancers_become_aliases_of_both_families(name: str) -> None:
     ],
 )
 def test_the_zone_of_a_load_balancer_follows_from_whole_labels(hostname: str, zone_id: str | None) -> None:
-    found = load_balancer_of(hostname)
+    found = parse_load_balancer(hostname)
     assert (found.zone_id if found is not None else None) == zone_id
 
 
@@ -121,7 +120,7 @@ def test_a_load_balancer_in_an_unknown_region_fails_and_says_which(hostname: str
 
 def test_no_two_regions_share_a_hosted_zone() -> None:
     """A slip in the table would be an alias to a load balancer of somebody else."""
-    found = [each for pair in ZONES.values() for each in pair]
+    found = [each for pair in ELB_HOSTED_ZONES.values() for each in pair]
     assert len(found) == len(set(found))
     assert all(re.fullmatch(r"Z[0-9A-Z]{11,21}", each) for each in found)
 
@@ -156,4 +155,4 @@ def test_every_address_is_in_exactly_one_fragment(addresses: list[str]) -> None:
     ],
 )
 def test_hostnames_in_common(routes: list[str], listener: str, found: set[str]) -> None:
-    assert in_common(routes, listener) == found
+    assert intersect_hostnames(routes, listener) == found

@@ -10,23 +10,23 @@ import pytest
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
-    LEFT_OUT_ANNOTATION,
     MANAGED_BY_LABEL,
+    OMITTED_HOSTNAMES_ANNOTATION,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.registry import AppsConfig
-from controllers.providers.cloudflare.endpoint import ENDPOINT as CLOUDFLARE
-from controllers.providers.route53.endpoint import ENDPOINT as ROUTE53
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.runtime.recorder import EVENTS
 from kube.errors import Invalid
-from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Gate, World, grant
+from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Harness, WriteBlocker, grant
 
 APP = ("app", "A", "192.0.2.1")
 
 
-async def test_addresses_become_record_sets_of_the_zone(world: World) -> None:
+async def test_addresses_become_record_sets_of_the_zone(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"], "192.0.2.1", "2001:db8::1")
     await world.until_records(APP, ("app", "AAAA", "2001:db8::1"))
@@ -43,7 +43,7 @@ async def test_addresses_become_record_sets_of_the_zone(world: World) -> None:
     )
 
 
-async def test_the_longest_zone_is_chosen_by_labels_and_never_by_text(world: World) -> None:
+async def test_the_longest_zone_is_chosen_by_labels_and_never_by_text(world: Harness) -> None:
     for name, domain in (("short", "example.test"), ("long", "eu.example.test"), ("trap", "p.example.test")):
         await world.zone(name, domain)
     await world.endpoint("one", ["app.example.test", "a.eu.example.test", "eu.example.test", "*.eu.example.test"])
@@ -55,7 +55,7 @@ async def test_the_longest_zone_is_chosen_by_labels_and_never_by_text(world: Wor
     assert chosen == ["short", "long", "long", "long"]
 
 
-async def test_a_change_of_targets_and_hostnames_is_followed(world: World) -> None:
+async def test_a_change_of_targets_and_hostnames_is_followed(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test", "old.example.test"])
     await world.until_records(APP, ("old", "A", "192.0.2.1"))
@@ -66,7 +66,7 @@ async def test_a_change_of_targets_and_hostnames_is_followed(world: World) -> No
     await world.until_records()
 
 
-async def test_a_record_set_that_somebody_edits_or_deletes_comes_back(world: World) -> None:
+async def test_a_record_set_that_somebody_edits_or_deletes_comes_back(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -78,7 +78,7 @@ async def test_a_record_set_that_somebody_edits_or_deletes_comes_back(world: Wor
     await world.until_records(APP)
 
 
-async def test_adoption_is_asked_for_where_the_zone_says_so(world: World) -> None:
+async def test_adoption_is_asked_for_where_the_zone_says_so(world: Harness) -> None:
     await world.zone("zone", "example.test", annotations={ADOPTION_ANNOTATION: "enabled"})
     await world.zone("aws", "aws.test", provider=ROUTE53.provider.dump(), annotations={ADOPTION_ANNOTATION: "enabled"})
     await world.endpoint("one", ["app.example.test", "app.aws.test"])
@@ -88,7 +88,7 @@ async def test_adoption_is_asked_for_where_the_zone_says_so(world: World) -> Non
     assert "adoption" not in found["zone"], "its provider knows no such adoption"
 
 
-async def test_a_load_balancer_of_aws_becomes_aliases_that_admission_takes(world: World) -> None:
+async def test_a_load_balancer_of_aws_becomes_aliases_that_admission_takes(world: Harness) -> None:
     annotations = {ADOPTION_ANNOTATION: "enabled"}
     await world.zone("zone", "example.test", provider=ROUTE53.provider.dump(), annotations=annotations)
     await world.endpoint("one", ["example.test"], "shop-1.eu-west-1.elb.amazonaws.com")
@@ -102,13 +102,13 @@ async def test_a_load_balancer_of_aws_becomes_aliases_that_admission_takes(world
     await world.until_reason("two", "other.example.test", "False/EndpointRecordSetConversionFailed")
 
 
-async def test_a_name_at_the_apex_of_cloudflare_becomes_a_cname_that_admission_takes(world: World) -> None:
+async def test_a_name_at_the_apex_of_cloudflare_becomes_a_cname_that_admission_takes(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=CLOUDFLARE.provider.dump())
     await world.endpoint("one", ["example.test"], "lb.elsewhere.test")
     await world.until_records(("@", "CNAME", "lb.elsewhere.test"))
 
 
-async def test_a_hostname_without_a_zone_says_so_and_is_published_once_there_is_one(world: World) -> None:
+async def test_a_hostname_without_a_zone_says_so_and_is_published_once_there_is_one(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test", "app.elsewhere.test"])
     await world.until_reason("one", "app.elsewhere.test", "False/ZoneNotFound")
@@ -120,7 +120,7 @@ async def test_a_hostname_without_a_zone_says_so_and_is_published_once_there_is_
     await world.until_reason("one", "app.elsewhere.test", "True/Resolved")
 
 
-async def test_another_namespace_needs_a_grant(world: World) -> None:
+async def test_another_namespace_needs_a_grant(world: Harness) -> None:
     await world.namespace("team", tier="one")
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"], namespace="team")
@@ -139,7 +139,7 @@ async def test_another_namespace_needs_a_grant(world: World) -> None:
 
 
 async def test_all_record_sets_go_to_one_namespace_when_told_so(tmp_path: Path) -> None:
-    async with World(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
         await world.namespace("dns")
         await world.namespace("team")
         await world.namespace("stranger")
@@ -156,7 +156,7 @@ async def test_all_record_sets_go_to_one_namespace_when_told_so(tmp_path: Path) 
 
 
 async def test_the_central_namespace_needs_a_grant_as_well(tmp_path: Path) -> None:
-    async with World(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
         for name in ("dns", "team", "zones"):
             await world.namespace(name)
         await world.zone("zone", "example.test", namespace="zones", allowedRecordSets=[grant("team", "app")])
@@ -167,7 +167,7 @@ async def test_the_central_namespace_needs_a_grant_as_well(tmp_path: Path) -> No
         await world.until_records(APP)
 
 
-async def test_what_others_made_is_never_touched(world: World) -> None:
+async def test_what_others_made_is_never_touched(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -184,7 +184,7 @@ async def test_what_others_made_is_never_touched(world: World) -> None:
     await world.until_records(("app", "A", "192.0.2.77"), ("two", "A", "192.0.2.1"))
 
 
-async def test_a_zone_that_is_going_is_left_so_that_it_can_go(world: World) -> None:
+async def test_a_zone_that_is_going_is_left_so_that_it_can_go(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -200,7 +200,7 @@ async def test_a_zone_that_is_going_is_left_so_that_it_can_go(world: World) -> N
     await world.until_reason("one", "app.example.test", "False/ZoneDeleting")
 
 
-async def test_a_restart_converges_without_touching_anything(world: World) -> None:
+async def test_a_restart_converges_without_touching_anything(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -214,7 +214,7 @@ async def test_a_restart_converges_without_touching_anything(world: World) -> No
     assert before in uids
 
 
-async def test_an_endpoint_that_goes_while_no_manager_runs_is_cleaned_up_after(world: World) -> None:
+async def test_an_endpoint_that_goes_while_no_manager_runs_is_cleaned_up_after(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -224,7 +224,7 @@ async def test_an_endpoint_that_goes_while_no_manager_runs_is_cleaned_up_after(w
     await world.until_records()
 
 
-async def test_admission_names_every_fault(world: World) -> None:
+async def test_admission_names_every_fault(world: Harness) -> None:
     spec = {
         "hostnames": ["Upper.example.test", "dot.example.test."],
         "targets": [{"type": "IPAddress", "value": "192.0.2.999"}, {"type": "Hostname", "value": "192.0.2.1"}],
@@ -241,7 +241,7 @@ async def test_admission_names_every_fault(world: World) -> None:
     }
 
 
-async def test_what_is_not_resolved_is_told_in_an_event(world: World) -> None:
+async def test_what_is_not_resolved_is_told_in_an_event(world: Harness) -> None:
     await world.endpoint("one", ["app.example.test"])
 
     async def told() -> bool:
@@ -254,10 +254,10 @@ async def test_what_is_not_resolved_is_told_in_an_event(world: World) -> None:
 
 
 async def test_a_record_set_that_the_api_refused_is_tried_again_by_itself(
-    world: World, monkeypatch: pytest.MonkeyPatch
+    world: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REFUSED_AGAIN_S", 0.2)
-    gate = Gate(world, RECORD_SETS)
+    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
+    gate = WriteBlocker(world, RECORD_SETS)
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_reason("one", "app.example.test", "False/RecordSetRejected")
@@ -268,9 +268,9 @@ async def test_a_record_set_that_the_api_refused_is_tried_again_by_itself(
 
 
 async def test_a_record_sets_name_that_somebody_else_gives_free_is_taken_by_itself(
-    world: World, monkeypatch: pytest.MonkeyPatch
+    world: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REFUSED_AGAIN_S", 0.2)
+    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -298,16 +298,16 @@ GARBAGE = [
 
 
 @pytest.mark.parametrize("text", GARBAGE)
-async def test_garbage_in_the_list_of_left_out_hostnames_says_nothing(world: World, text: str) -> None:
+async def test_garbage_in_the_list_of_left_out_hostnames_says_nothing(world: Harness, text: str) -> None:
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
-    await world.annotate(ENDPOINT_RECORD_SETS, "one", {LEFT_OUT_ANNOTATION: text})
+    await world.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
     await world.until_reason("one", "app.example.test", "True/Resolved")
     told = (await world.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
     assert [each["hostname"] for each in told] == ["app.example.test"]
 
 
-async def test_left_out_hostnames_are_told_once_and_not_without_end(world: World) -> None:
+async def test_left_out_hostnames_are_told_once_and_not_without_end(world: Harness) -> None:
     """The API refuses a status that tells a hostname twice, and every object that is too large."""
     item = {"hostname": "left.example.test", "reason": "InvalidHostname", "message": "m" * 4000}
     own = {**item, "hostname": "app.example.test"}
@@ -315,7 +315,7 @@ async def test_left_out_hostnames_are_told_once_and_not_without_end(world: World
     await world.zone("zone", "example.test")
     await world.endpoint("one", ["app.example.test"])
     text = json.dumps([own, item, {"hostname": 7}, {**item, "message": "again"}, *some])
-    await world.annotate(ENDPOINT_RECORD_SETS, "one", {LEFT_OUT_ANNOTATION: text})
+    await world.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
     await world.until_reason("one", "left.example.test", "False/InvalidHostname")
     told = (await world.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
     assert len(told) == 100

@@ -6,20 +6,27 @@ import re
 from typing import Any
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
-from controllers.apps.gateway.kind import GATEWAYS, HTTP_ROUTES, Gateway, HttpRoute, parse_gateway, parse_http_route
-from controllers.apps.gateway.source import endpoint_key, endpoint_of
-from controllers.apps.hostname_list import Hostnames
-from controllers.apps.left_out import LIMIT
-from kube.object import ObjectKey
-from kube.timestamp import time_text, utc_now
-from tests.controllers.apps.conftest import NAMESPACE, World
+from controllers.apps.gateway.plan import (
+    GATEWAYS,
+    HTTP_ROUTES,
+    Gateway,
+    HttpRoute,
+    endpoint_key,
+    parse_gateway,
+    parse_http_route,
+    plan_endpoint,
+)
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames
+from kube.objects import ObjectKey
+from kube.timestamp import format_time, utc_now
+from tests.controllers.apps.conftest import NAMESPACE, Harness
 
 EDGE = endpoint_key(ObjectKey(NAMESPACE, "edge")).name
 A = ("a", "A", "192.0.2.1")
 B = ("b", "A", "192.0.2.1")
 
 
-async def test_one_endpoint_has_the_hostnames_of_all_accepted_routes(world: World) -> None:
+async def test_one_endpoint_has_the_hostnames_of_all_accepted_routes(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("one", "edge", "a.example.test")
@@ -32,20 +39,20 @@ async def test_one_endpoint_has_the_hostnames_of_all_accepted_routes(world: Worl
     assert labels["gateway.endpoint.dns.appthrust.io/gateway-name"] == "edge"
 
 
-async def test_a_route_is_published_only_when_every_parent_accepts_it(world: World) -> None:
+async def test_a_route_is_published_only_when_every_parent_accepts_it(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("one", "edge", "a.example.test")
     parents = [{"name": "edge"}, {"name": "other"}]
     await world.create(HTTP_ROUTES, "two", {"hostnames": ["b.example.test"], "parentRefs": parents})
-    await world.judge("two", "edge", accepted=True)
+    await world.set_route_status("two", "edge", accepted=True)
     await world.until_records(A)
     await world.until_reason(EDGE, "b.example.test", "False/RouteNotAccepted")
     told = (await world.hostname(EDGE, "b.example.test"))["conditions"][0]["message"]
     assert "Gateway default/other" in told
 
 
-async def test_listener_and_route_narrow_one_another(world: World) -> None:
+async def test_listener_and_route_narrow_one_another(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1", hostname="*.example.test")
     await world.route("one", "edge", "a.example.test", "a.elsewhere.test")
@@ -57,7 +64,7 @@ async def test_listener_and_route_narrow_one_another(world: World) -> None:
     await world.until_records(A, ("*", "A", "192.0.2.1"))
 
 
-async def test_a_wildcard_that_listeners_narrow_is_not_left_out(world: World) -> None:
+async def test_a_wildcard_that_listeners_narrow_is_not_left_out(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1", hostname="a.example.test")
     await world.route("one", "edge", "*.example.test")
@@ -66,7 +73,7 @@ async def test_a_wildcard_that_listeners_narrow_is_not_left_out(world: World) ->
     assert await world.hostname(EDGE, "*.example.test") == {}
 
 
-async def test_nobody_names_a_hostname_so_nothing_is_published(world: World) -> None:
+async def test_nobody_names_a_hostname_so_nothing_is_published(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("none", "edge")
@@ -76,21 +83,21 @@ async def test_nobody_names_a_hostname_so_nothing_is_published(world: World) -> 
     assert len(await world.endpoints()) == 1
 
 
-async def test_a_route_that_loses_its_acceptance_stays_published_for_a_time(world: World) -> None:
+async def test_a_route_that_loses_its_acceptance_stays_published_for_a_time(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("one", "edge", "a.example.test")
     await world.until_records(A)
-    await world.judge("one", "edge", accepted=False, since=time_text(utc_now()))
+    await world.set_route_status("one", "edge", accepted=False, since=format_time(utc_now()))
     await world.status(HTTP_ROUTES, "one", {"parents": []})
     await world.route("two", "edge", "b.example.test")
     await world.until_records(A, B)
-    await world.judge("one", "edge", accepted=False, since="2020-01-01T00:00:00Z")
+    await world.set_route_status("one", "edge", accepted=False, since="2020-01-01T00:00:00Z")
     await world.until_records(B)
     await world.until_reason(EDGE, "a.example.test", "False/RouteNotAccepted")
 
 
-async def test_a_gateway_that_goes_takes_its_names_along_at_once(world: World) -> None:
+async def test_a_gateway_that_goes_takes_its_names_along_at_once(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("one", "edge", "a.example.test")
@@ -100,7 +107,7 @@ async def test_a_gateway_that_goes_takes_its_names_along_at_once(world: World) -
     assert await world.is_gone(ENDPOINT_RECORD_SETS, EDGE)
 
 
-async def test_a_route_that_goes_takes_its_names_along(world: World) -> None:
+async def test_a_route_that_goes_takes_its_names_along(world: Harness) -> None:
     await world.zone("zone", "example.test")
     await world.gateway("edge", "192.0.2.1")
     await world.route("one", "edge", "a.example.test")
@@ -112,7 +119,7 @@ async def test_a_route_that_goes_takes_its_names_along(world: World) -> None:
     await world.until_records(("b", "A", "192.0.2.5"))
 
 
-async def test_a_gateway_with_a_long_name_that_went_while_no_manager_ran_is_cleaned_up_after(world: World) -> None:
+async def test_a_gateway_with_a_long_name_that_went_while_no_manager_ran_is_cleaned_up_after(world: Harness) -> None:
     name = "edge-" + "x" * 100
     await world.zone("zone", "example.test")
     await world.gateway(name, "192.0.2.1")
@@ -149,7 +156,7 @@ def route(namespace: str, *hostnames: str, name: str = "route", accepted: bool =
 
 
 def sorted_out(gateway: Gateway, *routes: HttpRoute, published: frozenset[str] = frozenset()) -> Hostnames:
-    return endpoint_of(gateway, routes, {}, published, utc_now()).endpoint.hostnames
+    return plan_endpoint(gateway, routes, {}, published, utc_now()).endpoint.hostnames
 
 
 def many(number: int, suffix: str) -> list[str]:
@@ -159,17 +166,17 @@ def many(number: int, suffix: str) -> list[str]:
 def test_whom_no_listener_lets_in_does_not_take_the_place_of_others_in_what_is_left_out() -> None:
     strangers = route("evil", *many(500, "elsewhere.test"))
     ours = route(NAMESPACE, *(f"z{each:02}.elsewhere.test" for each in range(90)))
-    told = sorted_out(edge("Same"), strangers, ours).left_out
-    assert len(told) == LIMIT
+    told = sorted_out(edge("Same"), strangers, ours).skipped
+    assert len(told) == MAX_SKIPPED_HOSTNAMES
     assert sum(each.hostname.startswith("z") for each in told) == 90
-    assert sorted_out(edge("Same"), ours, strangers).left_out == told
+    assert sorted_out(edge("Same"), ours, strangers).skipped == told
 
 
 def test_of_what_is_left_out_each_namespace_has_its_turn() -> None:
     crowd = [route("evil", *many(16, f"n{number}.elsewhere.test"), name=f"r{number}") for number in range(40)]
     others = [route(f"team-{number}", f"z{number}.elsewhere.test") for number in range(10)]
-    told = sorted_out(edge("All"), *crowd, *others).left_out
-    assert len(told) == LIMIT
+    told = sorted_out(edge("All"), *crowd, *others).skipped
+    assert len(told) == MAX_SKIPPED_HOSTNAMES
     assert {each.hostname for each in told if each.hostname.startswith("z")} == {
         f"z{number}.elsewhere.test" for number in range(10)
     }
@@ -177,7 +184,7 @@ def test_of_what_is_left_out_each_namespace_has_its_turn() -> None:
 
 def test_a_hostname_that_both_sides_leave_out_is_told_once_and_as_its_own_route_has_it() -> None:
     name = "a.elsewhere.test"
-    (told,) = sorted_out(edge("Same"), route("evil", name), route(NAMESPACE, name)).left_out
+    (told,) = sorted_out(edge("Same"), route("evil", name), route(NAMESPACE, name)).skipped
     assert f"HTTPRoute {NAMESPACE}/route" in told.message
 
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from controllers.api.endpoint import HOSTNAMES_LIMIT, EndpointReason
-from controllers.apps.hostname_list import object_to_hostname
+from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
 from controllers.apps.registry import AppsConfig
-from controllers.apps.service.source import HOSTNAMES_ANNOTATION, SERVICES, hostnames_of
+from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES, parse_hostnames
+from controllers.apps.shared.hostnames import validate_hostname
 from kube.errors import Invalid
-from tests.controllers.apps.conftest import NAMESPACE, World
-from tests.controllers.apps.shelf import READY, Shelf
-from tests.controllers.ledger.notebook import Notebook
+from tests.controllers.apps.conftest import NAMESPACE, Harness
+from tests.controllers.apps.provider_harness import READY, ProviderHarness
+from tests.controllers.providers.shared.example_provider import Notebook
 
 
 @pytest.mark.parametrize(
@@ -37,22 +37,22 @@ from tests.controllers.ledger.notebook import Notebook
     ],
 )
 def test_an_annotation_is_read_to_the_letter(text: str, published: tuple[str, ...], told: dict[str, str]) -> None:
-    found = hostnames_of({HOSTNAMES_ANNOTATION: text})
+    found = parse_hostnames({HOSTNAMES_ANNOTATION: text})
     assert found.published == published
-    assert {each.hostname for each in found.left_out} == set(told)
-    for each in found.left_out:
+    assert {each.hostname for each in found.skipped} == set(told)
+    for each in found.skipped:
         assert each.reason is EndpointReason.INVALID_HOSTNAME
         assert told[each.hostname] in each.message
 
 
 def test_the_label_of_a_wildcard_counts() -> None:
     longest = ".".join(["a" * 63] * 3 + ["b" * 61])
-    assert object_to_hostname(longest) is None
-    assert object_to_hostname(f"*.{longest}") is not None
-    assert object_to_hostname(f"*.{longest[2:]}") is None
+    assert validate_hostname(longest) is None
+    assert validate_hostname(f"*.{longest}") is not None
+    assert validate_hostname(f"*.{longest[2:]}") is None
 
 
-async def test_a_wildcard_that_is_too_long_leaves_the_other_hostnames_alone(world: World) -> None:
+async def test_a_wildcard_that_is_too_long_leaves_the_other_hostnames_alone(world: Harness) -> None:
     too_long = "*." + ".".join(["a" * 63] * 3 + ["b" * 56, "test"])
     await world.zone("zone", "test")
     await world.service("shop", f"shop.test,{too_long}", "192.0.2.1")
@@ -62,15 +62,15 @@ async def test_a_wildcard_that_is_too_long_leaves_the_other_hostnames_alone(worl
 
 
 def test_more_hostnames_than_an_endpoint_has_are_told() -> None:
-    text = ",".join(f"h{number:03}.test" for number in range(HOSTNAMES_LIMIT + 2))
-    found = hostnames_of({HOSTNAMES_ANNOTATION: text})
-    assert len(found.published) == HOSTNAMES_LIMIT
-    assert {each.hostname for each in found.left_out} == {"h500.test", "h501.test"}
-    assert {each.reason for each in found.left_out} == {EndpointReason.TOO_MANY_HOSTNAMES}
+    text = ",".join(f"h{number:03}.test" for number in range(MAX_HOSTNAMES + 2))
+    found = parse_hostnames({HOSTNAMES_ANNOTATION: text})
+    assert len(found.published) == MAX_HOSTNAMES
+    assert {each.hostname for each in found.skipped} == {"h500.test", "h501.test"}
+    assert {each.reason for each in found.skipped} == {EndpointReason.TOO_MANY_HOSTNAMES}
 
 
 async def test_of_two_sources_of_a_hostname_the_first_has_it_and_the_other_waits(tmp_path: Path) -> None:
-    async with Shelf(tmp_path, AppsConfig(gateway=True), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(gateway=True), Notebook()) as shelf:
         await shelf.page("zone", "example.test", READY)
         await shelf.service("shop", "app.example.test", "192.0.2.1")
         await shelf.until_programmed("app")

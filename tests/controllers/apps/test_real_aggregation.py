@@ -16,19 +16,19 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.endpoint import ENDPOINT as HOSTED
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.registry import REGISTRATIONS
 from kube.tls import client_context
-from tests.cluster.control_plane import ControlPlane, programs
+from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.test_aggregation import PATH, QUESTION
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.helm.place import BIN, NAMESPACE
-from tests.product.patience import until
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.helm.paths import BIN, NAMESPACE
+from tests.product.polling import poll_until
 from tests.standalone.kubectl.command import Command
 
-pytestmark = pytest.mark.skipif(programs() is None, reason="needs a real control plane: DNS_API_KUBE_PROGRAMS")
+pytestmark = pytest.mark.skipif(binary_dir() is None, reason="needs a real control plane: DNS_API_KUBE_PROGRAMS")
 
 ALLOWED, STRANGER = "asker", "stranger"
 HEADERS = {"Content-Type": "application/json", "X-Remote-User": "system:admin", "X-Remote-Group": "system:masters"}
@@ -67,7 +67,7 @@ class Real:
         trust = client_context(cadata=self.plane.ca_pem.decode())
         return send(f"{self.plane.url}{path}", headers, trust, method)
 
-    def ask_directly(self, certificate: ServingPair | None) -> tuple[int, Any]:
+    def ask_directly(self, certificate: KeyPairFiles | None) -> tuple[int, Any]:
         """Ask the manager itself, with the headers that the front proxy sends."""
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -107,7 +107,7 @@ def send(url: str, headers: dict[str, str], trust: ssl.SSLContext, method: str =
 
 @pytest.fixture(scope="module")
 def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
-    found = programs()
+    found = binary_dir()
     assert found is not None, "the tests are skipped without it"
     product = ClusterProduct(tmp_path_factory.mktemp("real"), found)
     try:
@@ -115,14 +115,14 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
         yield Real(product.plane)
     finally:
         product.stop()
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 def test_every_provider_that_converts_is_available(real: Real) -> None:
     wanted = {each.endpoint.resource for each in REGISTRATIONS if each.endpoint is not None}
     assert len(wanted) == 4
     for ref in wanted:
-        until(partial(real.available, f"{ref.version}.{ref.group}"), f"an available {ref.group}")
+        poll_until(partial(real.available, f"{ref.version}.{ref.group}"), f"an available {ref.group}")
         discovered = real.kubectl.ok("api-resources", "--api-group", ref.group, "--no-headers", "-o", "name")
         assert discovered.split() == [f"{ref.plural}.{ref.group}"]
 
@@ -149,10 +149,10 @@ def test_nothing_but_creation_is_served(real: Real) -> None:
 def test_the_manager_answers_the_front_proxy_and_nobody_else(real: Real, tmp_path: Path) -> None:
     """The certificate of the connection is what counts: headers are what anybody can send."""
     assert real.ask_directly(None)[0] == 401
-    proxy = ServingPair(real.plane.folder / "front-proxy")
+    proxy = KeyPairFiles(real.plane.folder / "front-proxy")
     assert real.ask_directly(proxy)[0] == 201
-    forged = ServingPair(tmp_path)
-    Authority().write(forged, 5, "front-proxy-client")
+    forged = KeyPairFiles(tmp_path)
+    CertificateAuthority().write(forged, 5, "front-proxy-client")
     with pytest.raises((urllib.error.URLError, ssl.SSLError, ConnectionError)):
         real.ask_directly(forged)
 
@@ -176,19 +176,19 @@ def test_an_endpoint_is_published_and_kept_while_the_api_is_away(real: Real) -> 
     }
     real.apply(zone)
     real.apply(endpoint)
-    until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved")
+    poll_until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved")
     before = real.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"]["a"]["addresses"] for each in before] == [["192.0.2.1"]]
     break_service(real, 444)
-    until(lambda: not real.available(API_SERVICE), "an API service that is not available")
+    poll_until(lambda: not real.available(API_SERVICE), "an API service that is not available")
     endpoint["spec"] = {"hostnames": ["app.example.test"], "targets": [{"type": "IPAddress", "value": "192.0.2.2"}]}
     real.apply(endpoint)
     unavailable = "EndpointRecordSetConversionUnavailable"
-    until(lambda: real.reason("app.example.test") == unavailable, "a hostname in doubt")
+    poll_until(lambda: real.reason("app.example.test") == unavailable, "a hostname in doubt")
     after = real.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"] for each in after] == [each["spec"] for each in before]
     break_service(real, 443)
-    until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved again", 60)
+    poll_until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved again", 60)
     after = real.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"]["a"]["addresses"] for each in after] == [["192.0.2.2"]]
     assert [each["metadata"]["uid"] for each in after] == [each["metadata"]["uid"] for each in before]

@@ -17,19 +17,19 @@ from controllers.api.endpoint import (
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.registry import AppsConfig
-from controllers.providers.external.endpoint import ENDPOINT as EXTERNAL
+from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from kube.client import Manifest
 from kube.errors import Unauthorized
-from kube.resource import ResourceRef
-from tests.controllers.apps.conftest import NAMESPACE, World, grant
-from tests.controllers.apps.shelf import PROVIDER, READY, Shelf
-from tests.controllers.ledger.notebook import BINDING, Notebook
+from kube.objects import ResourceRef
+from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
+from tests.controllers.apps.provider_harness import PROVIDER, READY, ProviderHarness
+from tests.controllers.providers.shared.example_provider import BINDING, Notebook
 
 APP = ("app", "A", "192.0.2.1")
 MARKER = ("marker", "A", "192.0.2.1")
 
 
-async def test_addresses_given_up_leave_a_claim_behind_where_the_provider_can_prove_it(world: World) -> None:
+async def test_addresses_given_up_leave_a_claim_behind_where_the_provider_can_prove_it(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await world.endpoint("one", ["app.example.test"], "192.0.2.1", "192.0.2.2")
     await world.until_records(("app", "A", "192.0.2.1,192.0.2.2"))
@@ -42,7 +42,7 @@ async def test_addresses_given_up_leave_a_claim_behind_where_the_provider_can_pr
     assert await claims(world) == {("app", "192.0.2.1"), ("app", "192.0.2.2")}
 
 
-async def test_no_claim_is_left_where_somebody_declined_it(world: World) -> None:
+async def test_no_claim_is_left_where_somebody_declined_it(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -54,12 +54,12 @@ async def test_no_claim_is_left_where_somebody_declined_it(world: World) -> None
     assert await claims(world) == set()
 
 
-async def claims(world: World) -> set[tuple[str, str]]:
+async def claims(world: Harness) -> set[tuple[str, str]]:
     found = (await world.client.list(RECORD_WITHDRAWALS)).items
     return {(each["spec"]["name"], each["spec"]["address"]) for each in found}
 
 
-async def test_a_label_is_no_licence_to_leave_claims_in_a_zone_that_grants_nothing(world: World) -> None:
+async def test_a_label_is_no_licence_to_leave_claims_in_a_zone_that_grants_nothing(world: Harness) -> None:
     await world.namespace("tenant")
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await world.endpoint("one", ["app.example.test"])
@@ -78,14 +78,14 @@ async def test_a_label_is_no_licence_to_leave_claims_in_a_zone_that_grants_nothi
     assert await claims(world) == set()
 
 
-async def retarget(world: World, *addresses: str, name: str = "one", **annotations: str | None) -> None:
+async def retarget(world: Harness, *addresses: str, name: str = "one", **annotations: str | None) -> None:
     spec = {"targets": [{"type": "IPAddress", "value": each} for each in addresses]}
     patch = {"metadata": {"annotations": annotations}, "spec": spec}
     await world.client.patch_merge(ENDPOINT_RECORD_SETS, patch, namespace=NAMESPACE, name=name)
 
 
 async def test_a_name_that_moves_to_another_zone_gives_up_only_what_it_does_not_have_there(tmp_path: Path) -> None:
-    async with Shelf(tmp_path, AppsConfig(), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as shelf:
         await prove(shelf)
         await shelf.page("short", "example.test", READY)
         await shelf.endpoint("one", ["a.eu.example.test"])
@@ -98,7 +98,7 @@ async def test_a_name_that_moves_to_another_zone_gives_up_only_what_it_does_not_
         assert await claims(shelf) == {("a", "192.0.2.1")}
 
 
-async def prove(shelf: Shelf) -> None:
+async def prove(shelf: ProviderHarness) -> None:
     """Have the notebook's provider say that it can prove withdrawals."""
     version = (await shelf.client.get(PROVIDERS, name=BINDING.provider_name))["spec"]["versions"][0]
     proof = {"schemas": {"statusProviderData": version["recordSet"]["schemas"]["statusProviderData"]}}
@@ -107,7 +107,7 @@ async def prove(shelf: Shelf) -> None:
 
 
 async def test_an_address_that_another_endpoint_has_at_the_same_name_is_not_given_up(tmp_path: Path) -> None:
-    async with Shelf(tmp_path, AppsConfig(), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as shelf:
         await prove(shelf)
         await shelf.page("zone", "example.test", READY)
         await shelf.endpoint("one", ["app.example.test"], "192.0.2.1", "192.0.2.3")
@@ -122,7 +122,7 @@ async def test_an_address_that_another_endpoint_has_at_the_same_name_is_not_give
 
 
 async def test_addresses_that_never_were_in_dns_are_not_given_up(tmp_path: Path) -> None:
-    async with Shelf(tmp_path, AppsConfig(), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as shelf:
         await prove(shelf)
         await shelf.page("zone", "example.test", READY)
         await shelf.endpoint("one", ["app.example.test"], "192.0.2.1")
@@ -135,7 +135,7 @@ async def test_addresses_that_never_were_in_dns_are_not_given_up(tmp_path: Path)
         assert await claims(shelf) == set()
 
 
-async def test_who_declines_claims_and_gives_an_address_up_in_one_step_has_declined_them(world: World) -> None:
+async def test_who_declines_claims_and_gives_an_address_up_in_one_step_has_declined_them(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await world.endpoint("one", ["app.example.test"])
     await world.until_records(APP)
@@ -144,7 +144,7 @@ async def test_who_declines_claims_and_gives_an_address_up_in_one_step_has_decli
     assert await claims(world) == set()
 
 
-async def test_who_no_longer_declines_claims_gets_them_again(world: World) -> None:
+async def test_who_no_longer_declines_claims_gets_them_again(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     await world.endpoint("one", ["app.example.test"])
     await world.annotate(ENDPOINT_RECORD_SETS, "one", {RETIREMENT_ANNOTATION: "disabled"})
@@ -156,7 +156,7 @@ async def test_who_no_longer_declines_claims_gets_them_again(world: World) -> No
     assert await claims(world) == {("app", "192.0.2.1")}
 
 
-async def until_annotated(world: World, value: str | None) -> None:
+async def until_annotated(world: Harness, value: str | None) -> None:
     async def annotated() -> bool:
         found = (await world.client.list(RECORD_SETS)).items
         return [each["metadata"].get("annotations", {}).get(RETIREMENT_ANNOTATION) for each in found] == [value]
@@ -165,7 +165,7 @@ async def until_annotated(world: World, value: str | None) -> None:
 
 
 async def test_in_one_namespace_for_all_claims_need_the_endpoints_own_grant(tmp_path: Path) -> None:
-    async with World(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
         await world.namespace("dns")
         await world.namespace("team")
         grants = [grant("team", "app"), grant("team", "second")]
@@ -182,7 +182,7 @@ async def test_in_one_namespace_for_all_claims_need_the_endpoints_own_grant(tmp_
         assert await claims(world) == {("app", "192.0.2.1")}
 
 
-async def test_a_name_that_gives_an_address_up_once_more_leaves_a_claim_behind_once_more(world: World) -> None:
+async def test_a_name_that_gives_an_address_up_once_more_leaves_a_claim_behind_once_more(world: Harness) -> None:
     await world.zone("zone", "example.test", provider=EXTERNAL.provider.dump())
     for _ in range(2):
         await world.endpoint("one", ["app.example.test"])
@@ -195,7 +195,7 @@ async def test_a_name_that_gives_an_address_up_once_more_leaves_a_claim_behind_o
         await until_archived(world)
 
 
-async def until_archived(world: World) -> None:
+async def until_archived(world: Harness) -> None:
     async def archived() -> bool:
         return await claims(world) == set()
 
@@ -205,7 +205,7 @@ async def until_archived(world: World) -> None:
 async def test_a_record_set_in_another_tenants_zone_of_the_same_domain_keeps_no_claim_from_being_made(
     tmp_path: Path,
 ) -> None:
-    async with Shelf(tmp_path, AppsConfig(), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as shelf:
         await prove(shelf)
         await shelf.page("zone", "example.test", READY)
         await shelf.endpoint("one", ["app.example.test"])
@@ -234,12 +234,12 @@ async def test_a_record_set_in_another_tenants_zone_of_the_same_domain_keeps_no_
         assert await claims(shelf) == {("app", "192.0.2.1")}
 
 
-async def is_alone(shelf: Shelf) -> bool:
-    return [each["metadata"]["name"] for each in await shelf.made()] == ["twin"]
+async def is_alone(shelf: ProviderHarness) -> bool:
+    return [each["metadata"]["name"] for each in await shelf.generated()] == ["twin"]
 
 
 async def test_a_claim_that_could_not_be_made_is_made_before_the_record_goes(
-    world: World, monkeypatch: pytest.MonkeyPatch
+    world: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     create = world.converting.create
     refused: list[Manifest] = []

@@ -12,12 +12,11 @@ from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
-from controllers.core.compose import Composition
-from controllers.core.inputs import ZoneInputs, resolve
-from controllers.core.providercontract.contract import Contracts
-from controllers.core.providercontract.conversion.outcome import Outcome
-from controllers.core.providercontract.conversion.request import ConversionKey
-from kube.object import ObjectKey
+from controllers.core.providercontract.contract import ContractCache
+from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
+from controllers.core.zoneunit.compose import Composition
+from controllers.core.zoneunit.inputs import ZoneInputs, resolve_versions
+from kube.objects import ObjectKey
 
 WEBHOOK = {
     "clientConfig": {
@@ -29,11 +28,11 @@ PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
 TYPES = ["A", "AAAA", "TXT", "CNAME", "MX", "CAA", "NS"]
 ZONE = ObjectKey("team", "example")
 NOW = "2026-11-30T12:00:00Z"
-CONTRACTS = Contracts()
+CONTRACTS = ContractCache()
 EARLIER = "2026-11-01T00:00:00Z"
 
 
-def meta(namespace: str, name: str, **more: Any) -> dict[str, Any]:
+def meta(namespace: str, name: str, **overrides: Any) -> dict[str, Any]:
     """Metadata with the fields that an API server would have set."""
     return {
         "namespace": namespace,
@@ -42,7 +41,7 @@ def meta(namespace: str, name: str, **more: Any) -> dict[str, Any]:
         "resourceVersion": "1",
         "generation": 1,
         "creationTimestamp": "2026-11-01T00:00:00Z",
-        **more,
+        **overrides,
     }
 
 
@@ -68,7 +67,7 @@ def two_versions(
 
 def schema(**properties: Mapping[str, Any]) -> dict[str, Any]:
     """A payload schema with described properties."""
-    described = {name: {"description": f"The {name}.", **each} for name, each in properties.items()}
+    described = {name: {"description": f"The {name}.", **value} for name, value in properties.items()}
     return {"openAPIV3Schema": {"type": "object", "properties": described}}
 
 
@@ -133,9 +132,9 @@ def record_set(
     )
 
 
-def deleting(**more: Any) -> dict[str, Any]:
+def deleting(**overrides: Any) -> dict[str, Any]:
     """Metadata of an object that is being deleted and that core holds."""
-    return {"deletionTimestamp": NOW, "finalizers": [CORE_FINALIZER], **more}
+    return {"deletionTimestamp": NOW, "finalizers": [CORE_FINALIZER], **overrides}
 
 
 def inputs(
@@ -145,14 +144,14 @@ def inputs(
     provider: Provider | None = provider(),  # noqa: B008 - frozen
     units: Iterable[ZoneUnit] = (),
     labels: Mapping[str, Mapping[str, str]] | None = None,
-    answers: Mapping[ConversionKey, Outcome] | None = None,
+    answers: Mapping[ConversionKey, ConversionOutcome] | None = None,
 ) -> ZoneInputs:
     """Everything in order, but for what the test says; `labels` are those of the namespaces that are known, of all when left out."""
-    ledger = tuple(units)
-    versions = resolve(CONTRACTS, provider, zone, ledger)
-    known = {ZONE.namespace, *(claim.meta.namespace for claim in record_sets)}
-    seen = {namespace: {} for namespace in known} if labels is None else labels
-    return ZoneInputs(ZONE, zone, zone_class, provider, record_sets, ledger, versions, seen, answers or {})
+    current = tuple(units)
+    versions = resolve_versions(CONTRACTS, provider, zone, current)
+    cached = {ZONE.namespace, *(claim.meta.namespace for claim in record_sets)}
+    seen = {namespace: {} for namespace in cached} if labels is None else labels
+    return ZoneInputs(ZONE, zone, zone_class, provider, record_sets, current, versions, seen, answers or {})
 
 
 def units(

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.controllers.isolation.world import World, started
+from tests.controllers.isolation.harness import Harness, start_harness
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
-    with started(tmp_path_factory.mktemp("api")) as world:
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
+    with start_harness(tmp_path_factory.mktemp("api")) as world:
         yield world

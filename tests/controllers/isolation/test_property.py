@@ -16,18 +16,18 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
-from controllers.api.verdict import ACCEPTED
-from controllers.core.authority import Authority, Directory
-from controllers.core.occlusion import Occlusion
+from controllers.api.condition import ACCEPTED
+from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory
+from controllers.core.declaration.owner import OcclusionIndex
 from kube.errors import Forbidden, Invalid, RetryableError
-from tests.controllers.isolation.world import (
+from tests.controllers.isolation.harness import (
     CLASSES,
     INTRUDER,
     OWNER,
     PROVIDERS,
+    Harness,
     Object,
     Records,
-    World,
     forged,
     grant,
     record_set,
@@ -60,7 +60,7 @@ class AnswerChangedError(AssertionError):
 class Tenants(RuleBasedStateMachine):
     """The owner publishes a Zone, then the intruder acts within its own namespace."""
 
-    def __init__(self, world: World, provider: str) -> None:
+    def __init__(self, world: Harness, provider: str) -> None:
         super().__init__()
         self.world = world
         self.provider = provider
@@ -126,7 +126,7 @@ class Tenants(RuleBasedStateMachine):
 
     @invariant()
     def answers_are_unchanged(self) -> None:
-        self.world.settle()
+        self.world.wait_until_idle()
         if changed := {name: found for name, found in self._answers().items() if found != self.expected[name]}:
             self.created.clear()
             raise AnswerChangedError(changed)
@@ -154,28 +154,28 @@ class Tenants(RuleBasedStateMachine):
         return {"@": self.domain, "..": self.domain.partition(".")[2]}.get(name, f"{name}.{self.domain}")
 
     def _answers(self) -> dict[str, Records]:
-        return {name: self.world.answer(self.provider, self._absolute(name)) for name in PROTECTED}
+        return {name: self.world.resolve(self.provider, self._absolute(name)) for name in PROTECTED}
 
 
-def explore(world: World, provider: str, profile: settings) -> None:
-    run_state_machine_as_test(lambda: Tenants(world, provider), settings=profile)  # type: ignore[no-untyped-call] # no annotations
+def explore(world: Harness, provider: str, profile: settings) -> None:
+    run_state_machine_as_test(lambda: Tenants(world, provider), settings=profile)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("profile", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
-def test_tenant_cannot_change_another_tenants_answers(world: World, provider: str, profile: settings) -> None:
+def test_tenant_cannot_change_another_tenants_answers(world: Harness, provider: str, profile: settings) -> None:
     explore(world, provider, profile)
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
 def test_property_fails_without_the_rule(
-    world: World, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
+    world: Harness, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
 ) -> None:
     if removed == "authority":
-        monkeypatch.setattr(Directory, "authority", lambda *_: Authority())
+        monkeypatch.setattr(ZoneDirectory, "evaluate", lambda *_: AuthorityResult())
     else:
-        monkeypatch.setattr(Occlusion, "check", lambda *_: ACCEPTED)
+        monkeypatch.setattr(OcclusionIndex, "check", lambda *_: ACCEPTED)
 
     with pytest.raises(AnswerChangedError):
         explore(world, provider, FAST)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from tests.controllers.core.admission.build import ABSENT, TYPES, Manifest, changed, condition, record_set, zone
-from tests.controllers.core.admission.test_handler import MANIFESTS, review
+from tests.controllers.core.webhook.build import ABSENT, TYPES, Manifest, condition, record_set, with_changes, zone
+from tests.controllers.core.webhook.test_handler import MANIFESTS, review
 
-SPOILS: tuple[Any, ...] = (ABSENT, None, 0, "Ünfit..", [], {}, ["x"], {"x": "y"})
+INVALID_VALUES: tuple[Any, ...] = (ABSENT, None, 0, "Ünfit..", [], {}, ["x"], {"x": "y"})
 STATUSES: tuple[Manifest, ...] = (
     {"observedGeneration": 3},
     {"observedGeneration": 4},
@@ -27,9 +27,9 @@ def reviews() -> Iterator[tuple[str, str | None, Manifest]]:
         yield plural, None, review(plural, "UPDATE", good, good)
         yield plural, None, review(plural, "DELETE", None, good)
         # What a Provider says is compiled each time that it is judged, so its places take turns with the values.
-        for number, path in enumerate(places(good["spec"], "spec")):
-            for value in SPOILS if plural != "providers" else (SPOILS[number % len(SPOILS)],):
-                bad = changed(good, {path: value}) if value is not ABSENT or not path[-1].isdigit() else good
+        for number, path in enumerate(field_paths(good["spec"], "spec")):
+            for value in INVALID_VALUES if plural != "providers" else (INVALID_VALUES[number % len(INVALID_VALUES)],):
+                bad = with_changes(good, {path: value}) if value is not ABSENT or not path[-1].isdigit() else good
                 operation, old = ("UPDATE", good) if number % 2 else ("CREATE", None)
                 yield plural, None, review(plural, operation, bad, old, dryRun=number % 3 == 0)
         if plural == "providers":
@@ -44,7 +44,7 @@ def reviews() -> Iterator[tuple[str, str | None, Manifest]]:
     yield "zones", None, {}
 
 
-def places(value: object, path: str) -> Iterator[str]:
+def field_paths(value: object, path: str) -> Iterator[str]:
     """Yield the dotted path of everything below a value."""
     children: Iterator[tuple[str, object]] = iter(())
     if isinstance(value, Mapping):
@@ -53,4 +53,4 @@ def places(value: object, path: str) -> Iterator[str]:
         children = ((str(index), item) for index, item in enumerate(value))
     for name, child in children:
         yield f"{path}.{name}"
-        yield from places(child, f"{path}.{name}")
+        yield from field_paths(child, f"{path}.{name}")

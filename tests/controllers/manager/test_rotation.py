@@ -10,12 +10,11 @@ from pathlib import Path
 import aiohttp
 import orjson
 
-from controllers.core.admission.certificate import ServingCertificate
-from controllers.core.admission.handler import Admission
-from controllers.core.admission.server import WebhookServer
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.controllers.core.admission.build import Cluster, record_set
-from tests.controllers.core.admission.test_handler import review
+from controllers.core.webhook.handler import AdmissionHandlers
+from controllers.core.webhook.server import ServingCertificate, WebhookServer
+from tests.controllers.core.webhook.build import FakeReader, record_set
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.controllers.core.webhook.test_handler import review
 
 PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 QUESTIONS = [
@@ -29,7 +28,7 @@ LIMIT_S = 60.0
 class Load:
     """Eight callers at a time: half of them keep their connection as API servers do, half make one for each request."""
 
-    def __init__(self, port: int, authority: Authority) -> None:
+    def __init__(self, port: int, authority: CertificateAuthority) -> None:
         self._url = f"https://localhost:{port}{PATH}"
         self._authority = authority
         self.answers: dict[bytes, int] = {}
@@ -54,14 +53,14 @@ class Load:
 
 
 async def test_certificates_rotate_under_load(tmp_path: Path) -> None:
-    authority, pair = Authority(), ServingPair(tmp_path)
+    authority, pair = CertificateAuthority(), KeyPairFiles(tmp_path)
     authority.write(pair, serial=1)
     certificate = ServingCertificate(pair.certificate, pair.key)
-    hooks = Admission(Cluster()).hooks()
+    hooks = AdmissionHandlers(FakeReader()).hooks()
     (handler,) = [hook.handler for hook in hooks if hook.path == PATH]
     expected = {orjson.dumps(await handler(question)) for question in QUESTIONS}
     async with WebhookServer(hooks, certificate, host="127.0.0.1", port=0) as server:
-        follower = asyncio.create_task(certificate.follow(interval_s=0.001))
+        follower = asyncio.create_task(certificate.watch(interval_s=0.001))
         load = Load(server.port, authority)
         async with asyncio.timeout(LIMIT_S), load.running():
             for serial in ROTATIONS:
@@ -84,7 +83,7 @@ async def _until_answers(load: Load, count: int) -> None:
         await asyncio.sleep(0.001)
 
 
-async def _serial(port: int, authority: Authority) -> int:
+async def _serial(port: int, authority: CertificateAuthority) -> int:
     _, writer = await asyncio.open_connection(
         "127.0.0.1", port, ssl=authority.client_context(), server_hostname="localhost"
     )

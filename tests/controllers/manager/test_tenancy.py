@@ -13,14 +13,14 @@ from contextlib import asynccontextmanager
 import pytest
 
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.core.admission.provider import validate_provider
-from controllers.core.admission.record_grant import PATTERN_LIMIT, PROGRAM_LIMIT
 from controllers.core.pattern import Pattern
-from kube.object import ObjectKey
-from tests.controllers.core.admission.build import Manifest, provider, record_set, zone, zone_class
-from tests.controllers.core.admission.test_handler import review
-from tests.controllers.core.admission.test_hostile import HUGE, put
-from tests.controllers.manager.world import World, until
+from controllers.core.webhook.claims import MAX_PATTERN_INSTRUCTIONS, MAX_PATTERNS
+from controllers.core.webhook.provider import validate_provider
+from kube.objects import ObjectKey
+from tests.controllers.core.webhook.build import Manifest, provider, record_set, zone, zone_class
+from tests.controllers.core.webhook.test_handler import review
+from tests.controllers.core.webhook.test_malformed_input import HUGE, put
+from tests.controllers.manager.harness import Harness, wait_until
 from tests.server.process import free_port
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
@@ -35,7 +35,7 @@ GUESTS = 200
 
 
 @asynccontextmanager
-async def honest(world: World, port: int) -> AsyncIterator[list[float]]:
+async def honest(world: Harness, port: int) -> AsyncIterator[list[float]]:
     """Somebody who asks about right claims all the while; yields how long each answer took."""
     taken: list[float] = []
     question = review("recordsets", "CREATE", record_set())
@@ -53,7 +53,7 @@ async def honest(world: World, port: int) -> AsyncIterator[list[float]]:
         task.cancel()
 
 
-async def test_huge_objects_hold_nobody_up(world: World) -> None:
+async def test_huge_objects_hold_nobody_up(world: Harness) -> None:
     port = free_port()
     await world.start_manager(port)
     hostile = []
@@ -85,7 +85,7 @@ async def test_huge_objects_hold_nobody_up(world: World) -> None:
     ],
     ids=["lists in lists", "objects in objects", "one long text", "larger than allowed"],
 )
-async def test_bodies_that_are_no_reviews_hold_nobody_up(world: World, body: bytes) -> None:
+async def test_bodies_that_are_no_reviews_hold_nobody_up(world: Harness, body: bytes) -> None:
     port = free_port()
     await world.start_manager(port)
 
@@ -99,7 +99,7 @@ async def test_bodies_that_are_no_reviews_hold_nobody_up(world: World, body: byt
     assert max(taken) < GUARD_S
 
 
-async def test_senders_that_never_end_hold_nobody_up(world: World) -> None:
+async def test_senders_that_never_end_hold_nobody_up(world: Harness) -> None:
     """More of them than requests are answered at a time: none counts before its body is there."""
     port = free_port()
     await world.start_manager(port)
@@ -120,7 +120,7 @@ async def test_senders_that_never_end_hold_nobody_up(world: World) -> None:
     assert max(taken) < GUARD_S
 
 
-async def test_the_heaviest_patterns_hold_nobody_up(world: World) -> None:
+async def test_the_heaviest_patterns_hold_nobody_up(world: Harness) -> None:
     """The manager that leads judges two hundred guests under as many slow patterns as a Zone may have, and answers meanwhile."""
     port = free_port()
     await world.start_manager(port)
@@ -131,7 +131,7 @@ async def test_the_heaviest_patterns_hold_nobody_up(world: World) -> None:
     await create(world, zone_class())
     await accept_class(world)
     pattern = "(a?){200}.*b"
-    count = min(PATTERN_LIMIT, PROGRAM_LIMIT // Pattern(pattern).size)
+    count = min(MAX_PATTERNS, MAX_PATTERN_INSTRUCTIONS // Pattern(pattern).size)
     await create(
         world, zone({"spec.allowedRecordSets.0.records": [{"name": {"pattern": pattern}, "types": ["A"]}] * count})
     )
@@ -151,12 +151,12 @@ async def test_the_heaviest_patterns_hold_nobody_up(world: World) -> None:
             found = await world.client.list(RECORD_SETS, namespace="guest")
             return all(reason_of(each) == "NotAllowedByZone" for each in found.items)
 
-        await until(all_refused)
+        await wait_until(all_refused)
 
     assert max(taken) < GUARD_S
 
 
-async def test_the_heaviest_rules_that_a_provider_may_have_hold_nobody_up(world: World) -> None:
+async def test_the_heaviest_rules_that_a_provider_may_have_hold_nobody_up(world: Harness) -> None:
     rule = {"rule": "self.spec.?txt.?values.orValue([]).all(v, v.matches('(a?){20}.*b') || true)", "message": "m"}
     rules = 1
     while not validate_provider(heavy(rule, rules + 1)):
@@ -189,17 +189,17 @@ async def until_asked(taken: list[float], more: int) -> None:
     async def asked() -> bool:
         return len(taken) >= goal
 
-    await until(asked)
+    await wait_until(asked)
 
 
-async def create(world: World, content: Manifest) -> None:
+async def create(world: Harness, content: Manifest) -> None:
     kinds = {"domainName": ZONES, "zoneRef": RECORD_SETS, "controllerName": ZONE_CLASSES}
     ref = next(ref for field, ref in kinds.items() if field in content["spec"])
     metadata = {name: value for name, value in content["metadata"].items() if name != "generation"}
     await world.client.create(ref, {"apiVersion": ref.api_version, "kind": ref.kind, **content, "metadata": metadata})
 
 
-async def accept_class(world: World) -> None:
+async def accept_class(world: Harness) -> None:
     """Say what the provider's controller would."""
     found = await world.client.get(ZONE_CLASSES, namespace="platform", name="edge")
     key = ObjectKey.parse(found)

@@ -9,29 +9,28 @@ import orjson
 import pytest
 
 from controllers.api.group import LEASES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
-from controllers.core.admission.handler import Hook
-from controllers.core.admission.installation import webhook_manifests
-from controllers.core.admission.review import ReviewError
-from controllers.core.admission.server import ListenError
+from controllers.core.webhook.handler import AdmissionHook, ReviewError
+from controllers.core.webhook.manifests import webhook_manifests
+from controllers.core.webhook.server import ListenError
 from controllers.manager import LEASE_NAME
 from kube.errors import Forbidden, Invalid
-from kube.resource import ResourceRef
-from tests.controllers.core.admission.build import Manifest, ledger, record_set, zone, zone_class
-from tests.controllers.core.admission.test_handler import review
+from kube.objects import ResourceRef
+from tests.controllers.core.webhook.build import Manifest, record_set, zone, zone_class, zone_unit
+from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.manager.corpus import reviews
-from tests.controllers.manager.world import SYSTEM, World, until
+from tests.controllers.manager.harness import SYSTEM_NAMESPACE, Harness, wait_until
 from tests.server.process import free_port
 
 KINDS = {each.kind: each for each in (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS)}
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 
 
-async def test_every_manager_answers_whoever_leads(world: World) -> None:
+async def test_every_manager_answers_whoever_leads(world: Harness) -> None:
     ports = [free_port() for _ in range(3)]
     for port in ports:
         await world.start_manager(port)
 
-    lease = await world.client.get(LEASES, namespace=SYSTEM, name=LEASE_NAME)
+    lease = await world.client.get(LEASES, namespace=SYSTEM_NAMESPACE, name=LEASE_NAME)
     question = review("recordsets", "CREATE", record_set("A", {"spec.ttl": 0}))
     answers = [await world.post(port, RECORD_SETS_PATH, question) for port in ports]
 
@@ -41,7 +40,7 @@ async def test_every_manager_answers_whoever_leads(world: World) -> None:
     assert b"spec.ttl: found 0" in answers[0][1]
 
 
-async def test_answers_are_those_of_calls_in_process_byte_for_byte(world: World) -> None:
+async def test_answers_are_those_of_calls_in_process_byte_for_byte(world: Harness) -> None:
     port = free_port()
     manager = await world.start_manager(port)
     hooks = {(hook.resource.plural, hook.subresource): hook for hook in manager.admission.hooks()}
@@ -57,7 +56,7 @@ async def test_answers_are_those_of_calls_in_process_byte_for_byte(world: World)
     assert verdicts[None] == 3
 
 
-async def in_process(hook: Hook, question: Manifest) -> tuple[tuple[int, bytes], bool | None]:
+async def in_process(hook: AdmissionHook, question: Manifest) -> tuple[tuple[int, bytes], bool | None]:
     """The HTTP answer that a call in process stands for, and whether it allows."""
     try:
         answer = await hook.handler(question)
@@ -66,11 +65,11 @@ async def in_process(hook: Hook, question: Manifest) -> tuple[tuple[int, bytes],
     return (200, orjson.dumps(answer)), answer["response"]["allowed"]
 
 
-async def test_nobody_listens_before_the_caches_are_complete(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_nobody_listens_before_the_caches_are_complete(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """Admission that knows half of the objects would refuse what is right."""
     port = free_port()
     held, listed = asyncio.Event(), asyncio.Event()
-    pages = world.client.pages
+    pages = world.client.list_pages
 
     async def hold(ref: Any, **options: Any) -> Any:
         if ref is ZONES:
@@ -79,7 +78,7 @@ async def test_nobody_listens_before_the_caches_are_complete(world: World, monke
         async for page in pages(ref, **options):
             yield page
 
-    monkeypatch.setattr(world.client, "pages", hold)
+    monkeypatch.setattr(world.client, "list_pages", hold)
     starting = asyncio.create_task(world.start_manager(port))
     await listed.wait()
     for _ in range(20):
@@ -89,7 +88,7 @@ async def test_nobody_listens_before_the_caches_are_complete(world: World, monke
     assert await world.status(port, "/healthz") == 200
 
 
-async def test_a_cluster_that_calls_the_webhooks_refuses_what_is_wrong(world: World) -> None:
+async def test_a_cluster_that_calls_the_webhooks_refuses_what_is_wrong(world: Harness) -> None:
     """Controllers write under the same admission, so the claims get as far as they would in process."""
     ports = free_port(), free_port()
     for port in ports:
@@ -113,23 +112,23 @@ async def test_a_cluster_that_calls_the_webhooks_refuses_what_is_wrong(world: Wo
         claim = await world.client.get(RECORD_SETS, namespace="app", name="www")
         return bool(claim.get("status", {}).get("conditions"))
 
-    await until(judged)
+    await wait_until(judged)
 
 
-async def test_a_ledger_is_kept_while_its_zone_lives(world: World) -> None:
+async def test_a_ledger_is_kept_while_its_zone_lives(world: Harness) -> None:
     port = free_port()
     await world.start_manager(port)
     world.call_webhooks(port)
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "app"}}
     await world.client.apply(NAMESPACES, namespace, manager="test")
     await world.client.create(ZONES, manifest("Zone", zone()))
-    await world.client.create(ZONE_UNITS, manifest("ZoneUnit", ledger()))
+    await world.client.create(ZONE_UNITS, manifest("ZoneUnit", zone_unit()))
 
     with pytest.raises(Forbidden):
         await world.client.delete(ZONE_UNITS, namespace="app", name="example")
 
 
-async def test_an_api_takes_what_is_generated_without_a_field_that_it_does_not_know(world: World) -> None:
+async def test_an_api_takes_what_is_generated_without_a_field_that_it_does_not_know(world: Harness) -> None:
     """All but the certificates, whose kinds are not the API's own."""
     taken = []
     for _, generated in webhook_manifests(world.manager(0).admission.hooks()):
@@ -145,7 +144,7 @@ async def test_an_api_takes_what_is_generated_without_a_field_that_it_does_not_k
     assert taken == ["Service", "ValidatingWebhookConfiguration"]
 
 
-async def test_an_address_in_use_ends_the_manager_with_a_reason(world: World) -> None:
+async def test_an_address_in_use_ends_the_manager_with_a_reason(world: Harness) -> None:
     port = free_port()
     await world.start_manager(port)
 

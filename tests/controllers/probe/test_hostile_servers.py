@@ -14,19 +14,15 @@ import dns.rdatatype
 import dns.rrset
 import pytest
 
-from controllers.api.condition import ConditionStatus
-from controllers.api.reason import Reason
+from controllers.api.condition import ConditionStatus, Reason
 from controllers.probe.address import Address
-from controllers.probe.answer import Outcome, Question
-from controllers.probe.desk import ProbeDesk
-from controllers.probe.exchange import NetworkExchange
-from controllers.probe.pace import Pace
-from controllers.probe.prober import ALIAS_LIMIT, Plan, Prober
-from controllers.probe.round import KEPT_CHARS, KEPT_CHARS_EACH, VALUE_CHARS, Round
-from controllers.probe.subject import Subject
-from controllers.providers.external.observation import judge_records, judge_zone
-from controllers.providers.external.wanted import Wanted
-from kube.object import ObjectKey
+from controllers.probe.answer import AnswerKind, ProbeRecord, Question
+from controllers.probe.client import NetworkDnsClient
+from controllers.probe.prober import MAX_CNAME_HOPS, ProbePlan, Prober, ProbeScheduler
+from controllers.probe.ratelimit import ServerRateLimiter
+from controllers.probe.round import CACHE_BASE_CHARS, CACHE_CHARS_PER_QUESTION, VALUE_OVERHEAD_CHARS, ProbeRound
+from controllers.providers.external.comparison import DesiredRecordSet, compare_records, evaluate_zone_authority
+from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 from zonemodel.record import RecordType
 
@@ -78,7 +74,7 @@ async def hostile(say: Say, delay_s: float = 0.0) -> AsyncIterator[tuple[Address
 
 
 def prober() -> Prober:
-    return Prober(NetworkExchange(Pace(100_000.0)), 53)
+    return Prober(NetworkDnsClient(ServerRateLimiter(100_000.0)), 53)
 
 
 def say_address(name: str, kind: str, reply: dns.message.Message) -> None:
@@ -88,27 +84,29 @@ def say_address(name: str, kind: str, reply: dns.message.Message) -> None:
 async def test_what_a_slow_server_has_not_said_by_the_end_of_the_round_is_not_known(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("controllers.probe.prober.WAITS_LIMIT", 1)
-    monkeypatch.setattr("controllers.probe.prober.QUESTION_S", 0.0)
-    subjects = tuple(Subject(f"n{number}", A) for number in range(800))
+    monkeypatch.setattr("controllers.probe.prober.MAX_TIMEOUTS_PER_ROUND", 1)
+    monkeypatch.setattr("controllers.probe.prober.BUDGET_PER_QUESTION_S", 0.0)
+    subjects = tuple(ProbeRecord(f"n{number}", A) for number in range(800))
     async with hostile(say_address, delay_s=0.3) as (address, _):
-        plan = Plan(Fqdn("shop.test"), subjects, name_servers=(address,), timeout_s=3.0)
+        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(address,), timeout_s=3.0)
         async with asyncio.timeout(30.0):
             found = await prober().probe(plan)
-    assert found.ended_s - found.began_s < 6.0  # 800 answers, 32 at a time, would take 7.5 s, were they all waited for
-    assert found.faults == ("the look was ended after 3 s, before every server had answered",)
-    words = [found.told(Question(f"n{number}.shop.test", A))[0][1] for number in range(800)]
-    assert {each.outcome for each in words} == {Outcome.DATA, Outcome.SILENT}
-    assert {each.word for each in words if each.outcome is Outcome.SILENT} == {"OVERDUE"}
-    wanted = Wanted(Fqdn("n799.shop.test"), RecordType.A, frozenset({"192.0.2.1"}), 60, ())
-    late = judge_records(wanted, found.told(Question("n799.shop.test", A)), require_all=True)
+    assert (
+        found.ended_s - found.started_s < 6.0
+    )  # 800 answers, 32 at a time, would take 7.5 s, were they all waited for
+    assert found.errors == ("the look was ended after 3 s, before every server had answered",)
+    words = [found.answers_for(Question(f"n{number}.shop.test", A))[0][1] for number in range(800)]
+    assert {each.outcome for each in words} == {AnswerKind.DATA, AnswerKind.SILENT}
+    assert {each.code for each in words if each.outcome is AnswerKind.SILENT} == {"OVERDUE"}
+    wanted = DesiredRecordSet(Fqdn("n799.shop.test"), RecordType.A, frozenset({"192.0.2.1"}), 60, ())
+    late = compare_records(wanted, found.answers_for(Question("n799.shop.test", A)), require_all=True)
     assert late.programmed.reason is Reason.PROVIDER_UNAVAILABLE
     assert not late.missing
-    assert "the look was ended after 3 s" in judge_zone(found).message
+    assert "the look was ended after 3 s" in evaluate_zone_authority(found).message
 
 
 async def test_a_way_to_the_zone_that_takes_too_long_says_nothing_of_the_zone(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.probe.prober.WAITS_LIMIT", 2)
+    monkeypatch.setattr("controllers.probe.prober.MAX_TIMEOUTS_PER_ROUND", 2)
     number = count()
 
     def refer(name: str, kind: str, reply: dns.message.Message) -> None:
@@ -116,11 +114,11 @@ async def test_a_way_to_the_zone_that_takes_too_long_says_nothing_of_the_zone(mo
         say_address(name, "A" if kind == "AAAA" else kind, reply)
 
     async with hostile(refer, delay_s=0.2) as (address, _):
-        plan = Plan(
+        plan = ProbePlan(
             Fqdn(f"z{next(number)}.a.b.c.test"), (), resolvers=(Address("127.0.0.1", 9), address), timeout_s=0.2
         )
-        found = await Prober(NetworkExchange(Pace(100_000.0)), address.port).probe(plan)
-    verdict = judge_zone(found)
+        found = await Prober(NetworkDnsClient(ServerRateLimiter(100_000.0)), address.port).probe(plan)
+    verdict = evaluate_zone_authority(found)
     assert verdict.reason is Reason.PROVIDER_UNAVAILABLE
     assert verdict.status is ConditionStatus.FALSE
 
@@ -131,11 +129,11 @@ async def test_aliases_to_ever_new_names_are_followed_at_the_server_that_told_th
     def refer(name: str, kind: str, reply: dns.message.Message) -> None:
         reply.answer.append(dns.rrset.from_text(name, 60, "IN", "CNAME", f"x{next(number)}.shop.test."))
 
-    subjects = tuple(Subject(f"n{each}", A, proof=True) for each in range(10))
+    subjects = tuple(ProbeRecord(f"n{each}", A, proof=True) for each in range(10))
     async with hostile(refer) as (one, first), hostile(refer) as (two, second):
-        plan = Plan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
+        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
         found = await prober().probe(plan)
-    most = 2 + len(subjects) + ALIAS_LIMIT * (len(subjects) + 1)
+    most = 2 + len(subjects) + MAX_CNAME_HOPS * (len(subjects) + 1)
     assert (first.asked, second.asked) == (most, most)
     assert sum(len(each) for each in found.answers.values()) <= 2 * most
 
@@ -147,14 +145,14 @@ async def test_what_is_kept_of_one_zone_has_a_bound_and_what_is_beyond_it_is_not
         texts = [f'"{next(number):08}{"x" * 200}"' for _ in range(15)]
         reply.answer.append(dns.rrset.from_text(name, 60, "IN", kind, *texts))
 
-    subjects = tuple(Subject(f"n{each}", TXT) for each in range(100))
+    subjects = tuple(ProbeRecord(f"n{each}", TXT) for each in range(100))
     async with hostile(talk) as (one, _), hostile(talk) as (two, _), hostile(talk) as (three, _):
-        plan = Plan(Fqdn("shop.test"), subjects, name_servers=(one, two, three), timeout_s=30.0)
+        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two, three), timeout_s=30.0)
         found = await prober().probe(plan)
     answers = [answer for each in found.answers.values() for answer in each.values()]
-    kept_chars = sum(len(value) + VALUE_CHARS for answer in answers for value in answer.values)
-    assert kept_chars <= KEPT_CHARS + len(subjects) * KEPT_CHARS_EACH + 4 * 500
-    assert {each.word for each in answers} == {"NOERROR", "TOOMANY"}
+    kept_chars = sum(len(value) + VALUE_OVERHEAD_CHARS for answer in answers for value in answer.values)
+    assert kept_chars <= CACHE_BASE_CHARS + len(subjects) * CACHE_CHARS_PER_QUESTION + 4 * 500
+    assert {each.code for each in answers} == {"NOERROR", "TOOMANY"}
 
 
 async def test_what_many_servers_say_alike_is_kept_once() -> None:
@@ -163,17 +161,17 @@ async def test_what_many_servers_say_alike_is_kept_once() -> None:
             dns.rrset.from_text(name, 60, "IN", kind, *(f'"{each:03}{"x" * 200}"' for each in range(15)))
         )
 
-    subjects = tuple(Subject(f"n{each}", TXT) for each in range(50))
+    subjects = tuple(ProbeRecord(f"n{each}", TXT) for each in range(50))
     async with hostile(talk) as (one, _), hostile(talk) as (two, _):
-        plan = Plan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
+        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
         found = await prober().probe(plan)
-    assert {answer.word for each in found.answers.values() for answer in each.values()} == {"NOERROR"}
+    assert {answer.code for each in found.answers.values() for answer in each.values()} == {"NOERROR"}
 
 
 async def test_slow_zones_take_neither_workers_nor_sockets_from_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.probe.desk.QUICK_S", 2.0)
-    monkeypatch.setattr("controllers.probe.exchange.CONCURRENT_LIMIT", 64)
-    names = tuple(Subject(f"n{number}", A) for number in range(1500))
+    monkeypatch.setattr("controllers.probe.prober.FAST_DEADLINE_S", 2.0)
+    monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", 64)
+    names = tuple(ProbeRecord(f"n{number}", A) for number in range(1500))
     done, news = list[ObjectKey](), asyncio.Event()
 
     def note(zone: ObjectKey) -> None:
@@ -183,26 +181,26 @@ async def test_slow_zones_take_neither_workers_nor_sockets_from_others(monkeypat
     async with hostile(say_address, delay_s=0.1) as (slow, _), hostile(say_address) as (quick, _):
         asks: Prober = prober()
 
-        async def probe(plan: Plan) -> Round:
+        async def probe(plan: ProbePlan) -> ProbeRound:
             return await asks.probe(plan)
 
-        desk = ProbeDesk("test", probe, note, asyncio.get_running_loop().time)
+        desk = ProbeScheduler("test", probe, note, asyncio.get_running_loop().time)
         evil = {ObjectKey("evil", f"z{number}"): Fqdn(f"z{number}.test") for number in range(20)}
         for zone, domain in evil.items():
-            desk.ask(zone, Plan(domain, names, name_servers=(slow,), timeout_s=4.0))
+            desk.request(zone, ProbePlan(domain, names, name_servers=(slow,), timeout_s=4.0))
         workers = [asyncio.create_task(each.run()) for each in desk.controllers]
         try:
             good = ObjectKey("team", "shop")
             for request in range(3):
-                plan = Plan(Fqdn("shop.test"), names[:8], name_servers=(quick,), timeout_s=4.0, stamp=request)
-                desk.ask(good, plan)
+                plan = ProbePlan(Fqdn("shop.test"), names[:8], name_servers=(quick,), timeout_s=4.0, stamp=request)
+                desk.request(good, plan)
                 async with asyncio.timeout(30.0):
                     while done.count(good) <= request:
                         news.clear()
                         await news.wait()
-                found = desk.ask(good, plan)
+                found = desk.request(good, plan)
                 assert found is not None
-                assert found.round.told(Question("n7.shop.test", A))[0][1].outcome is Outcome.DATA
+                assert found.round.answers_for(Question("n7.shop.test", A))[0][1].outcome is AnswerKind.DATA
             assert not set(done) & evil.keys()
         finally:
             for each in evil:
@@ -213,8 +211,8 @@ async def test_slow_zones_take_neither_workers_nor_sockets_from_others(monkeypat
 
 
 async def test_a_round_does_not_wait_for_those_whose_servers_hold_all_sockets(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.probe.exchange.CONCURRENT_LIMIT", 16)
-    names = tuple(Subject(f"n{number}", A) for number in range(8))
+    monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", 16)
+    names = tuple(ProbeRecord(f"n{number}", A) for number in range(8))
     held, full = count(1), asyncio.Event()
 
     def hold(name: str, kind: str, reply: dns.message.Message) -> None:
@@ -224,15 +222,17 @@ async def test_a_round_does_not_wait_for_those_whose_servers_hold_all_sockets(mo
     async with hostile(hold, delay_s=60.0) as (slow, _), hostile(say_address) as (quick, _):
         asks = prober()
         evil = [
-            asyncio.create_task(asks.probe(Plan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=30.0)))
+            asyncio.create_task(
+                asks.probe(ProbePlan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=30.0))
+            )
             for number in range(4)
         ]
         try:
             async with asyncio.timeout(4.0):  # a message to the slow one is waited for 7.5 s
                 await full.wait()
-                found = await asks.probe(Plan(Fqdn("shop.test"), names, name_servers=(quick,), timeout_s=30.0))
+                found = await asks.probe(ProbePlan(Fqdn("shop.test"), names, name_servers=(quick,), timeout_s=30.0))
         finally:
             for each in evil:
                 each.cancel()
             await asyncio.gather(*evil, return_exceptions=True)
-    assert found.told(Question("n7.shop.test", A))[0][1].outcome is Outcome.DATA
+    assert found.answers_for(Question("n7.shop.test", A))[0][1].outcome is AnswerKind.DATA

@@ -223,7 +223,7 @@ async def test_depth_and_durations_are_measured() -> None:
 
 async def test_the_first_event_of_an_idle_key_starts_at_once() -> None:
     work = Work(takes_s=1)
-    async with running(work, settle_s=5.0) as controller:
+    async with running(work, max_cooldown_s=5.0) as controller:
         for _ in range(3):
             moment = asyncio.get_running_loop().time()
             controller.enqueue("a")
@@ -245,7 +245,7 @@ async def test_a_burst_costs_at_most_half_of_the_time() -> None:
         busy_s += cost_s
         await asyncio.sleep(cost_s)
 
-    async with running(compose, settle_s=60.0) as controller:
+    async with running(compose, max_cooldown_s=60.0) as controller:
         for _ in range(1000):
             items += 1
             controller.enqueue("zone")
@@ -259,7 +259,7 @@ async def test_a_burst_costs_at_most_half_of_the_time() -> None:
 
 async def test_other_keys_do_not_wait_for_a_resting_one() -> None:
     work = Work(takes_s=10)
-    async with running(work, workers=1, settle_s=60.0) as controller:
+    async with running(work, workers=1, max_cooldown_s=60.0) as controller:
         controller.enqueue("a")
         await eventually(lambda: work.finished)
         controller.enqueue("a")
@@ -270,7 +270,7 @@ async def test_other_keys_do_not_wait_for_a_resting_one() -> None:
 
 async def test_rest_is_bounded_by_settle() -> None:
     work = Work(takes_s=10)
-    async with running(work, settle_s=2.0) as controller:
+    async with running(work, max_cooldown_s=2.0) as controller:
         controller.enqueue("a")
         await eventually(lambda: work.started)
         controller.enqueue("a")
@@ -285,10 +285,10 @@ async def test_nobody_rests_from_what_was_done_once_and_for_all() -> None:
         started.append(asyncio.get_running_loop().time())
         await asyncio.sleep(10)
         if len(started) == 1:
-            controller.spare(key, 4)
-            controller.spare(key, 5)
+            controller.exclude_from_cooldown(key, 4)
+            controller.exclude_from_cooldown(key, 5)
 
-    async with running(work, settle_s=60.0) as controller:
+    async with running(work, max_cooldown_s=60.0) as controller:
         controller.enqueue("a")
         await eventually(lambda: len(started) == 1)
         controller.enqueue("a")

@@ -7,7 +7,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from controllers.runtime import metrics
-from controllers.runtime.metrics_server import MetricsListenError, MetricsServer
+from controllers.runtime.metrics import MetricsListenError, MetricsServer
 
 
 def calls(code: str) -> float:
@@ -28,12 +28,12 @@ def test_a_state_is_counted_when_it_begins_and_shown_while_it_lasts() -> None:
         return value("dns_api_change_guard_holds_total"), value("dns_api_change_guard_held_zones")
 
     before = shown()[0] or 0.0
-    tally = metrics.Tally(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
+    tally = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
     for _ in range(3):
-        tally.note("a", holds=True)
-    tally.note("b", holds=True)
+        tally.update("a", active=True)
+    tally.update("b", active=True)
     assert shown() == (before + 2, 2)
-    tally.note("a", holds=False)
+    tally.update("a", active=False)
     assert shown() == (before + 2, 1)
     tally.close()
     assert shown() == (before + 2, 0)

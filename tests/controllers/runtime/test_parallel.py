@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 
-from controllers.runtime.parallel import PARALLEL_WRITES, in_parallel
+from controllers.runtime.writes import MAX_CONCURRENT_WRITES, run_concurrently
 
 
 async def test_writes_whose_turn_does_not_come_are_closed() -> None:
@@ -15,15 +15,15 @@ async def test_writes_whose_turn_does_not_come_are_closed() -> None:
     async def write() -> None:
         nonlocal begun
         begun += 1
-        if begun == PARALLEL_WRITES:
+        if begun == MAX_CONCURRENT_WRITES:
             busy.set()
         await asyncio.Event().wait()
 
-    writes = [write() for _ in range(2 * PARALLEL_WRITES)]
-    task = asyncio.create_task(in_parallel(writes))
+    writes = [write() for _ in range(2 * MAX_CONCURRENT_WRITES)]
+    task = asyncio.create_task(run_concurrently(writes))
     await busy.wait()
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
     assert task.cancelled()
-    assert begun == PARALLEL_WRITES
+    assert begun == MAX_CONCURRENT_WRITES
     assert {inspect.getcoroutinestate(each) for each in writes} == {inspect.CORO_CLOSED}

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.runtime.queue import DelayQueue
-from kube.backoff import Backoff
+from kube.ratelimit import Backoff
 from tests.kube.virtual_loop import VirtualTimeLoop
 
 
@@ -135,14 +135,14 @@ async def test_retries_are_spread() -> None:
 
 async def test_retries_keep_to_the_bounds_of_the_caller() -> None:
     queue: DelayQueue[str] = DelayQueue(Backoff(first_s=8, base_s=8, cap_s=8))
-    assert queue.retry("a", at_most_s=0.5) == 0.5
-    assert queue.retry("a", at_least_s=30) == 30
+    assert queue.retry("a", max_delay_s=0.5) == 0.5
+    assert queue.retry("a", min_delay_s=30) == 30
 
 
 async def test_a_resting_key_is_held_back_and_runs_once_after_it() -> None:
     queue: DelayQueue[str] = DelayQueue()
     queue.add("a")
-    queue.done(await queue.get(), rest_s=10)
+    queue.done(await queue.get(), cooldown_s=10)
     start = now()
     queue.add("a")
     await asyncio.sleep(5)
@@ -190,7 +190,7 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
                     working.add(taken)
             elif step == "finish":
                 if key in working:
-                    queue.done(key, rest_s=seconds)
+                    queue.done(key, cooldown_s=seconds)
                     working.discard(key)
             elif step == "pass":
                 await asyncio.sleep(seconds)

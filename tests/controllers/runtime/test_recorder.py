@@ -11,8 +11,8 @@ from prometheus_client import REGISTRY
 
 from controllers.runtime.recorder import EventPolicy, EventRecorder, EventType
 from kube.client import Client
-from kube.object import ObjectReference
-from tests.kube.fake_api import FakeApi, refuse
+from kube.objects import ObjectReference
+from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.virtual_loop import eventually
 
 EVENTS = "/api/v1/events"
@@ -146,7 +146,7 @@ async def test_one_noisy_object_does_not_drown_the_others(api: FakeApi, recorder
 
 
 async def test_events_that_cannot_be_kept_up_with_are_dropped(api: FakeApi, client: Client) -> None:
-    policy = EventPolicy(waiting=10, rate_per_s=1.0, burst=1)
+    policy = EventPolicy(max_pending=10, rate_per_s=1.0, burst=1)
     recorder = EventRecorder(client, "composer", policy=policy)
     before = dropped("queue full")
     for number in range(50):
@@ -163,7 +163,7 @@ async def test_events_that_cannot_be_kept_up_with_are_dropped(api: FakeApi, clie
 
 async def test_a_refusal_drops_the_event_and_nothing_else(api: FakeApi, recorder: EventRecorder) -> None:
     before = dropped("refused")
-    api.fail_next(lambda: refuse(403, "Forbidden", "namespace is being terminated"))
+    api.fail_next(lambda: error_response(403, "Forbidden", "namespace is being terminated"))
     recorder.event(ZONE, EventType.NORMAL, "Accepted", "accepted")
     recorder.event(CLASS, EventType.NORMAL, "Accepted", "accepted")
     await eventually(lambda: events(api))
@@ -172,19 +172,19 @@ async def test_a_refusal_drops_the_event_and_nothing_else(api: FakeApi, recorder
 
 
 async def test_a_short_outage_loses_no_event_and_a_long_one_is_bounded(api: FakeApi, recorder: EventRecorder) -> None:
-    heal = api.fault(lambda request: refuse(503, "ServiceUnavailable"))
+    heal = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     recorder.event(ZONE, EventType.NORMAL, "Accepted", "accepted")
     await asyncio.sleep(2)
     heal()
     await eventually(lambda: events(api))
     before = dropped("api unavailable")
-    api.fault(lambda request: refuse(503, "ServiceUnavailable"))
+    api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     recorder.event(ZONE, EventType.NORMAL, "Programmed", "served")
     await eventually(lambda: dropped("api unavailable") == before + 1)
 
 
 async def test_many_objects_are_remembered_up_to_a_bound(client: Client) -> None:
-    recorder = EventRecorder(client, "composer", policy=EventPolicy(waiting=10))
+    recorder = EventRecorder(client, "composer", policy=EventPolicy(max_pending=10))
     for number in range(20_000):
         recorder.event(ObjectReference("x.io/v1", "Zone", "ns", f"z{number}"), "Normal", "Accepted", "accepted")
-    assert recorder.waiting == 10
+    assert recorder.pending == 10

@@ -16,16 +16,14 @@ from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import StatusCode
 
-from controllers.core.admission.certificate import ServingCertificate
-from controllers.core.admission.handler import Admission
-from controllers.core.admission.lookup import NoLookups
-from controllers.core.admission.server import WebhookServer
+from controllers.core.webhook.handler import AdmissionHandlers, NullReader
+from controllers.core.webhook.server import ServingCertificate, WebhookServer
 from controllers.runtime import tracing
 from controllers.runtime.controller import Controller, TerminalError
 from controllers.runtime.metrics import provider_call
-from controllers.runtime.tracing import export_spans, send_spans, span
-from tests.controllers.core.admission.authority import Authority, ServingPair
-from tests.controllers.core.admission.test_handler import review
+from controllers.runtime.tracing import export_spans, span, start_otlp_export
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.controllers.core.webhook.test_handler import review
 
 ROOT = Path(__file__).parents[3]
 
@@ -97,13 +95,13 @@ async def test_a_failure_is_told_by_its_class_and_never_by_its_text(collected: C
 
 
 async def test_a_question_of_admission_is_a_span(collected: Collected, tmp_path: Path) -> None:
-    authority = Authority()
-    authority.write(ServingPair(tmp_path), 1)
+    authority = CertificateAuthority()
+    authority.write(KeyPairFiles(tmp_path), 1)
     certificate = ServingCertificate(tmp_path / "tls.crt", tmp_path / "tls.key")
     path = "/validate/dns.appthrust.io/v1alpha1/zones"
     question = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
     async with (
-        WebhookServer(Admission(NoLookups()).hooks(), certificate, host="127.0.0.1", port=0) as server,
+        WebhookServer(AdmissionHandlers(NullReader()).hooks(), certificate, host="127.0.0.1", port=0) as server,
         aiohttp.ClientSession() as session,
         session.post(f"https://localhost:{server.port}{path}", json=question, ssl=authority.client_context()) as reply,
     ):
@@ -125,7 +123,7 @@ async def test_spans_reach_a_collector_by_otlp(monkeypatch: pytest.MonkeyPatch) 
     runner = web.AppRunner(application, access_log=None)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
-    stop = send_spans(f"http://127.0.0.1:{runner.addresses[0][1]}/v1/traces")
+    stop = start_otlp_export(f"http://127.0.0.1:{runner.addresses[0][1]}/v1/traces")
     with span("reconcile", controller="zones", key="a/b"):
         pass
     await asyncio.to_thread(stop)
@@ -140,7 +138,7 @@ async def test_spans_reach_a_collector_by_otlp(monkeypatch: pytest.MonkeyPatch) 
 def test_without_anybody_to_send_them_to_there_are_none_and_the_library_is_not_even_imported() -> None:
     assert tracing.span("reconcile") is tracing.span("admission"), "one context that does nothing serves all"
     program = (
-        "import sys, controllers.runtime.controller, controllers.runtime.metrics, controllers.core.admission.server\n"
+        "import sys, controllers.runtime.controller, controllers.runtime.metrics, controllers.core.webhook.server\n"
         "sys.exit(any(name.startswith('opentelemetry') for name in sys.modules))"
     )
     assert subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=False, timeout=60).returncode == 0

@@ -15,13 +15,13 @@ from typing import Any, Protocol
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
-from tests.controllers.providers.cloudflare import world as cloudflare
-from tests.controllers.providers.cloudflare.fake.failure import ApiError, Kind
-from tests.controllers.providers.cloudflare.fake.failure import Call as CloudflareCall
+from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.cloudflare.fake.errors import ApiError, FaultKind
+from tests.controllers.providers.cloudflare.fake.errors import Call as CloudflareCall
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.controllers.providers.route53 import world as route53
+from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import WRITES, FakeAws, serving
-from tests.helm.gate import own_loop
+from tests.helm.rbac_proxy import background_loop
 
 Object = dict[str, Any]
 Change = tuple[str, str, str]
@@ -36,7 +36,7 @@ class Cloud(Protocol):
     """One provider with its fake."""
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def args(self) -> tuple[str, ...]:
         """Options of a manager that has this provider and no other."""
 
     @property
@@ -51,16 +51,16 @@ class Cloud(Protocol):
     def address(self, owner: str, address: str) -> Object:
         """Return a RecordSet of one address."""
 
-    def plant(self) -> None:
+    def add_foreign_record(self) -> None:
         """Have somebody else put a record into the zone."""
 
     def listen(self, heard: Callable[[bool], None]) -> None:
         """Call `heard` when a question about the zone's records comes, before it is answered, with whether it writes."""
 
-    def done(self) -> Counter[Change]:
+    def change_counts(self) -> Counter[Change]:
         """Return how often what was done to records."""
 
-    def refused(self) -> list[object]:
+    def rejected_writes(self) -> list[object]:
         """Return the writes that were not taken."""
 
     def addresses(self) -> dict[str, set[str]]:
@@ -70,7 +70,7 @@ class Cloud(Protocol):
 class Route53:
     """Route 53, by the fake of its API."""
 
-    words = (
+    args = (
         "--no-hosted-controller-enabled",
         "--route53-controller-enabled",
         "--no-cloudflare-controller-enabled",
@@ -92,22 +92,25 @@ class Route53:
     def address(self, owner: str, address: str) -> Object:
         return route53.a(owner, address)
 
-    def plant(self) -> None:
-        change = {"Action": "CREATE", "ResourceRecordSet": route53.wire(f"{FOREIGN}.{self.domain}.", "A", "192.0.2.99")}
+    def add_foreign_record(self) -> None:
+        change = {
+            "Action": "CREATE",
+            "ResourceRecordSet": route53.api_record_set(f"{FOREIGN}.{self.domain}.", "A", "192.0.2.99"),
+        }
         (zone_id,) = self._fake.route53.zones
         self._fake.route53.change_record_sets(route53.ACCOUNT, zone_id, {"ChangeBatch": {"Changes": [change]}})
 
     def listen(self, heard: Callable[[bool], None]) -> None:
-        answered = self._fake.answer
+        answered = self._fake.handle
 
         def answer(operation: str, *rest: Any) -> bytes:
             if operation in ("ListResourceRecordSets", "ChangeResourceRecordSets"):
                 heard(operation in WRITES)
             return answered(operation, *rest)
 
-        self._fake.answer = answer  # type: ignore[method-assign, assignment] # the fake has no place of its own to listen at
+        self._fake.handle = answer  # type: ignore[method-assign, assignment] # the fake has no place of its own to listen at
 
-    def done(self) -> Counter[Change]:
+    def change_counts(self) -> Counter[Change]:
         return Counter(
             (change["Action"], change["ResourceRecordSet"]["Name"], change["ResourceRecordSet"]["Type"])
             for call in self._fake.calls
@@ -115,7 +118,7 @@ class Route53:
             for change in call.request["ChangeBatch"]["Changes"]
         )
 
-    def refused(self) -> list[object]:
+    def rejected_writes(self) -> list[object]:
         return [call for call in self._fake.calls if call.operation in WRITES and call.code]
 
     def addresses(self) -> dict[str, set[str]]:
@@ -131,7 +134,7 @@ class Route53:
 class Cloudflare:
     """Cloudflare, by the fake of its API."""
 
-    words = ("--no-hosted-controller-enabled", "--no-route53-controller-enabled", "--cloudflare-controller-enabled")
+    args = ("--no-hosted-controller-enabled", "--no-route53-controller-enabled", "--cloudflare-controller-enabled")
     domain = cloudflare.DOMAIN
 
     def __init__(self, fake: FakeCloudflare) -> None:
@@ -165,7 +168,7 @@ class Cloudflare:
     def address(self, owner: str, address: str) -> Object:
         return cloudflare.a(owner, address)
 
-    def plant(self) -> None:
+    def add_foreign_record(self) -> None:
         (zone_id,) = self._fake.state.zones
         self._fake.state.add_record(
             zone_id, name=f"{FOREIGN}.{self.domain}", type="A", content="192.0.2.99", ttl=300, proxied=False
@@ -177,13 +180,13 @@ class Cloudflare:
                 heard(False)
             return False
 
-        self._fake.fail(Kind.HANG_UP, looks)  # which it never is
+        self._fake.fail(FaultKind.HANG_UP, looks)  # which it never is
         self._fake.before_write = lambda _: heard(True)  # when all of the question has come
 
-    def done(self) -> Counter[Change]:
+    def change_counts(self) -> Counter[Change]:
         return self._done
 
-    def refused(self) -> list[object]:
+    def rejected_writes(self) -> list[object]:
         return self._refused
 
     def addresses(self) -> dict[str, set[str]]:
@@ -205,7 +208,7 @@ def serving_route53() -> Iterator[Cloud]:
 @contextmanager
 def serving_cloudflare() -> Iterator[Cloud]:
     """Serve Cloudflare in a thread."""
-    with own_loop() as loop:
+    with background_loop() as loop:
         fake = FakeCloudflare()
         asyncio.run_coroutine_threadsafe(fake.__aenter__(), loop).result(30)
         try:

@@ -18,26 +18,26 @@ from pathlib import Path
 from controllers.api.group import ENDPOINT_SLICES, NAMESPACES
 from kube.client import Client
 from kube.config import connect
-from kube.lease import LEASES
-from standalone.apiserver.security import security_for
+from kube.leader_election import LEASES
+from standalone.apiserver.security import load_security_config
 from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
-from standalone.up.install import announce_server, install
+from standalone.up.install import install, publish_server_endpoint
 from standalone.up.kubeconfig import write_kubeconfig
-from tests.cluster.audit import fresh_log
-from tests.cluster.control_plane import ControlPlane, programs
+from tests.cluster.audit import new_log_path
+from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import Installation, host_address
-from tests.cluster.program import Program
+from tests.cluster.process import ManagedProcess
 from tests.product.availability import small_history
-from tests.product.lone_server import LoneServer
-from tests.product.patience import until
+from tests.product.polling import poll_until
 from tests.product.product import free_port
+from tests.product.server_process import ServerProcess
 
 LEASE = "dns-api-manager"
 API = "standalone.apiserver"
 HOSTED_ONLY = ("--hosted-controller-enabled", "--no-route53-controller-enabled", "--no-cloudflare-controller-enabled")
 
 
-class Embedded:
+class EmbeddedApi:
     """The embedded API as a process; `module` is what is run."""
 
     address = "127.0.0.1"
@@ -46,34 +46,34 @@ class Embedded:
         self._folder = folder
         self.port = free_port()
         (folder / "data").mkdir(exist_ok=True)
-        self._security = security_for(self.address, folder / "data")
+        self._security = load_security_config(self.address, folder / "data")
         self.kubeconfig = self._kubeconfig_by("admin", None)
         words = [sys.executable, "-m", module, "--data-dir", str(folder / "data"), "--port", str(self.port)]
-        self._program = Program(words, folder / "api.log")
+        self._program = ManagedProcess(words, folder / "api.log")
 
     def start(self) -> None:
         self._program.start()
-        until(self._answers, "an answer of the API")
+        poll_until(self._answers, "an answer of the API")
 
     def end(self, signum: int) -> None:
-        self._program.end(signum)
+        self._program.stop(signum)
 
     def stop(self) -> None:
-        self._program.end()
+        self._program.stop()
 
     async def install(self, client: Client) -> None:
         """Put everything into the API that the product needs there."""
         await install(client)
 
-    async def forget_history(self, client: Client) -> None:
+    async def compact_history(self, client: Client) -> None:
         """Write more than the API keeps for watches that resume."""
         for number in range(2 * small_history.EVENTS):
             await touch_namespace(client, number)
 
-    def manager_words(self, name: str, port: int | None) -> list[str]:
+    def manager_args(self, name: str, port: int | None) -> list[str]:
         return ["manager", "--kubeconfig", str(self._kubeconfig_by(name, port))]
 
-    def server_words(self, name: str) -> list[str]:
+    def server_args(self, name: str) -> list[str]:
         return ["--kubeconfig", str(self.kubeconfig), "--name", name]
 
     def _kubeconfig_by(self, name: str, port: int | None) -> Path:
@@ -94,13 +94,13 @@ class Embedded:
         return f"https://127.0.0.1:{port}"
 
 
-class Real:
+class RealApi:
     """A control plane with the chart on it; managers and name servers have the rendered arguments and their ServiceAccounts."""
 
     def __init__(self, folder: Path, folder_of_programs: Path) -> None:
         home = folder / "plane"
         home.mkdir()
-        self.plane = ControlPlane(folder_of_programs, home, fresh_log())
+        self.plane = ControlPlane(folder_of_programs, home, new_log_path())
         self.installation = Installation(self.plane)
         self.address = host_address()
         self.port = self.plane.port
@@ -116,7 +116,7 @@ class Real:
 
     def end(self, signum: int) -> None:
         """End the API server; etcd goes on."""
-        self.plane.api.end(signum)
+        self.plane.api.stop(signum)
 
     def stop(self) -> None:
         self.plane.stop()
@@ -124,17 +124,17 @@ class Real:
     async def install(self, client: Client) -> None:
         await asyncio.to_thread(self.installation.install)
 
-    async def forget_history(self, client: Client) -> None:
+    async def compact_history(self, client: Client) -> None:
         """Have etcd forget what was, and the API server what it kept of it."""
         await touch_namespace(client, 1)
         await asyncio.to_thread(self.plane.compact)
-        await asyncio.to_thread(self.plane.api.end, signal.SIGKILL)
+        await asyncio.to_thread(self.plane.api.stop, signal.SIGKILL)
         await asyncio.to_thread(self.plane.start_api)
 
-    def manager_words(self, name: str, port: int | None) -> list[str]:
-        return self.installation.manager_words(name, None, api_port=port)
+    def manager_args(self, name: str, port: int | None) -> list[str]:
+        return self.installation.manager_args(name, None, api_port=port)
 
-    def server_words(self, name: str) -> list[str]:
+    def server_args(self, name: str) -> list[str]:
         path = self.plane.folder / f"{name}.kubeconfig"
         self.plane.write_kubeconfig(path, self.plane.account_token(SYSTEM_NAMESPACE, "dns-api-server"))
         return ["--kubeconfig", str(path), "--name", name]
@@ -145,23 +145,23 @@ class Cluster:
 
     def __init__(self, folder: Path, manager_words: Sequence[str], environment: dict[str, str], api: str) -> None:
         self.folder = folder
-        real = programs()
-        self.api: Embedded | Real = Embedded(folder, api) if real is None else Real(folder, real)
-        self.managers: dict[str, Program] = {}
+        real = binary_dir()
+        self.api: EmbeddedApi | RealApi = EmbeddedApi(folder, api) if real is None else RealApi(folder, real)
+        self.managers: dict[str, ManagedProcess] = {}
         self._words = tuple(manager_words)
         self._environment = environment
-        self._servers: list[LoneServer] = []
+        self._servers: list[ServerProcess] = []
 
     @property
-    def server(self) -> LoneServer:
+    def server(self) -> ServerProcess:
         """The first name server."""
         return self._servers[0]
 
-    def start_server(self, name: str) -> LoneServer:
+    def start_server(self, name: str) -> ServerProcess:
         """Run a name server; nobody is told of it."""
         folder = self.folder / name
         folder.mkdir()
-        server = LoneServer(folder, *self.api.server_words(name))
+        server = ServerProcess(folder, *self.api.server_args(name))
         self._servers.append(server)
         server.start()
         return server
@@ -175,28 +175,28 @@ class Cluster:
         words: Sequence[str] | None = None,
     ) -> None:
         """Run a manager, whose API is behind a port of its own when one is given."""
-        own = self.api.manager_words(name, api_port) if words is None else words
+        own = self.api.manager_args(name, api_port) if words is None else words
         environment = self._environment | {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
         line = [sys.executable, *entry, *own, *self._words]
-        self.managers[name] = Program(line, self.folder / f"{name}.log", environment)
+        self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment)
         self.managers[name].start()
 
     def connect(self) -> Client:
         return connect(self.api.kubeconfig, field_manager="test")
 
-    def complaints(self) -> str:
-        return "".join(each.complaints() for each in self.managers.values())
+    def logged_errors(self) -> str:
+        return "".join(each.logged_errors() for each in self.managers.values())
 
     def stop(self) -> None:
         for manager in self.managers.values():
-            manager.end()
+            manager.stop()
         for server in self._servers:
             server.kill()
         self.api.stop()
 
 
 @asynccontextmanager
-async def running(
+async def run_cluster(
     folder: Path, words: Sequence[str] = HOSTED_ONLY, environment: dict[str, str] | None = None, api: str = API
 ) -> AsyncIterator[Cluster]:
     """Run API and name server, installed and announced; a test starts its managers."""
@@ -206,7 +206,7 @@ async def running(
         async with cluster.connect() as client:
             await cluster.api.install(client)
             await asyncio.to_thread(cluster.start_server, SERVER_NAME)
-            await announce_server(client, cluster.api.address, cluster.server.dns.port)
+            await publish_server_endpoint(client, cluster.api.address, cluster.server.dns.port)
         yield cluster
     finally:
         await asyncio.to_thread(cluster.stop)
@@ -217,7 +217,7 @@ async def touch_namespace(client: Client, number: int) -> None:
     await client.patch_merge(NAMESPACES, {"metadata": {"annotations": {"number": str(number)}}}, name=SYSTEM_NAMESPACE)
 
 
-async def announce(cluster: Cluster, client: Client, servers: dict[str, int]) -> None:
+async def publish_server_endpoints(cluster: Cluster, client: Client, servers: dict[str, int]) -> None:
     """Name all ready name servers, with their ports, as the cluster's Service would; one slice for each port."""
     for name, port in servers.items():
         endpoint = {
@@ -240,7 +240,7 @@ async def announce(cluster: Cluster, client: Client, servers: dict[str, int]) ->
         await client.apply(ENDPOINT_SLICES, slice_, manager="test", force=True)
 
 
-async def leader(client: Client, accepts: Callable[[str], bool] = bool, limit_s: float = 30.0) -> str:
+async def wait_for_leader(client: Client, accepts: Callable[[str], bool] = bool, limit_s: float = 30.0) -> str:
     """Follow the Lease until its holder is one that is accepted, and return it."""
     async with asyncio.timeout(limit_s):
         listing = await client.list(LEASES, namespace=SYSTEM_NAMESPACE)

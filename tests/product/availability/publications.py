@@ -25,7 +25,7 @@ class Publications:
 
 
 @asynccontextmanager
-async def following(client: Client, namespace: str) -> AsyncIterator[Publications]:
+async def watch_publications(client: Client, namespace: str) -> AsyncIterator[Publications]:
     """Follow a namespace with a watch that nothing disturbs."""
     found = Publications()
     start = (await client.list(HOSTED_ZONES, namespace=namespace)).resource_version

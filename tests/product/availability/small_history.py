@@ -8,7 +8,7 @@ from pathlib import Path
 
 from standalone.apiserver.__main__ import serve
 from standalone.apiserver.server import ApiServer
-from standalone.store.limits import Limits
+from standalone.store.history import StoreLimits
 
 EVENTS = 300
 
@@ -17,5 +17,5 @@ if __name__ == "__main__":
     parser.add_argument("--data-dir", type=Path, required=True)
     parser.add_argument("--port", type=int, required=True)
     arguments = parser.parse_args()
-    limits = Limits(history_events=EVENTS, compact_every_events=50)
+    limits = StoreLimits(history_events=EVENTS, compact_every_events=50)
     asyncio.run(serve(ApiServer(arguments.data_dir, port=arguments.port, limits=limits), arguments.data_dir))

@@ -12,11 +12,11 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.client import Client
-from tests.product.availability.cluster import API, Cluster, leader, running
-from tests.product.availability.cutter import Cutter
-from tests.product.availability.publications import Publications, following
+from tests.product.availability.cluster import API, Cluster, run_cluster, wait_for_leader
+from tests.product.availability.proxy import DisconnectingProxy
+from tests.product.availability.publications import Publications, watch_publications
 from tests.product.claim import Claim, claim
-from tests.product.stage import Stage, condition
+from tests.product.harness import Harness, condition
 
 COUNT = 150
 TAKEOVER_S = 60.0
@@ -30,9 +30,9 @@ def api() -> str:
 
 @pytest.fixture
 async def cluster(tmp_path: Path, api: str) -> AsyncIterator[Cluster]:
-    async with running(tmp_path, api=api) as cluster:
+    async with run_cluster(tmp_path, api=api) as cluster:
         yield cluster
-        assert cluster.complaints() == ""
+        assert cluster.logged_errors() == ""
 
 
 @pytest.fixture
@@ -42,119 +42,121 @@ async def client(cluster: Cluster) -> AsyncIterator[Client]:
 
 
 @pytest.fixture
-async def stage(cluster: Cluster, client: Client) -> Stage:
+async def stage(cluster: Cluster, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
     await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    return Stage(client, cluster.server.dns, name, f"{name}.test")
+    return Harness(client, cluster.server.dns, name, f"{name}.test")
 
 
 def batch(first: int = 0, count: int = COUNT) -> list[Claim]:
     return [claim(f"host-{number}", "A", f"192.0.2.{number % 250}") for number in range(first, first + count)]
 
 
-async def apply(stage: Stage, claims: Iterable[Claim]) -> None:
+async def apply(stage: Harness, claims: Iterable[Claim]) -> None:
     for each in claims:
         await stage.apply(each.manifest())
 
 
-async def settled(stage: Stage, claims: list[Claim], published: Publications, limit_s: float = TAKEOVER_S) -> None:
+async def settled(stage: Harness, claims: list[Claim], published: Publications, limit_s: float = TAKEOVER_S) -> None:
     """Wait until all is Programmed; then every answer is right, and no content was published twice."""
     await stage.until_all_programmed(RECORD_SETS, [each.name for each in claims], limit_s)
     stage.assert_answered(claims)
     published.assert_each_once()
 
 
-async def test_a_leader_that_is_told_to_end_hands_over_at_once(cluster: Cluster, client: Client, stage: Stage) -> None:
+async def test_a_leader_that_is_told_to_end_hands_over_at_once(
+    cluster: Cluster, client: Client, stage: Harness
+) -> None:
     cluster.start_manager("first")
-    assert await leader(client) == "first"
+    assert await wait_for_leader(client) == "first"
     cluster.start_manager("second")
     await stage.set_up()
-    async with following(client, stage.namespace) as published:
+    async with watch_publications(client, stage.namespace) as published:
         await apply(stage, batch(count=COUNT // 2))
-        ending = asyncio.to_thread(cluster.managers["first"].end)
+        ending = asyncio.to_thread(cluster.managers["first"].stop)
         await asyncio.gather(ending, apply(stage, batch(COUNT // 2, COUNT // 2)))
         await settled(stage, batch(), published, limit_s=20.0)
-        assert await leader(client) == "second"
+        assert await wait_for_leader(client) == "second"
 
 
 @pytest.mark.slow
-async def test_a_leader_that_is_killed_is_replaced(cluster: Cluster, client: Client, stage: Stage) -> None:
+async def test_a_leader_that_is_killed_is_replaced(cluster: Cluster, client: Client, stage: Harness) -> None:
     cluster.start_manager("first")
-    assert await leader(client) == "first"
+    assert await wait_for_leader(client) == "first"
     cluster.start_manager("second")
     await stage.set_up()
-    async with following(client, stage.namespace) as published:
+    async with watch_publications(client, stage.namespace) as published:
         await apply(stage, batch(count=COUNT // 2))
-        killing = asyncio.to_thread(cluster.managers["first"].end, signal.SIGKILL)
+        killing = asyncio.to_thread(cluster.managers["first"].stop, signal.SIGKILL)
         await asyncio.gather(killing, apply(stage, batch(COUNT // 2, COUNT // 2)))
         await settled(stage, batch(), published)
-        assert await leader(client) == "second"
+        assert await wait_for_leader(client) == "second"
 
 
 async def test_an_api_that_is_killed_and_comes_back_is_taken_up_again(
-    cluster: Cluster, client: Client, stage: Stage
+    cluster: Cluster, client: Client, stage: Harness
 ) -> None:
     cluster.start_manager("first")
     await stage.set_up()
     await apply(stage, batch())
     await asyncio.to_thread(cluster.api.end, signal.SIGKILL)
     await asyncio.to_thread(cluster.api.start)
-    async with following(client, stage.namespace) as published:
+    async with watch_publications(client, stage.namespace) as published:
         await apply(stage, batch(COUNT, 10))
         await settled(stage, batch(count=COUNT + 10), published)
-    assert await leader(client) == "first"
+    assert await wait_for_leader(client) == "first"
 
 
-async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, client: Client, stage: Stage) -> None:
-    async with Cutter(cluster.api.port) as cutter:
+async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
+    async with DisconnectingProxy(cluster.api.port) as cutter:
         cluster.start_manager("first", api_port=cutter.port)
         await stage.set_up()
-        cutting = asyncio.create_task(cutter.cut_every(1.0))
-        async with following(client, stage.namespace) as published:
+        cutting = asyncio.create_task(cutter.disconnect_every(1.0))
+        async with watch_publications(client, stage.namespace) as published:
             for number in range(0, COUNT, 10):
                 await apply(stage, batch(number, 10))
                 await asyncio.sleep(0.2)
             await settled(stage, batch(), published)
         cutting.cancel()
         assert cutter.cuts >= 3
-        await asyncio.to_thread(cluster.managers["first"].end)
+        await asyncio.to_thread(cluster.managers["first"].stop)
 
 
 @pytest.mark.parametrize("api", ["tests.product.availability.small_history"])
 async def test_a_manager_that_was_cut_off_longer_than_history_lasts_lists_again(
-    cluster: Cluster, client: Client, stage: Stage
+    cluster: Cluster, client: Client, stage: Harness
 ) -> None:
-    async with Cutter(cluster.api.port) as cutter:
+    async with DisconnectingProxy(cluster.api.port) as cutter:
         cluster.start_manager("first", api_port=cutter.port)
         await stage.set_up()
         await apply(stage, batch(count=20))
         cutter.is_open = False
-        cutter.cut()
-        await cluster.api.forget_history(client)
+        cutter.disconnect()
+        await cluster.api.compact_history(client)
         cutter.is_open = True
-        async with following(client, stage.namespace) as published:
+        async with watch_publications(client, stage.namespace) as published:
             await apply(stage, batch(20, 10))
             await settled(stage, batch(count=30), published)
         assert "history expired, listing again" in cluster.managers["first"].log.read_text()
-        await asyncio.to_thread(cluster.managers["first"].end)
+        await asyncio.to_thread(cluster.managers["first"].stop)
 
 
-async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client: Client, stage: Stage) -> None:
+async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
     jumping = ("-m", "tests.product.availability.jumping_clock")
     cluster.start_manager("first", entry=jumping)
-    assert await leader(client) == "first"
+    assert await wait_for_leader(client) == "first"
     cluster.start_manager("second", entry=jumping)
     await stage.set_up()
-    async with following(client, stage.namespace) as published:
+    async with watch_publications(client, stage.namespace) as published:
         for number in range(0, 60, 10):
             await apply(stage, batch(number, 10))
             await asyncio.sleep(0.3)
         await settled(stage, batch(count=60), published)
-    assert await leader(client) == "first"
+    assert await wait_for_leader(client) == "first"
 
 
 async def test_claims_that_nobody_judged_when_they_were_written_hold_up_no_other(
-    cluster: Cluster, stage: Stage
+    cluster: Cluster, stage: Harness
 ) -> None:
     """The webhook was down and its failure policy let everything in."""
     cluster.start_manager("first")
@@ -166,7 +168,7 @@ async def test_claims_that_nobody_judged_when_they_were_written_hold_up_no_other
     await stage.publish(good)
     stage.assert_answered([good])
     for name, (_, word) in bad.items():
-        found = await stage.until_there(RECORD_SETS, name, lambda obj: condition(obj, "Accepted") is not None)
+        found = await stage.until_exists(RECORD_SETS, name, lambda obj: condition(obj, "Accepted") is not None)
         accepted = condition(found, "Accepted")
         assert accepted is not None
         assert accepted["status"] == "False"

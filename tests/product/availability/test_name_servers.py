@@ -13,12 +13,12 @@ import dns.exception
 import dns.message
 
 from controllers.api.group import NAMESPACES
-from tests.product.availability.cluster import announce, running
+from tests.product.availability.cluster import publish_server_endpoints, run_cluster
 from tests.product.claim import claim
-from tests.product.lone_server import LoneServer
-from tests.product.patience import until
-from tests.product.stage import Stage
-from tests.server.question import Target, records
+from tests.product.harness import Harness
+from tests.product.polling import poll_until
+from tests.product.server_process import ServerProcess
+from tests.server.client import DnsClient, records
 
 ASKERS = 4
 REPLY_S = 0.25
@@ -30,7 +30,7 @@ BETWEEN = 100
 class Load:
     """Asks one server, and the other one when nothing comes back, as resolvers do."""
 
-    def __init__(self, targets: list[Target], name: str, expected: object) -> None:
+    def __init__(self, targets: list[DnsClient], name: str, expected: object) -> None:
         self._targets = targets
         self._name = name
         self._expected = expected
@@ -58,7 +58,7 @@ class Load:
         async with asyncio.timeout(30), self._changed:
             await self._changed.wait_for(lambda: self.counts["answered"] >= goal)
 
-    async def _ask(self, target: Target) -> bool:
+    async def _ask(self, target: DnsClient) -> bool:
         with suppress(dns.exception.Timeout, OSError):
             query = dns.message.make_query(self._name, "A")
             reply = await dns.asyncquery.udp(query, target.host, REPLY_S, target.port)
@@ -68,13 +68,13 @@ class Load:
 
 
 async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
-    async with running(tmp_path) as cluster, cluster.connect() as client:
+    async with run_cluster(tmp_path) as cluster, cluster.connect() as client:
         second = await asyncio.to_thread(cluster.start_server, "dns-api-b")
-        await announce(cluster, client, {"dns-api-b": second.dns.port})
+        await publish_server_endpoints(cluster, client, {"dns-api-b": second.dns.port})
         cluster.start_manager("first")
         namespace = f"test-{secrets.token_hex(4)}"
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        stage = Stage(client, cluster.server.dns, namespace, f"{namespace}.test")
+        stage = Harness(client, cluster.server.dns, namespace, f"{namespace}.test")
         each = claim("www", "A", "192.0.2.1")
         await stage.set_up(each)
         load = Load([cluster.server.dns, second.dns], f"www.{stage.domain}", each.records(stage.domain))
@@ -90,8 +90,8 @@ async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
     assert load.counts["lost"] == 0, load.counts
 
 
-def _replace(server: LoneServer) -> None:
+def _replace(server: ServerProcess) -> None:
     """End a server in order and start it again; the next one waits until this one is ready, as a Deployment does."""
     assert server.stop() == 0
     server.start()
-    until(lambda: server.readiness()[0] == 200, "a server that is ready")
+    poll_until(lambda: server.readiness()[0] == 200, "a server that is ready")

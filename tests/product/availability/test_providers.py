@@ -17,9 +17,9 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.client import Client
 from tests.product.availability.cloud import FOREIGN, REFS, Cloud, Object, serving_cloudflare, serving_route53
-from tests.product.availability.cluster import Cluster, leader, running
-from tests.product.patience import until
-from tests.product.stage import Stage
+from tests.product.availability.cluster import Cluster, run_cluster, wait_for_leader
+from tests.product.harness import Harness
+from tests.product.polling import poll_until
 
 COUNT = 60
 CLOUDS = [serving_route53, serving_cloudflare]
@@ -34,7 +34,7 @@ class Scene:
     cloud: Cloud
     cluster: Cluster
     client: Client
-    stage: Stage
+    stage: Harness
 
     @property
     def namespace(self) -> str:
@@ -52,24 +52,24 @@ class Scene:
         await self.stage.until_all_programmed(RECORD_SETS, names, limit_s=TAKEOVER_S)
 
     def assert_nothing_was_done_twice(self) -> None:
-        assert {what: times for what, times in self.cloud.done().items() if times > 1} == {}
-        assert self.cloud.refused() == []
+        assert {what: times for what, times in self.cloud.change_counts().items() if times > 1} == {}
+        assert self.cloud.rejected_writes() == []
 
 
 @asynccontextmanager
 async def playing(folder: Path, cloud: Cloud) -> AsyncIterator[Scene]:
-    async with running(folder, cloud.words, cloud.environment) as cluster, cluster.connect() as client:
+    async with run_cluster(folder, cloud.args, cloud.environment) as cluster, cluster.connect() as client:
         cluster.start_manager("first")
-        assert await leader(client) == "first"
+        assert await wait_for_leader(client) == "first"
         cluster.start_manager("second")
         namespace = f"test-{secrets.token_hex(4)}"
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        scene = Scene(cloud, cluster, client, Stage(client, cluster.server.dns, namespace, cloud.domain))
+        scene = Scene(cloud, cluster, client, Harness(client, cluster.server.dns, namespace, cloud.domain))
         await scene.apply(*cloud.claims())
         await scene.stage.until_programmed(ZONES, "zone")
-        await asyncio.to_thread(cloud.plant)
+        await asyncio.to_thread(cloud.add_foreign_record)
         yield scene
-        assert cluster.complaints() == ""
+        assert cluster.logged_errors() == ""
 
 
 @pytest.fixture(params=CLOUDS, ids=["route53", "cloudflare"])
@@ -97,10 +97,10 @@ def once(wanted: bool, strike: Callable[[], None]) -> tuple[Callable[[bool], Non
 
 async def test_a_leader_that_is_told_to_end_leaves_a_batch_to_the_next(scene: Scene) -> None:
     await scene.claim(NAMES[: COUNT // 2], "192.0.2.1")
-    ending = asyncio.to_thread(scene.cluster.managers["first"].end)
+    ending = asyncio.to_thread(scene.cluster.managers["first"].stop)
     await asyncio.gather(ending, scene.claim(NAMES[COUNT // 2 :], "192.0.2.1"))
     await scene.settled(NAMES)
-    assert await leader(scene.client) == "second"
+    assert await wait_for_leader(scene.client) == "second"
     assert scene.cloud.addresses() == expected("192.0.2.1")
     scene.assert_nothing_was_done_twice()
 
@@ -114,7 +114,7 @@ async def test_a_leader_is_killed_while_its_batch_is_under_way(scene: Scene) -> 
     await scene.claim(NAMES, "192.0.2.1")
     await scene.settled(NAMES)
     assert struck.is_set()
-    assert await leader(scene.client) == "second"
+    assert await wait_for_leader(scene.client) == "second"
     assert scene.cloud.addresses() == expected("192.0.2.1")
     scene.assert_nothing_was_done_twice()
 
@@ -129,22 +129,22 @@ async def test_a_leader_that_was_frozen_writes_nothing_any_more(scene: Scene, wr
     try:
         await scene.claim(NAMES, "192.0.2.1")
         await asyncio.to_thread(struck.wait, 30)
-        assert await leader(scene.client, lambda each: each == "second", limit_s=TAKEOVER_S) == "second"
+        assert await wait_for_leader(scene.client, lambda each: each == "second", limit_s=TAKEOVER_S) == "second"
         await scene.settled(NAMES)
         scene.assert_nothing_was_done_twice()
         await scene.claim(NAMES, "192.0.2.2")
         await scene.settled(NAMES)
         written = await quiet(scene)
-        done = scene.cloud.done().copy()
+        done = scene.cloud.change_counts().copy()
     finally:
         os.kill(first.pid, signal.SIGCONT)
-    await asyncio.to_thread(until, lambda: "lost leadership" in first.said(), "the end of its leadership")
-    await asyncio.to_thread(first.end)  # it finishes what it has begun
-    assert scene.cloud.done() == done
+    await asyncio.to_thread(poll_until, lambda: "lost leadership" in first.output(), "the end of its leadership")
+    await asyncio.to_thread(first.stop)  # it finishes what it has begun
+    assert scene.cloud.change_counts() == done
     assert await versions(scene) == written
     assert scene.cloud.addresses() == expected("192.0.2.2")
-    assert scene.cloud.refused() == []
-    assert await leader(scene.client) == "second"
+    assert scene.cloud.rejected_writes() == []
+    assert await wait_for_leader(scene.client) == "second"
 
 
 async def quiet(scene: Scene) -> dict[tuple[str, str], str]:

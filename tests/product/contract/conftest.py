@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.product.contract import around_admission
+from tests.product.contract import admission_bypass_cases
 from tests.product.product import Product
-from tests.product.run import running
+from tests.product.run import run_product
 
 
 @pytest.fixture(scope="package")
 def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
     folder = tmp_path_factory.mktemp("contract")
-    with running(folder, before=around_admission.write) as product:
+    with run_product(folder, before=admission_bypass_cases.seed_objects) as product:
         yield product
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""

@@ -34,7 +34,7 @@ class Key(NamedTuple):
     def name(self) -> str:
         return f"{self.zone}-{self.label}-{self.type.lower()}-{self.number}"
 
-    def is_rival_of(self, other: Key) -> bool:
+    def conflicts_with(self, other: Key) -> bool:
         """Say whether the two cannot both stand in a zone."""
         return (self.zone, self.label) == (other.zone, other.label) and (
             self.type == other.type or "CNAME" in (self.type, other.type)
@@ -52,7 +52,7 @@ class ClaimState:
     window: set[int] = field(default_factory=set)
 
 
-class SeenItem(NamedTuple):
+class ObservedItem(NamedTuple):
     """An item of the ledger."""
 
     value: int
@@ -62,12 +62,12 @@ class SeenItem(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class ObservedState:
     """What the API shows; conditions are those of the newest generation, by type."""
 
     zones: Mapping[str, Mapping[str, Status]]
     claims: Mapping[Key, Mapping[str, Status]]
-    items: Mapping[Key, SeenItem]
+    items: Mapping[Key, ObservedItem]
 
 
 @dataclass(slots=True)
@@ -91,7 +91,7 @@ class Model:
     unattended: bool = False
     """No manager has run since all was settled the last time, until the moment at which everything had been written."""
 
-    def note(self) -> None:
+    def record(self) -> None:
         """Remember what may have been seen at this moment."""
         self.opened.update(zone for zone in self.zones if self.is_open(zone))
         self.granted |= self.grants
@@ -99,7 +99,7 @@ class Model:
         for state in self.claims.values():
             state.window.add(state.value)
 
-    def settle(self, seen: Seen) -> None:
+    def checkpoint(self, seen: ObservedState) -> None:
         """Take what is seen, which nothing speaks against, as settled."""
         self.claims = {key: state for key, state in self.claims.items() if not state.deleting}
         self.zones = {zone: deleting for zone, deleting in self.zones.items() if zone in seen.zones}
@@ -109,7 +109,7 @@ class Model:
         self.been_labelled = False
         for state in self.claims.values():
             state.window.clear()
-        self.note()
+        self.record()
 
     def forget_zone(self, zone: str) -> None:
         """A zone that was made anew starts with an empty ledger."""
@@ -117,9 +117,9 @@ class Model:
 
     def is_open(self, zone: str) -> bool:
         """Say whether core accepts the zone."""
-        return zone in self.zones and not self.zones[zone] and self.zone_verdict(zone) == GOOD
+        return zone in self.zones and not self.zones[zone] and self.zone_condition(zone) == GOOD
 
-    def zone_verdict(self, zone: str) -> Status:
+    def zone_condition(self, zone: str) -> Status:
         if self.zone_class is None:
             return "Unknown", "ZoneClassNotResolved"
         if HOMES[zone] != OWNER and self.zone_class != "All":
@@ -129,12 +129,12 @@ class Model:
     def is_granted(self, key: Key) -> bool:
         return key.namespace == HOMES[key.zone] or (self.labelled and key.label in self.grants)
 
-    def differences(self, seen: Seen) -> Iterator[str]:
+    def differences(self, seen: ObservedState) -> Iterator[str]:
         """Tell what is seen that should not be, and what is not seen that should be."""
-        yield from self._of_claims(seen)
-        yield from self._of_zones(seen)
+        yield from self._diff_claims(seen)
+        yield from self._diff_zones(seen)
         for key, item in seen.items.items():
-            yield from self._of_item(key, item, seen)
+            yield from self._diff_item(key, item, seen)
         for key in self.owned.keys() - seen.items.keys():
             if not self.claims[key].deleting:
                 yield f"{key} has lost what it owned"
@@ -143,7 +143,7 @@ class Model:
             if wanted != seen.items.keys():
                 yield f"the owners are {sorted(seen.items)}, they should be {sorted(wanted)}"
 
-    def _of_claims(self, seen: Seen) -> Iterator[str]:
+    def _diff_claims(self, seen: ObservedState) -> Iterator[str]:
         living = {key for key, state in self.claims.items() if not state.deleting}
         if living != seen.claims.keys():
             yield f"the claims are {sorted(seen.claims)}, they should be {sorted(living)}"
@@ -155,7 +155,7 @@ class Model:
             if programmed is not ANY and told.get("Programmed") != programmed:
                 yield f"{key} is told {told.get('Programmed')}, it should be {programmed}"
 
-    def _of_zones(self, seen: Seen) -> Iterator[str]:
+    def _diff_zones(self, seen: ObservedState) -> Iterator[str]:
         waiting = {key.zone for key in seen.items}
         wanted = {zone for zone, deleting in self.zones.items() if not deleting or zone in waiting}
         if wanted != seen.zones.keys():
@@ -165,12 +165,12 @@ class Model:
             if self.zones[zone]:
                 if told.get("Programmed") != ("False", "ProviderChangePending"):
                     yield f"zone {zone}, which waits for its records, is told {told}"
-            elif told.get("Accepted") != self.zone_verdict(zone):
-                yield f"zone {zone} is told {told}, it should be {self.zone_verdict(zone)}"
+            elif told.get("Accepted") != self.zone_condition(zone):
+                yield f"zone {zone} is told {told}, it should be {self.zone_condition(zone)}"
             elif self.is_open(zone) and told.get("Programmed") != SERVED:
                 yield f"zone {zone} is told {told}, it should be {SERVED}"
 
-    def _of_item(self, key: Key, item: SeenItem, seen: Seen) -> Iterator[str]:
+    def _diff_item(self, key: Key, item: ObservedItem, seen: ObservedState) -> Iterator[str]:
         state = self.claims.get(key)
         if state is None or state.deleting or item.deleting:
             yield f"{key} is still in the ledger"
@@ -185,7 +185,7 @@ class Model:
         if self.is_open(key.zone) and not self.is_granted(key) and item.allowed:
             yield f"{key} is not marked as shut out"
         for other in seen.items:
-            if other != key and other.is_rival_of(key):
+            if other != key and other.conflicts_with(key):
                 yield f"{key} and {other} are both in the ledger"
 
     def possible_values(self, key: Key) -> set[int]:
@@ -211,11 +211,11 @@ class Model:
             if not state.deleting and key not in owners and self.is_open(key.zone) and self.is_granted(key)
         )
         for *_, key in newcomers:
-            if not any(key.is_rival_of(other) for other in owners):
+            if not any(key.conflicts_with(other) for other in owners):
                 owners = [*owners, key]
         return owners
 
-    def _accepted(self, key: Key, seen: Seen) -> Status:
+    def _accepted(self, key: Key, seen: ObservedState) -> Status:
         item = seen.items.get(key)
         if key.zone not in seen.zones:
             return "Unknown", "ZoneNotResolved"
@@ -223,17 +223,17 @@ class Model:
         told_by_provider = GOOD if fresh else ("Unknown", "Reconciling")
         if self.zones.get(key.zone):
             return GOOD if fresh else ("False", "ZoneNotAccepted")
-        status, reason = self.zone_verdict(key.zone)
+        status, reason = self.zone_condition(key.zone)
         if status != "True":
             return (status, reason) if status == "Unknown" else ("False", "ZoneNotAccepted")
         if not self.is_granted(key):
             return "False", "NotAllowedByZone"
         if item is None:
-            rivals = [other for other in seen.items if other.is_rival_of(key)]
+            rivals = [other for other in seen.items if other.conflicts_with(key)]
             return ("False", "RecordSetConflict") if rivals else ("False", "nothing, since nobody is in its way")
         return told_by_provider
 
-    def _programmed(self, key: Key, seen: Seen) -> Status | None:
+    def _programmed(self, key: Key, seen: ObservedState) -> Status | None:
         item = seen.items.get(key)
         if item is None:
             return None

@@ -18,10 +18,10 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
-from tests.product.contract.eyes import KEYS, LABELS
-from tests.product.contract.hands import Hands
+from tests.product.contract.driver import Driver
+from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.model import ONE, TWO
-from tests.product.contract.small_world import SmallWorld
+from tests.product.contract.observer import KEYS, LABELS
 
 T = TypeVar("T")
 seeds = st.integers(0, 2**24)
@@ -39,19 +39,19 @@ class Interleavings(RuleBasedStateMachine):
         super().__init__()
         self.folder = tempfile.TemporaryDirectory(prefix="dns-api-interleavings-")
         self.runner = asyncio.Runner()
-        self.hands = Hands(SmallWorld(Path(self.folder.name)))
-        self.run(self.hands.begin())
+        self.hands = Driver(InProcessProduct(Path(self.folder.name)))
+        self.run(self.hands.start())
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
         return self.runner.run(work)
 
     def draw(self, seed: int) -> Random:
-        self.hands.luck = Random(seed)
-        return self.hands.luck
+        self.hands.rng = Random(seed)
+        return self.hands.rng
 
     def teardown(self) -> None:
         try:
-            self.run(self.hands.settle())
+            self.run(self.hands.converge())
             self.operations.append(self.hands.operations)
         finally:
             self.run(self.hands.world.stop())
@@ -64,15 +64,15 @@ class Interleavings(RuleBasedStateMachine):
         for key in luck.sample(sorted(KEYS.values()), luck.randint(2, 6)):
             self.run(self.hands.make_claim(key))
 
-    @precondition(lambda self: self.hands.living())
+    @precondition(lambda self: self.hands.live_claims())
     @rule(seed=seeds)
     def edit_a_claim(self, seed: int) -> None:
-        self.run(self.hands.edit_claim(self.draw(seed).choice(self.hands.living())))
+        self.run(self.hands.edit_claim(self.draw(seed).choice(self.hands.live_claims())))
 
-    @precondition(lambda self: self.hands.living())
+    @precondition(lambda self: self.hands.live_claims())
     @rule(seed=seeds)
     def delete_a_claim(self, seed: int) -> None:
-        self.run(self.hands.delete_claim(self.draw(seed).choice(self.hands.living())))
+        self.run(self.hands.delete_claim(self.draw(seed).choice(self.hands.live_claims())))
 
     @rule(seed=seeds)
     def make_or_delete_a_zone(self, seed: int) -> None:
@@ -99,17 +99,17 @@ class Interleavings(RuleBasedStateMachine):
     @rule(seed=seeds)
     def let_rivals_come(self, seed: int) -> None:
         self.draw(seed)
-        self.run(self.hands.have_rivals_come())
+        self.run(self.hands.create_conflicts())
 
     @rule(seed=seeds)
     def shut_a_claim_out(self, seed: int) -> None:
         self.draw(seed)
-        self.run(self.hands.shut_out())
+        self.run(self.hands.revoke_grant())
 
     @rule(seed=seeds)
     def take_the_class_away(self, seed: int) -> None:
         self.draw(seed)
-        self.run(self.hands.have_the_class_go())
+        self.run(self.hands.remove_class_temporarily())
 
     @rule()
     def kill_manager(self) -> None:
@@ -129,11 +129,11 @@ class Interleavings(RuleBasedStateMachine):
 
     @rule()
     def settle_and_pause(self) -> None:
-        self.run(self.hands.settle_and_pause())
+        self.run(self.hands.converge_and_pause())
 
     @rule()
     def settle(self) -> None:
-        self.run(self.hands.settle())
+        self.run(self.hands.converge())
 
 
 def _hold(runs: int, steps: int, operations: int, *, derandomize: bool = False) -> None:
@@ -169,9 +169,9 @@ def test_what_chance_seldom_leads_to_ends_as_the_model_says(seed: int) -> None:
     machine.draw(seed)
     try:
         for _ in range(2):
-            machine.run(machine.hands.have_rivals_come())
-            machine.run(machine.hands.shut_out())
-        machine.run(machine.hands.have_the_class_go())
+            machine.run(machine.hands.create_conflicts())
+            machine.run(machine.hands.revoke_grant())
+        machine.run(machine.hands.remove_class_temporarily())
     finally:
         machine.teardown()
 

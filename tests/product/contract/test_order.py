@@ -16,9 +16,9 @@ from kube.client import Client
 from kube.config import connect
 from kube.errors import Invalid
 from tests.product.claim import ZONE, claim
-from tests.product.conftest import fresh_stage
-from tests.product.contract.other_provider import OtherProvider
-from tests.product.contract.row import WWW
+from tests.product.conftest import new_harness
+from tests.product.contract.fake_provider import FakeProvider
+from tests.product.contract.reason_case import WWW
 from tests.product.product import Product
 
 KINDS = ("Provider", "ZoneClass", "Zone", "RecordSets")
@@ -52,8 +52,8 @@ async def _outcome(product: Product, client: Client, order: tuple[str, ...]) -> 
 
 
 async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) -> None:
-    stage = await fresh_stage(product, client)
-    other = OtherProvider(stage)
+    stage = await new_harness(product, client)
+    other = FakeProvider(stage)
 
     async def records() -> None:
         for each in (WWW, TEXT):
@@ -71,11 +71,11 @@ async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) ->
             await acts[kind]()
     for kind in (*order[provider_at:], *order[:provider_at]):
         await acts[kind]()
-    await other.judge_class()
-    unit = await stage.until_there(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
+    await other.set_class_status()
+    unit = await stage.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
     items = unit["spec"]["recordSets"]
     assert [(each["recordSetName"], each["observedGeneration"]) for each in items] == [("text-txt", 1), ("www-a", 1)]
-    await other.say(SERVED, SERVED)
+    await other.write_status(SERVED, SERVED)
     await stage.until_programmed(ZONES, ZONE)
     for each in (WWW, TEXT):
         await stage.until_programmed(RECORD_SETS, each.name)

@@ -7,15 +7,15 @@ import traceback
 
 import pytest
 
-from controllers.api.reason import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
+from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
 from kube.client import Client
 from kube.config import connect
-from tests.product.conftest import fresh_stage
-from tests.product.contract.around_admission import AROUND_ADMISSION
-from tests.product.contract.elsewhere import ELSEWHERE, ONLY_ELSEWHERE
-from tests.product.contract.row import Combination, Row
-from tests.product.contract.rows import ROWS
-from tests.product.contract.rows_alone import ALONE
+from tests.product.conftest import new_harness
+from tests.product.contract.admission_bypass_cases import ADMISSION_BYPASS_CASES
+from tests.product.contract.core_cases import CORE_CASES
+from tests.product.contract.disruptive_cases import DISRUPTIVE_CASES
+from tests.product.contract.provider_cases import PROVIDER_CASES, PROVIDER_ONLY_REASONS
+from tests.product.contract.reason_case import Combination, ReasonCase
 from tests.product.product import Product
 
 TABLES = {"ZoneClass": ZONE_CLASS_REASONS, "Zone": ZONE_REASONS, "RecordSet": RECORD_SET_REASONS}
@@ -26,11 +26,11 @@ ALL: set[Combination] = {
     for reason in reasons
 }
 TOGETHER = 6
-TOGETHER_ROWS = [*AROUND_ADMISSION, *ROWS, *ELSEWHERE]
-EVERY_ROW = [*TOGETHER_ROWS, *ALONE]
+TOGETHER_ROWS = [*ADMISSION_BYPASS_CASES, *CORE_CASES, *PROVIDER_CASES]
+EVERY_ROW = [*TOGETHER_ROWS, *DISRUPTIVE_CASES]
 
 
-def _name(row: Row) -> str:
+def _name(row: ReasonCase) -> str:
     kind, condition, status, reason = row.expected[0]
     return f"{row.steps.__name__}-{kind}-{condition}-{status}-{reason}"
 
@@ -48,7 +48,7 @@ async def _run_all(product: Product) -> dict[int, str]:
     async def run(client: Client, number: int) -> None:
         async with gate:
             try:
-                await EVERY_ROW[number].run(await fresh_stage(product, client))
+                await EVERY_ROW[number].run(await new_harness(product, client))
             except Exception:  # noqa: BLE001 - it is the row's own test that fails
                 found[number] = traceback.format_exc()
 
@@ -65,7 +65,7 @@ def test_steps_lead_to_their_conditions(outcomes: dict[int, str], number: int) -
 
 
 def test_core_and_the_hosted_provider_give_every_reason_that_only_others_do_not() -> None:
-    given = {each for row in (*AROUND_ADMISSION, *ROWS, *ALONE) for each in row.expected}
+    given = {each for row in (*ADMISSION_BYPASS_CASES, *CORE_CASES, *DISRUPTIVE_CASES) for each in row.expected}
     assert given <= ALL
-    assert given.isdisjoint(ONLY_ELSEWHERE)
-    assert given | ONLY_ELSEWHERE.keys() == ALL
+    assert given.isdisjoint(PROVIDER_ONLY_REASONS)
+    assert given | PROVIDER_ONLY_REASONS.keys() == ALL

@@ -14,14 +14,13 @@ from controllers.api.group import HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_UNITS,
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client
 from kube.config import connect
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 from tests.effort import effort
 from tests.product.claim import ZONE, Claim, claim, zone, zone_class
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import ALL_RESOURCES, Harness, Object
 from tests.product.product import Product
-from tests.product.stage import EVERYTHING, Object, Stage
-from tests.product.writes import every_resource, moment, writes_since
+from tests.product.write_counter import checkpoint, watchable_resources, writes_since
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -61,12 +60,12 @@ async def test_a_large_zone_is_programmed_and_a_change_writes_little(
     fragile: Product, count: int, parts: int, pages: int
 ) -> None:
     async with connect(fragile.kubeconfig) as client:
-        stage = await fresh_stage(fragile, client)
+        stage = await new_harness(fragile, client)
         every = claims(count)
         await _publish(stage, every)
         print(f"{count} record sets: {_memory_mb(fragile)} MB")
         assert _memory_mb(fragile) < MEMORY_LIMIT_MB
-        for ref in EVERYTHING:
+        for ref in ALL_RESOURCES:
             assert await _largest_bytes(stage, ref) < OBJECT_LIMIT_BYTES
         assert len(await stage.names(ZONE_UNITS)) >= parts
         assert len(await stage.names(HOSTED_ZONES)) > pages
@@ -78,7 +77,7 @@ async def test_a_large_zone_is_programmed_and_a_change_writes_little(
         await _hold_the_quiet(client)
 
 
-async def _publish(stage: Stage, every: list[Claim]) -> None:
+async def _publish(stage: Harness, every: list[Claim]) -> None:
     """Make a zone of many claims, by several writers at a time."""
     await stage.apply(zone_class())
     await stage.apply(zone(stage.domain))
@@ -97,7 +96,7 @@ async def _publish(stage: Stage, every: list[Claim]) -> None:
     await stage.until_all_programmed(ZONES, [ZONE])
 
 
-async def _hold_a_change(stage: Stage, edited: Claim) -> None:
+async def _hold_a_change(stage: Harness, edited: Claim) -> None:
     """Publish an edit and hold what was written for it: its claim, the part that holds it, the manifest and one page."""
     before = await _versions(stage.client)
     await stage.publish(edited)
@@ -118,7 +117,7 @@ async def _hold_the_quiet(client: Client) -> None:
     """Count the writes of a while by the API's own counter, its version: leases and late events account for all of them."""
     others = [LEASES, EVENTS]
     begin = await _version(client)
-    everything = await moment(client, [*await _all_but_events(client), *others])
+    everything = await checkpoint(client, [*await _all_but_events(client), *others])
     written = await writes_since(client, everything, QUIET_S)
     end = await _version(client)
     expected = {ref.kind for ref in others}
@@ -135,7 +134,7 @@ async def _version(client: Client) -> int:
 async def _until_settled(client: Client) -> None:
     """Wait until nothing is written for some seconds."""
     async with asyncio.timeout(LIMIT_S):
-        while await writes_since(client, await moment(client, EVERYTHING), SETTLED_S):
+        while await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S):
             pass
 
 
@@ -150,10 +149,10 @@ async def _versions(client: Client) -> Versions:
 
 async def _all_but_events(client: Client) -> list[ResourceRef]:
     """Events of thousands of claims come out at a bounded rate, long after all is as it should be."""
-    return [ref for ref in await every_resource(client) if ref.kind != EVENTS.kind]
+    return [ref for ref in await watchable_resources(client) if ref.kind != EVENTS.kind]
 
 
-async def _largest_bytes(stage: Stage, ref: ResourceRef) -> int:
+async def _largest_bytes(stage: Harness, ref: ResourceRef) -> int:
     listing = await stage.client.list(ref, namespace=stage.namespace)
     return max(map(_size_bytes, listing.items))
 

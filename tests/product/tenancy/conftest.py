@@ -11,18 +11,18 @@ import pytest
 from controllers.api.group import NAMESPACES
 from kube.client import Client
 from tests.product.claim import Claim, zone
-from tests.product.conftest import fresh_stage
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness, Object
 from tests.product.product import Product
-from tests.product.stage import Object, Stage
 
 
 @pytest.fixture
-async def tenant(product: Product, client: Client, stage: Stage) -> Stage:
+async def tenant(product: Product, client: Client, stage: Harness) -> Harness:
     """The other namespace; its domain is that of the owner's zone."""
-    return replace(await fresh_stage(product, client), domain=stage.domain)
+    return replace(await new_harness(product, client), domain=stage.domain)
 
 
-def granting(domain: str, selector: Object, records: Iterable[tuple[str, str]]) -> Object:
+def zone_with_grant(domain: str, selector: Object, records: Iterable[tuple[str, str]]) -> Object:
     """The owner's Zone with one grant; `records` are patterns with a type."""
     found = zone(domain)
     listed = [{"name": {"pattern": pattern}, "types": [kind]} for pattern, kind in records]
@@ -30,12 +30,12 @@ def granting(domain: str, selector: Object, records: Iterable[tuple[str, str]]) 
     return found
 
 
-def claimed_in(owner: Stage, each: Claim) -> Object:
+def tenant_record_set(owner: Harness, each: Claim) -> Object:
     """A claim of somebody else to a record in the owner's zone."""
     found = each.manifest()
     found["spec"]["zoneRef"]["namespace"] = owner.namespace
     return found
 
 
-async def label(stage: Stage, **labels: Any) -> None:
+async def label(stage: Harness, **labels: Any) -> None:
     await stage.client.patch_merge(NAMESPACES, {"metadata": {"labels": labels}}, name=stage.namespace)

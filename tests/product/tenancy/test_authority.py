@@ -7,15 +7,15 @@ from dataclasses import replace
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.product.claim import ZONE, claim, zone, zone_class
-from tests.product.stage import Object, Stage
-from tests.product.tenancy.conftest import claimed_in, granting
+from tests.product.harness import Harness, Object
+from tests.product.tenancy.conftest import tenant_record_set, zone_with_grant
 
 
-def only(stage: Stage) -> Object:
+def only(stage: Harness) -> Object:
     return {"matchLabels": {"kubernetes.io/metadata.name": stage.namespace}}
 
 
-async def test_child_zone_cannot_take_over_a_name(stage: Stage, tenant: Stage) -> None:
+async def test_child_zone_cannot_take_over_a_name(stage: Harness, tenant: Harness) -> None:
     ours, theirs = claim("api", "A", "192.0.2.20"), claim("@", "A", "203.0.113.66")
     await stage.set_up(ours)
     for manifest in (zone_class(), zone(f"api.{stage.domain}"), theirs.manifest()):
@@ -24,14 +24,14 @@ async def test_child_zone_cannot_take_over_a_name(stage: Stage, tenant: Stage) -
     assert await tenant.names(ZONE_UNITS) == []
     stage.assert_answered([ours])
 
-    await stage.apply(granting(stage.domain, only(tenant), [("api", "NS")]))
-    await tenant.until_there(ZONES, ZONE, lambda obj: ours.name in str(obj["status"]))
+    await stage.apply(zone_with_grant(stage.domain, only(tenant), [("api", "NS")]))
+    await tenant.until_exists(ZONES, ZONE, lambda obj: ours.name in str(obj["status"]))
     await stage.delete(RECORD_SETS, ours.name)
     await tenant.until_programmed(RECORD_SETS, theirs.name)
     stage.assert_answered([claim("api", "A", "203.0.113.66")])
 
 
-async def test_losing_consent_deletes_nothing(stage: Stage, tenant: Stage) -> None:
+async def test_losing_consent_deletes_nothing(stage: Harness, tenant: Harness) -> None:
     child, www = replace(tenant, domain=f"lab.{stage.domain}"), claim("www", "A", "192.0.2.3")
     delegation = claim("lab", "NS", *(each["name"] for each in zone_class()["spec"]["parameters"]["nameServers"]))
     await stage.set_up(delegation)
@@ -43,15 +43,15 @@ async def test_losing_consent_deletes_nothing(stage: Stage, tenant: Stage) -> No
     await child.until_condition(RECORD_SETS, www.name, "Accepted", "False", "ZoneNotAccepted")
     child.assert_answered([www])
 
-    await stage.apply(granting(stage.domain, only(tenant), [("lab", "NS")]))
+    await stage.apply(zone_with_grant(stage.domain, only(tenant), [("lab", "NS")]))
     await child.until_programmed(RECORD_SETS, www.name)
     child.assert_answered([edited])
 
 
-async def test_child_zone_cannot_attract_endpoint_records(stage: Stage, tenant: Stage) -> None:
+async def test_child_zone_cannot_attract_endpoint_records(stage: Harness, tenant: Harness) -> None:
     await stage.set_up()
     # Without its ZoneClass the Zone is Accepted=Unknown, so its status does not reveal the denial.
-    await tenant.apply(granting(f"api.{stage.domain}", only(stage), [(".*", "A")]))
+    await tenant.apply(zone_with_grant(f"api.{stage.domain}", only(stage), [(".*", "A")]))
     await tenant.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
     endpoint = {
         "apiVersion": ENDPOINT_RECORD_SETS.api_version,
@@ -67,14 +67,14 @@ async def test_child_zone_cannot_attract_endpoint_records(stage: Stage, tenant: 
     await tenant.apply(zone_class())
     await tenant.until_condition(ZONES, ZONE, "Accepted", "False", "DeniedByPolicy")
     assert await stage.names(RECORD_SETS) == [name]
-    assert stage.ask("api", "A").answer[0][0].address == "192.0.2.20"
+    assert stage.query("api", "A").answer[0][0].address == "192.0.2.20"
 
 
-async def test_granted_delegation_cannot_hide_a_record(stage: Stage, tenant: Stage) -> None:
+async def test_granted_delegation_cannot_hide_a_record(stage: Harness, tenant: Harness) -> None:
     ours, delegation = claim("db.team", "A", "192.0.2.5"), claim("team", "NS", "ns.example.net")
     await stage.set_up(ours)
-    await stage.apply(granting(stage.domain, only(tenant), [("team", "NS")]))
-    await tenant.apply(claimed_in(stage, delegation))
+    await stage.apply(zone_with_grant(stage.domain, only(tenant), [("team", "NS")]))
+    await tenant.apply(tenant_record_set(stage, delegation))
     await tenant.until_condition(RECORD_SETS, delegation.name, "Accepted", "False", "RecordSetConflict")
     stage.assert_answered([ours])
     await stage.delete(RECORD_SETS, ours.name)

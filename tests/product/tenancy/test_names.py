@@ -10,8 +10,8 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.errors import Invalid
 from tests.product.claim import ZONE, Claim, claim, zone, zone_class
-from tests.product.stage import Stage
-from tests.product.tenancy.conftest import claimed_in, granting, label
+from tests.product.harness import Harness
+from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
 
 WWW = claim("www", "A", "192.0.2.1")
 GRANTS = (("app|api-[0-9]+", "A"), (".+[.]app", "A"), ("app", "TXT"))
@@ -24,12 +24,12 @@ NOT_GRANTED = [
 ] + [claim("a.app", "TXT", "t"), claim("api-1", "MX", "10 mail.example"), claim("b.app", "AAAA", "2001:db8::1")]
 
 
-async def test_a_tenant_gets_what_was_granted_and_nothing_beside_it(stage: Stage, tenant: Stage) -> None:
+async def test_a_tenant_gets_what_was_granted_and_nothing_beside_it(stage: Harness, tenant: Harness) -> None:
     await stage.apply(zone_class())
-    await stage.apply(granting(stage.domain, {"matchLabels": {"tenant": "a"}}, GRANTS))
+    await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, GRANTS))
     await label(tenant, tenant="a")
     for each in (*NOT_GRANTED, *GRANTED):
-        await tenant.apply(claimed_in(stage, each))
+        await tenant.apply(tenant_record_set(stage, each))
 
     await tenant.until_all_programmed(RECORD_SETS, [each.name for each in GRANTED])
     for each in NOT_GRANTED:
@@ -38,25 +38,25 @@ async def test_a_tenant_gets_what_was_granted_and_nothing_beside_it(stage: Stage
     stage.assert_answered(GRANTED)
     for each in NOT_GRANTED:
         if each.owner != "@":
-            reply = stage.ask(each.owner, each.type)
+            reply = stage.query(each.owner, each.type)
             assert not reply.answer, each
 
 
 async def test_a_namespace_that_is_labelled_as_it_is_created_gets_no_more_than_its_labels_say(
-    stage: Stage, tenant: Stage
+    stage: Harness, tenant: Harness
 ) -> None:
     """Records may be seen before their namespace is, and a grant may ask for labels that are not there."""
     await stage.apply(zone_class())
     selector = {"matchExpressions": [{"key": "untrusted", "operator": "DoesNotExist"}]}
-    await stage.apply(granting(stage.domain, selector, [(".*", "A")]))
+    await stage.apply(zone_with_grant(stage.domain, selector, [(".*", "A")]))
     await stage.until_programmed(ZONES, ZONE)
     names = [f"{tenant.namespace}-{number}" for number in range(8)]
 
-    async def arrive(name: str) -> Stage:
+    async def arrive(name: str) -> Harness:
         here = replace(tenant, namespace=name)
         metadata = {"name": name, "labels": {"untrusted": "yes"}}
         await stage.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-        await here.apply(claimed_in(stage, claim(name, "A", "192.0.2.66")))
+        await here.apply(tenant_record_set(stage, claim(name, "A", "192.0.2.66")))
         return here
 
     for here in await asyncio.gather(*(arrive(name) for name in names)):
@@ -68,11 +68,11 @@ async def test_a_namespace_that_is_labelled_as_it_is_created_gets_no_more_than_i
     assert unit["spec"].get("recordSets", []) == []
 
 
-async def test_a_record_cannot_be_made_older_than_its_owner(stage: Stage, tenant: Stage) -> None:
+async def test_a_record_cannot_be_made_older_than_its_owner(stage: Harness, tenant: Harness) -> None:
     await stage.set_up(WWW)
-    await stage.apply(granting(stage.domain, {"matchLabels": {"tenant": "a"}}, [("www", "A")]))
+    await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, [("www", "A")]))
     await label(tenant, tenant="a")
-    forged = claimed_in(stage, claim("www", "A", "192.0.2.66"))
+    forged = tenant_record_set(stage, claim("www", "A", "192.0.2.66"))
     forged["metadata"] |= {"namespace": tenant.namespace, "creationTimestamp": "2000-01-01T00:00:00Z"}
 
     created = await tenant.client.create(RECORD_SETS, forged)
@@ -84,7 +84,7 @@ async def test_a_record_cannot_be_made_older_than_its_owner(stage: Stage, tenant
 
 @pytest.mark.parametrize("name", ["zone", "zone.part-1", "other"])
 async def test_a_ledger_in_the_tenants_namespace_is_no_ledger_of_the_zone(
-    stage: Stage, tenant: Stage, name: str
+    stage: Harness, tenant: Harness, name: str
 ) -> None:
     await stage.set_up(WWW)
     unit = await stage.find(ZONE_UNITS, ZONE)
@@ -104,7 +104,7 @@ async def test_a_ledger_in_the_tenants_namespace_is_no_ledger_of_the_zone(
     stage.assert_answered([WWW])
 
 
-async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Stage, tenant: Stage) -> None:
+async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Harness, tenant: Harness) -> None:
     opened = zone_class()
     opened["spec"]["allowedZones"] = {"namespaces": {"from": "All"}}
     await stage.apply(opened)
@@ -120,9 +120,9 @@ async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Stage
     stage.assert_answered([WWW])
 
 
-async def test_a_reference_without_a_namespace_stays_in_the_tenants_own(stage: Stage, tenant: Stage) -> None:
+async def test_a_reference_without_a_namespace_stays_in_the_tenants_own(stage: Harness, tenant: Harness) -> None:
     await stage.set_up(WWW)
-    await stage.apply(granting(stage.domain, {"matchLabels": {"tenant": "a"}}, [(".*", "A")]))
+    await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, [(".*", "A")]))
     await label(tenant, tenant="a")
     evil: Claim = claim("evil", "A", "192.0.2.66")
 

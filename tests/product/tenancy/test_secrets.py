@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import KubeError
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
 from tests.product.claim import ZONE, claim, zone, zone_class
-from tests.product.stage import Object, Stage
-from tests.product.tenancy.conftest import claimed_in, granting, label
+from tests.product.harness import Harness, Object
+from tests.product.tenancy.conftest import label, tenant_record_set, zone_with_grant
 
 SECRET = "hush"
 OUTSIDE = "RecordSet namespace is not allowed by the referenced Zone."
@@ -26,9 +26,9 @@ CLAIMS = [claim(owner, "A", "192.0.2.66") for owner in OWNERS] + [claim("www", "
 FITTING = {f"{SECRET}-label": f"{SECRET}-value", f"{SECRET}.example/key": f"{SECRET}-1"}
 
 
-async def test_a_tenant_learns_nothing_of_selectors_and_patterns(stage: Stage, tenant: Stage) -> None:
+async def test_a_tenant_learns_nothing_of_selectors_and_patterns(stage: Harness, tenant: Harness) -> None:
     await stage.apply(zone_class())
-    await stage.apply(granting(stage.domain, SELECTOR, PATTERNS))
+    await stage.apply(zone_with_grant(stage.domain, SELECTOR, PATTERNS))
     await stage.until_programmed(ZONES, ZONE)
     heard = []
 
@@ -38,7 +38,7 @@ async def test_a_tenant_learns_nothing_of_selectors_and_patterns(stage: Stage, t
         (FITTING, is_inside),
     ):
         await label(tenant, **{**dict.fromkeys(FITTING), **labels})
-        heard += [await said(tenant, claimed_in(stage, each)) for each in CLAIMS]
+        heard += [await said(tenant, tenant_record_set(stage, each)) for each in CLAIMS]
         heard += await statuses(tenant, RECORD_SETS, {each.name for each in CLAIMS}, is_judged)
 
     heard += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
@@ -51,11 +51,11 @@ async def test_a_tenant_learns_nothing_of_selectors_and_patterns(stage: Stage, t
     assert not [each for each in heard if SECRET in each]
 
 
-async def test_a_tenant_learns_nothing_of_the_selector_of_a_class(stage: Stage, tenant: Stage) -> None:
+async def test_a_tenant_learns_nothing_of_the_selector_of_a_class(stage: Harness, tenant: Harness) -> None:
     closed = zone_class()
     closed["spec"]["allowedZones"] = {"namespaces": {"from": "Selector", "selector": SELECTOR}}
     await stage.apply(closed)
-    await stage.until_there(ZONE_CLASSES, "class", lambda obj: bool(obj.get("status", {}).get("conditions")))
+    await stage.until_exists(ZONE_CLASSES, "class", lambda obj: bool(obj.get("status", {}).get("conditions")))
     theirs = zone(tenant.domain)
     theirs["spec"]["zoneClassRef"]["namespace"] = stage.namespace
 
@@ -69,12 +69,12 @@ async def test_a_tenant_learns_nothing_of_the_selector_of_a_class(stage: Stage, 
 
 
 async def test_refusals_of_admission_tell_nothing_of_a_zone_that_is_not_the_tenants(
-    stage: Stage, tenant: Stage
+    stage: Harness, tenant: Harness
 ) -> None:
     await stage.apply(zone_class())
-    await stage.apply(granting(stage.domain, SELECTOR, PATTERNS))
+    await stage.apply(zone_with_grant(stage.domain, SELECTOR, PATTERNS))
     await stage.until_programmed(ZONES, ZONE)
-    wrong = claimed_in(stage, claim(".".join(["a" * 60] * 4), "A", "192.0.2.1"))
+    wrong = tenant_record_set(stage, claim(".".join(["a" * 60] * 4), "A", "192.0.2.1"))
     wrong["metadata"]["name"] = "wrong"
     wrong["spec"] |= {"ttl": 0, "options": {"x": 1}}
 
@@ -84,7 +84,7 @@ async def test_refusals_of_admission_tell_nothing_of_a_zone_that_is_not_the_tena
     assert SECRET not in told
 
 
-async def said(stage: Stage, manifest: Object) -> str:
+async def said(stage: Harness, manifest: Object) -> str:
     """What the API answers, refused or not."""
     try:
         return json.dumps(await stage.apply(manifest))
@@ -93,10 +93,10 @@ async def said(stage: Stage, manifest: Object) -> str:
 
 
 async def statuses(
-    stage: Stage, ref: ResourceRef, names: Iterable[str], is_judged: Callable[[Object], bool]
+    stage: Harness, ref: ResourceRef, names: Iterable[str], is_judged: Callable[[Object], bool]
 ) -> list[str]:
     """The objects as they are once all of them have been judged."""
-    return [json.dumps(await stage.until_there(ref, name, is_judged)) for name in names]
+    return [json.dumps(await stage.until_exists(ref, name, is_judged)) for name in names]
 
 
 def is_refused(obj: Object) -> bool:

@@ -13,9 +13,9 @@ import pytest
 from controllers.api.group import PROVIDERS, RECORD_SETS
 from kube.errors import BadRequest, Invalid, KubeError, TooLarge
 from tests.product.claim import claim, manifest, zone_class
-from tests.product.contract.other_provider import payload, version
-from tests.product.stage import Object, Stage
-from tests.product.tenancy.conftest import granting
+from tests.product.contract.fake_provider import payload, version
+from tests.product.harness import Harness, Object
+from tests.product.tenancy.conftest import zone_with_grant
 
 LIMIT_S = 5.0
 ATTACKERS, ROUNDS = 3, 3
@@ -28,17 +28,17 @@ PATTERNS = {
 EVERY_WITH_EVERY = "self.spec.options.tags.all(a, self.spec.options.tags.all(b, a == b || a.matches('(x+x+)+y')))"
 
 
-async def _send_zone(stage: Stage, patterns: list[str]) -> None:
-    await stage.apply(granting(stage.domain, SELECTOR, [(each, "A") for each in patterns]))
+async def _send_zone(stage: Harness, patterns: list[str]) -> None:
+    await stage.apply(zone_with_grant(stage.domain, SELECTOR, [(each, "A") for each in patterns]))
 
 
-async def _send_record_set(stage: Stage, spec: Object) -> None:
+async def _send_record_set(stage: Harness, spec: Object) -> None:
     found = claim("huge", "TXT", "x").manifest()
     found["spec"] |= spec
     await stage.apply(found)
 
 
-async def _send_provider(stage: Stage, items: int) -> None:
+async def _send_provider(stage: Harness, items: int) -> None:
     """A rule that looks at each entry for each entry; who may write Providers is trusted with less than this."""
     tags = {"type": "array", "maxItems": items, "items": {"type": "string", "maxLength": 4000}}
     rules = [{"rule": EVERY_WITH_EVERY, "message": "No."}]
@@ -50,7 +50,7 @@ async def _send_provider(stage: Stage, items: int) -> None:
     await stage.client.apply(PROVIDERS, obj, manager="test", force=True)
 
 
-ATTACKS: dict[str, Callable[[Stage], Awaitable[None]]] = {
+ATTACKS: dict[str, Callable[[Harness], Awaitable[None]]] = {
     **{f"patterns: {name}": partial(_send_zone, patterns=each) for name, each in PATTERNS.items()},
     "texts of a megabyte": lambda stage: _send_record_set(
         stage, {"txt": {"values": [f"{number:04}" + "x" * 3900 for number in range(300)]}}
@@ -65,7 +65,7 @@ ATTACKS: dict[str, Callable[[Stage], Awaitable[None]]] = {
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
-async def test_others_are_answered_meanwhile(stage: Stage, attack: str) -> None:
+async def test_others_are_answered_meanwhile(stage: Harness, attack: str) -> None:
     await stage.apply(zone_class())
     done = asyncio.Event()
     slowest_s = 0.0

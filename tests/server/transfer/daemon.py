@@ -18,7 +18,7 @@ SECRET = "c2VjcmV0IG9mIHRyYW5zZmVycyBpbiB0ZXN0cyBvbmx5"
 KEY_NAME = "transfer.test"
 ALGORITHM = "hmac-sha256"
 KEY_LINE = f"{ALGORITHM}:{KEY_NAME}:{SECRET}\n"
-END_S = 30.0
+STOP_TIMEOUT_S = 30.0
 HOST = "127.0.0.1"
 
 
@@ -64,21 +64,21 @@ class Daemon(ABC):
         with self.log_file.open("wb") as output:
             self.process = subprocess.Popen(self.command(), stdout=output, stderr=output, start_new_session=True)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         if self.process is None or self.process.poll() is not None:
             return
         self.process.terminate()
         try:
-            self.process.wait(END_S)
+            self.process.wait(STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait(END_S)
+            self.process.wait(STOP_TIMEOUT_S)
 
     def kill(self) -> None:
         """End it as a crash would."""
         assert self.process is not None
         os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait(END_S)
+        self.process.wait(STOP_TIMEOUT_S)
 
 
 class Nsd(Daemon):
@@ -213,7 +213,7 @@ KINDS: dict[str, Callable[[Path, Role, int], Daemon]] = {"nsd": Nsd, "knot": Kno
 
 
 @asynccontextmanager
-async def running_daemon(
+async def run_daemon(
     kind: str, folder: Path, role: Role, zone_text: str | None = None, port: int | None = None
 ) -> AsyncIterator[Daemon]:
     """Run one; `zone_text` is the zone that it has of its own."""
@@ -222,4 +222,4 @@ async def running_daemon(
     try:
         yield daemon
     finally:
-        await asyncio.to_thread(daemon.end)
+        await asyncio.to_thread(daemon.stop)

@@ -51,7 +51,7 @@ class FakePrimary:
 
     def __init__(self, keyring: dict[dns.name.Name, dns.tsig.Key] | None = None) -> None:
         self.port = 0
-        self.asked: list[str] = []
+        self.requests: list[str] = []
         self.serve(1, "www")
         self._keyring = keyring
         self._server: asyncio.Server | None = None
@@ -87,7 +87,7 @@ class FakePrimary:
             (size,) = struct.unpack("!H", await reader.readexactly(2))
             request = dns.message.from_wire(await reader.readexactly(size), keyring=self._keyring or False)
             kind = dns.rdatatype.to_text(request.question[0].rdtype)
-            self.asked.append(kind)
+            self.requests.append(kind)
             for octets in {"AXFR": self.axfr, "IXFR": self.ixfr}.get(kind, self.soa)(request):
                 writer.write(struct.pack("!H", len(octets)) + octets)
             await writer.drain()

@@ -13,10 +13,10 @@ from pathlib import Path
 import dns.query
 import dns.rdatatype
 
-from tests.server.process import END_S, ROOT, free_port
-from tests.server.running import until
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, running_daemon
-from tests.server.transfer.zone import EditedZone, Wire, fetch, reaches, serial
+from tests.server.async_server import wait_until
+from tests.server.process import ROOT, STOP_TIMEOUT_S, free_port
+from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
+from tests.server.transfer.zone import MutableZone, RecordTuple, fetch, serial, wait_for_serial
 
 ZONE = "edit.test"
 
@@ -44,7 +44,7 @@ class DnsApiServer:
     def kill(self) -> None:
         assert self._process is not None
         self._process.kill()
-        self._process.wait(END_S)
+        self._process.wait(STOP_TIMEOUT_S)
 
     @property
     def log(self) -> str:
@@ -64,7 +64,7 @@ async def started(server: DnsApiServer) -> AsyncIterator[None]:
     assert "Traceback" not in server.log, server.log
 
 
-def primary_of(zone: EditedZone, folder: Path, *options: str) -> DnsApiServer:
+def primary_of(zone: MutableZone, folder: Path, *options: str) -> DnsApiServer:
     """A server of the zone's file that anybody here may transfer."""
     keys, file = folder / "keys", folder / "edit.zone"
     keys.write_text(KEY_LINE)
@@ -73,11 +73,11 @@ def primary_of(zone: EditedZone, folder: Path, *options: str) -> DnsApiServer:
     return DnsApiServer(folder / "server", "--zonefile", str(file), "--tsig-keys", str(keys), *allow, *options)
 
 
-async def edit(server: DnsApiServer, zone: EditedZone, folder: Path) -> None:
+async def edit(server: DnsApiServer, zone: MutableZone, folder: Path) -> None:
     zone.edit()
     zone.write(folder / "edit.zone")
     server.reload()
-    await reaches(server.port, ZONE, zone.serial)
+    await wait_for_serial(server.port, ZONE, zone.serial)
 
 
 def soa_serials(port: int, since: int) -> list[int]:
@@ -88,59 +88,59 @@ def soa_serials(port: int, since: int) -> list[int]:
 
 
 async def grows(server: DnsApiServer, before: int) -> None:
-    await until(lambda: server.journal_bytes() > before, "an entry on disk")
+    await wait_until(lambda: server.journal_bytes() > before, "an entry on disk")
 
 
 async def test_the_history_survives_a_crash(tmp_path: Path) -> None:
-    zone = EditedZone().fill(300)
+    zone = MutableZone().fill(300)
     server = primary_of(zone, tmp_path)
     async with started(server):
-        await reaches(server.port, ZONE, 1)
+        await wait_for_serial(server.port, ZONE, 1)
         for _ in range(4):
             before = server.journal_bytes()
             await edit(server, zone, tmp_path)
             await grows(server, before)
     async with started(server):
-        await reaches(server.port, ZONE, 5)
+        await wait_for_serial(server.port, ZONE, 5)
         assert await asyncio.to_thread(soa_serials, server.port, 2) == [5, 2, 5, 5]
         await edit(server, zone, tmp_path)
         assert await asyncio.to_thread(soa_serials, server.port, 1) == [6, 1, 6, 6]
 
 
 async def test_a_secondary_ends_equal_through_crashes(tmp_path: Path) -> None:
-    zone, notified = EditedZone().fill(300), free_port()
+    zone, notified = MutableZone().fill(300), free_port()
     server = primary_of(zone, tmp_path, "--notify", f"{ZONE}={HOST}:{notified}#{KEY_NAME}")
     role = Role(ZONE, primary=server.port)
-    async with running_daemon("bind", tmp_path / "bind", role, port=notified) as daemon:
+    async with run_daemon("bind", tmp_path / "bind", role, port=notified) as daemon:
         for _ in range(2):
             async with started(server):
-                await reaches(server.port, ZONE, zone.serial)
+                await wait_for_serial(server.port, ZONE, zone.serial)
                 for _ in range(zone.random.randrange(1, 5)):
                     await edit(server, zone, tmp_path)
         async with started(server):
-            await reaches(server.port, ZONE, zone.serial)
-            await reaches(daemon.port, ZONE, zone.serial)
+            await wait_for_serial(server.port, ZONE, zone.serial)
+            await wait_for_serial(daemon.port, ZONE, zone.serial)
             ours = await fetch(server.port, ZONE)
             assert len(ours) > 100
             assert ours == await fetch(daemon.port, ZONE, signed=False)
 
 
 async def test_a_secondary_that_is_killed_serves_a_whole_version(tmp_path: Path) -> None:
-    zone = EditedZone().fill(300)
+    zone = MutableZone().fill(300)
     primary = primary_of(zone, tmp_path)
     pulled = f"{ZONE}={HOST}:{primary.port}#{KEY_NAME}"
     options = ("--secondary", pulled, "--tsig-keys", str(tmp_path / "keys"), "--allow-transfer", HOST)
     server = DnsApiServer(tmp_path / "secondary", *options)
-    versions: dict[int, list[Wire]] = {}
+    versions: dict[int, list[RecordTuple]] = {}
     async with started(primary):
-        await reaches(primary.port, ZONE, 1)
+        await wait_for_serial(primary.port, ZONE, 1)
         async with started(server):
-            await reaches(server.port, ZONE, zone.serial)
+            await wait_for_serial(server.port, ZONE, zone.serial)
             for _ in range(5):
                 versions[zone.serial] = await fetch(primary.port, ZONE)
                 await edit(primary, zone, tmp_path)
                 server.reload()  # asks its primaries
-                await reaches(server.port, ZONE, zone.serial)
+                await wait_for_serial(server.port, ZONE, zone.serial)
             versions[zone.serial] = await fetch(primary.port, ZONE)
     async with started(server):
         served = await any_serial(server.port)
@@ -155,6 +155,6 @@ async def any_serial(port: int) -> int:
         found.append(await serial(port, ZONE))
         return found[-1] is not None
 
-    await until(is_answered, "an answer")
+    await wait_until(is_answered, "an answer")
     assert found[-1] is not None
     return found[-1]

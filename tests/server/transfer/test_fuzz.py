@@ -15,18 +15,17 @@ from hypothesis import strategies as st
 
 from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
-from server.transfer.config import SecondaryZone, TransferConfig
-from server.transfer.key import Algorithm, Key, key_name
-from server.transfer.target import Target
-from server.transfer.verification import sign_request
-from server.transport import Later, Streamed, Transport
+from server.protocol.keyring import TsigAlgorithm, TsigKey, parse_key_name
+from server.protocol.tsig import sign_request
+from server.protocol.wire import DeferredReply, StreamedReply, Transport
+from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from tests.server.transfer.daemon import HOST
-from tests.server.transfer.serving import ZONE, query
-from tests.server.transfer.zone import EditedZone
+from tests.server.transfer.harness import ZONE, query
+from tests.server.transfer.zone import MutableZone
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 
-KEY = Key(key_name("k"), Algorithm.HMAC_SHA256, b"secret of this test")
+KEY = TsigKey(parse_key_name("k"), TsigAlgorithm.HMAC_SHA256, b"secret of this test")
 
 
 @pytest.fixture(scope="module")
@@ -34,11 +33,11 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NameServer]:
     """A server with a zone of its own and one that was never pulled; its loop stands still."""
     folder: Path = tmp_path_factory.mktemp("fuzz")
     (folder / "keys").write_text("hmac-sha256:k:c2VjcmV0IG9mIHRoaXMgdGVzdA==\n")
-    EditedZone().fill(30).write(folder / "zone")
+    MutableZone().fill(30).write(folder / "zone")
     transfer = TransferConfig(
         key_files=(folder / "keys",),
-        every_zone=Transfer(allow=(HOST,)),
-        secondaries=(SecondaryZone(to_wire("pulled.test"), (Target(Address(HOST, 9)),)),),
+        all_zones=Transfer(allow=(HOST,)),
+        secondaries=(SecondaryConfig(to_wire("pulled.test"), (Peer(Address(HOST, 9)),)),),
     )
     loop = asyncio.new_event_loop()
     config = ServerConfig((Address(HOST, 0),), zone_files=(ZoneFile(folder / "zone"),), transfer=transfer)
@@ -77,10 +76,10 @@ def requests(draw: st.DrawFn) -> bytes:
 @given(requests(), st.sampled_from(Transport))
 def test_requests_that_were_changed_on_the_way(server: NameServer, packet: bytes, transport: Transport) -> None:
     reply = server.listeners.matcher.answer(packet, HOST, transport)
-    if isinstance(reply, Streamed):
+    if isinstance(reply, StreamedReply):
         assert transport is not Transport.UDP
         return
-    assert not isinstance(reply, Later)  # the zone holds nothing that is long
+    assert not isinstance(reply, DeferredReply)  # the zone holds nothing that is long
     if len(packet) < 12 or packet[2] & 0x80:
         assert reply is None
         return

@@ -9,14 +9,21 @@ from pathlib import Path
 
 import pytest
 
-from server.transfer.key import Algorithm, Key, KeyFileError, key_name, parse_keys, read_keys
-from server.transfer.key_store import KeyStore
+from server.protocol.keyring import (
+    KeyFileError,
+    KeyStore,
+    TsigAlgorithm,
+    TsigKey,
+    parse_key_name,
+    parse_keys,
+    read_keys,
+)
 
 SECRET = "c2VjcmV0IG9mIHRyYW5zZmVycw=="
 OCTETS = b"secret of transfers"
 
 
-def parsed(text: str) -> list[Key]:
+def parsed(text: str) -> list[TsigKey]:
     return list(parse_keys(text, "keys"))
 
 
@@ -31,7 +38,7 @@ def parsed(text: str) -> list[Key]:
     ],
 )
 def test_both_spellings_of_a_key_are_read(text: str) -> None:
-    assert parsed(text) == [Key(key_name("one.test"), Algorithm.HMAC_SHA512, OCTETS)]
+    assert parsed(text) == [TsigKey(parse_key_name("one.test"), TsigAlgorithm.HMAC_SHA512, OCTETS)]
 
 
 @pytest.mark.parametrize("secret", ["//8BAgMEBQY=", "AQID//8EBQY=", "AAECAwQF//8=", "/////////w=="])
@@ -53,16 +60,16 @@ def test_two_slashes_in_a_secret_begin_no_comment(form: str, secret: str) -> Non
 def test_what_bind_generates_is_read() -> None:
     text = subprocess.run(["/usr/sbin/tsig-keygen", "made.test"], capture_output=True, text=True, check=True).stdout
     (key,) = parsed(text)
-    assert key.name == key_name("made.test")
+    assert key.name == parse_key_name("made.test")
     assert len(key.secret) == 32
 
 
 def test_a_file_may_hold_many_keys() -> None:
     text = f'hmac-sha256:a:{SECRET}\nkey "b" {{ algorithm hmac-sha384; secret "{SECRET}"; }};\nhmac-sha256:c:{SECRET}'
     assert {key.name: key.algorithm.hash_name for key in parsed(text)} == {
-        key_name("a"): "sha256",
-        key_name("b"): "sha384",
-        key_name("c"): "sha256",
+        parse_key_name("a"): "sha256",
+        parse_key_name("b"): "sha384",
+        parse_key_name("c"): "sha256",
     }
 
 
@@ -95,7 +102,7 @@ def test_a_mounted_secret_is_a_folder_with_hidden_parts(tmp_path: Path) -> None:
     (tmp_path / "..data").symlink_to("..2026")
     (tmp_path / "one").symlink_to("..data/one")
     (tmp_path / "two").write_text(f"hmac-sha256:two:{SECRET}")
-    assert set(read_keys([tmp_path])) == {key_name("one"), key_name("two")}
+    assert set(read_keys([tmp_path])) == {parse_key_name("one"), parse_key_name("two")}
 
 
 def test_a_name_has_one_key(tmp_path: Path) -> None:
@@ -131,8 +138,8 @@ def test_keys_that_break_later_stay_as_they_were(tmp_path: Path) -> None:
     store.load()
     file.write_text("nonsense")
     store.reload()
-    assert store.get(key_name("one")) is not None
+    assert store.get(parse_key_name("one")) is not None
     file.write_text(f"hmac-sha256:two:{SECRET}")
     store.reload()
-    assert store.get(key_name("one")) is None
-    assert store.get(key_name("two")) is not None
+    assert store.get(parse_key_name("one")) is None
+    assert store.get(parse_key_name("two")) is not None

@@ -16,20 +16,19 @@ import dns.message
 import dns.rcode
 import pytest
 
-from server import rdtype
 from server.app import NameServer
 from server.config import ServerConfig
-from server.transfer.config import SecondaryZone, TransferConfig
+from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from server.transfer.message_reader import read_message
 from server.transfer.record import Record
-from server.transfer.target import Target
 from server.zone.compile import Zone, compile_zone
-from server.zone.judge import judge_zone
+from server.zone.validation import validate_zone
+from tests.server.async_server import ANY_PORT, run_server
 from tests.server.process import free_port
-from tests.server.running import ANY_PORT, running
-from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, running_daemon
-from tests.server.transfer.serving import ZONE, query
-from tests.server.transfer.zone import reaches
+from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
+from tests.server.transfer.harness import ZONE, query
+from tests.server.transfer.zone import wait_for_serial
+from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 from zonemodel.rrset import RRset, ZoneData
@@ -49,7 +48,7 @@ def version(serial: int) -> Zone:
         RRset(to_wire(f"h{number}.{ZONE}"), rdtype.A, 300, ((serial << 20 | number).to_bytes(4, "big"),))
         for number in range(COUNT)
     )
-    return compile_zone(judge_zone(ZoneData(apex, tuple(sets))))
+    return compile_zone(validate_zone(ZoneData(apex, tuple(sets))))
 
 
 @pytest.fixture(scope="module")
@@ -66,8 +65,8 @@ async def serving(zone: Zone, folder: Path, *notified: int) -> AsyncIterator[Nam
     transfer = Transfer(allow=(HOST, f"key:{KEY_NAME}"), notify=tuple(f"{HOST}:{port}" for port in notified))
     keys = folder / "keys"
     keys.write_text(KEY_LINE)
-    config = ServerConfig((ANY_PORT,), transfer=TransferConfig(key_files=(keys,), every_zone=transfer))
-    async with running(config) as server:
+    config = ServerConfig((ANY_PORT,), transfer=TransferConfig(key_files=(keys,), all_zones=transfer))
+    async with run_server(config) as server:
         server.catalog.replace(zone)
         yield server
 
@@ -124,9 +123,9 @@ async def test_it_comes_in_and_nothing_is_served_of_it_before_it_is_whole(
     versions: tuple[Zone, Zone], tmp_path: Path
 ) -> None:
     async with serving(versions[0], tmp_path) as first:
-        pulled = SecondaryZone(to_wire(ZONE), (Target(first.addresses[0]),))
+        pulled = SecondaryConfig(to_wire(ZONE), (Peer(first.addresses[0]),))
         config = ServerConfig((ANY_PORT,), transfer=TransferConfig(secondaries=(pulled,)))
-        async with running(config) as server:
+        async with run_server(config) as server:
             seen: set[str] = set()
 
             async def until_there() -> None:
@@ -143,11 +142,11 @@ async def test_it_is_whole_in_another_server(versions: tuple[Zone, Zone], tmp_pa
     port = free_port()
     async with (
         serving(versions[0], tmp_path, port) as server,
-        running_daemon("nsd", tmp_path / "nsd", Role(ZONE, primary=server.ports[0]), port=port) as daemon,
+        run_daemon("nsd", tmp_path / "nsd", Role(ZONE, primary=server.ports[0]), port=port) as daemon,
     ):
-        await reaches(daemon.port, ZONE, 1)
+        await wait_for_serial(daemon.port, ZONE, 1)
         server.catalog.replace(versions[1])
-        await reaches(daemon.port, ZONE, 2)
+        await wait_for_serial(daemon.port, ZONE, 2)
         theirs, ours = await received(daemon.port), await received(server.ports[0])
         assert sorted(theirs) == sorted(ours)
         assert len(ours) == COUNT + 3

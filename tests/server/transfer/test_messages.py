@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from server import rdtype
-from server.transfer.message import TARGET_BYTES, pack
+from server.protocol.rdata import read_name
 from server.transfer.message_reader import read_message
-from server.transfer.name_reader import read_name
+from server.transfer.message_writer import TARGET_BYTES, pack
 from server.transfer.record import Record, decode_records, encode_records, zone_records
 from server.zone.index import ZoneIndex
 from tests.server.zone_strategy import APEX, names_around, zones
+from zonemodel import rdtype
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import ZoneData
 
@@ -27,7 +27,7 @@ OPEN = {rdtype.SVCB, rdtype.HTTPS, *range(128, 256), 256, 260}
 
 
 def records_of(zone: ZoneData) -> list[Record]:
-    return list(zone_records(ZoneIndex.of(zone)))
+    return list(zone_records(ZoneIndex.from_zone(zone)))
 
 
 def texts(packet: bytes) -> list[tuple[str, int, str]]:

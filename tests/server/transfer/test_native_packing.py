@@ -9,29 +9,28 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from server.plane.choice import has_native
-from server.transfer.message import Packing, pack
+from server.plane.factory import has_native
 from server.transfer.message_reader import read_message
+from server.transfer.message_writer import TransferEncoder, pack
 from server.transfer.record import Record, zone_records
-from server.zone.compile import compile_zone
-from server.zone.index import Changes, ZoneIndex
-from server.zone.judge import judge_zone
-from server.zone.recompile import recompile
+from server.zone.compile import compile_zone, recompile
+from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.validation import validate_zone
 from tests.server.zone_strategy import APEX, zones
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile import read_zone_file
+from zonemodel.zonefile.codec import read_zone_file
 
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
-from server.plane.bulk import bulk_of, read_bulk
-from server.plane.packing import NativePacking
+from server.plane.catalog import bulk_load_file, get_bulk
+from server.plane.native import NativeTransferEncoder
 
 HEAD = b"\x12\x34\x84\x00"
 QUESTION = APEX + b"\0\xfc\0\x01"
 OPT = b"\0\0\x29\x04\xd0\0\0\0\0\0\0"
-NATIVE = NativePacking()
+NATIVE = NativeTransferEncoder()
 
 labels = st.sampled_from([b"a", b"A", b"b", b"mail", b"MAIL", b"x" * 62])
 names = st.lists(labels, max_size=4).map(lambda found: WireName(b"".join(bytes([len(x)]) + x for x in found) + b"\0"))
@@ -54,14 +53,14 @@ def read(messages: Iterable[bytes]) -> list[Record]:
 
 @given(record_lists, st.sampled_from([b"", QUESTION, QUESTION.upper()]), st.sampled_from([b"", OPT]))
 def test_records(records: Sequence[Record], question: bytes, opt: bytes) -> None:
-    assert list(NATIVE.records(records, HEAD, question, opt)) == list(pack(records, HEAD, question, opt))
+    assert list(NATIVE.encode_records(records, HEAD, question, opt)) == list(pack(records, HEAD, question, opt))
 
 
 @given(zones)
 def test_zones(zone: ZoneData) -> None:
-    index = ZoneIndex.of(zone)
-    expected = list(Packing().zone(index, HEAD, QUESTION, OPT))
-    found = list(NATIVE.zone(index, HEAD, QUESTION, OPT))
+    index = ZoneIndex.from_zone(zone)
+    expected = list(TransferEncoder().encode_zone(index, HEAD, QUESTION, OPT))
+    found = list(NATIVE.encode_zone(index, HEAD, QUESTION, OPT))
     assert sorted(read(found)) == sorted(read(expected))
     assert read(found)[0] == read(found)[-1] == read(expected)[0]
 
@@ -88,11 +87,11 @@ def write(path: Path, hosts: int) -> Path:
 
 def test_plain_names_go_from_native_code_to_the_message(tmp_path: Path) -> None:
     path = write(tmp_path / "zone", 1000)
-    found = read_bulk(path, None)
+    found = bulk_load_file(path, None)
     assert found is not None
-    index, expected = found.index, judge_zone(read_zone_file(path, None))
-    assert bulk_of(index.sets) is not None
-    messages = list(NATIVE.zone(index, HEAD, b"", OPT))
+    index, expected = found.index, validate_zone(read_zone_file(path, None))
+    assert get_bulk(index.sets) is not None
+    messages = list(NATIVE.encode_zone(index, HEAD, b"", OPT))
     assert len(messages) > 5
     records = read(messages)
     assert records[0] == records[-1]
@@ -102,19 +101,19 @@ def test_plain_names_go_from_native_code_to_the_message(tmp_path: Path) -> None:
 
 
 def test_names_that_changed_are_sent_as_they_are_now(tmp_path: Path) -> None:
-    before = read_bulk(write(tmp_path / "zone", 100), None)
+    before = bulk_load_file(write(tmp_path / "zone", 100), None)
     assert before is not None
     gone, changed, new = to_wire("h1.edit.test"), to_wire("h2.edit.test"), to_wire("new.edit.test")
-    changes = Changes(
+    changes = ZoneChanges(
         (RRset(changed, 1, 77, (b"\x01\x02\x03\x04",)), RRset(new, 1, 78, (b"\x01\x02\x03\x05",))),
         tuple((gone, type_) for type_ in before.index.sets[gone]),
     )
     after = recompile(before, before.index.with_changes(changes), changes)
-    records = read(NATIVE.zone(after.index, HEAD, b"", b""))
+    records = read(NATIVE.encode_zone(after.index, HEAD, b"", b""))
     assert sorted(records[1:-1]) == sorted(zone_records(after.index))
     assert {record.ttl_s for record in records if record.owner in {new, changed} and record.rdtype == 1} == {77, 78}
     assert gone not in {record.owner for record in records}
-    was = read(NATIVE.zone(before.index, HEAD, b"", b""))
+    was = read(NATIVE.encode_zone(before.index, HEAD, b"", b""))
     assert (
         sorted(was[1:-1])
         == sorted(zone_records(before.index))

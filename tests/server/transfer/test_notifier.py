@@ -16,20 +16,20 @@ import dns.rcode
 import dns.rdatatype
 import pytest
 
-from kube.backoff import Backoff
-from server.catalog import Catalog
+from kube.ratelimit import Backoff
 from server.config import ZoneFile
+from server.observe.counters import TransferCounters
+from server.protocol.keyring import KeyStore
+from server.sources.files import read_zone
 from server.transfer import notifier
+from server.transfer.client import SourceAddresses
 from server.transfer.config import TransferConfig
-from server.transfer.counters import TransferCounters
-from server.transfer.exchange import Sources
-from server.transfer.key_store import KeyStore
-from server.transfer.permission import Permissions
-from server.zone_files import read_zone
-from tests.server.running import until
+from server.transfer.policy import TransferPolicies
+from server.zone.catalog import Catalog
+from tests.server.async_server import wait_until
 from tests.server.transfer.daemon import HOST, KEY_NAME
-from tests.server.transfer.serving import edit, primary
-from tests.server.transfer.zone import EditedZone, keyring
+from tests.server.transfer.harness import edit, run_primary
+from tests.server.transfer.zone import MutableZone, keyring
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 
@@ -78,11 +78,11 @@ def notified(*listeners: Listener, key: str = "") -> Transfer:
 
 
 async def test_all_are_told_at_the_start_and_of_each_new_serial(tmp_path: Path) -> None:
-    zone = EditedZone().fill(20)
+    zone = MutableZone().fill(20)
     async with (
         listening() as first,
         listening() as second,
-        primary(zone, tmp_path, every_zone=notified(first, second)) as (server, file),
+        run_primary(zone, tmp_path, all_zones=notified(first, second)) as (server, file),
     ):
         for wanted in ([1], [1, 2], [1, 2, 3]):
             for listener in (first, second):
@@ -97,68 +97,68 @@ async def test_all_are_told_at_the_start_and_of_each_new_serial(tmp_path: Path) 
 
 
 async def heard(listener: Listener, serials: list[int]) -> None:
-    await until(lambda: listener.serials == serials, f"notices of {serials}")
+    await wait_until(lambda: listener.serials == serials, f"notices of {serials}")
 
 
 async def test_a_version_with_the_same_serial_is_no_news(tmp_path: Path) -> None:
-    zone = EditedZone().fill(20)
-    async with listening() as listener, primary(zone, tmp_path, every_zone=notified(listener)) as (server, file):
-        await until(lambda: listener.serials == [1], "the first")
+    zone = MutableZone().fill(20)
+    async with listening() as listener, run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file):
+        await wait_until(lambda: listener.serials == [1], "the first")
         zone.serial = 0
         await edit(server, zone, file)
         await server.reload()
         await edit(server, zone, file)
-        await until(lambda: listener.serials == [1, 2], "the second")
+        await wait_until(lambda: listener.serials == [1, 2], "the second")
 
 
 async def test_notices_are_signed_where_a_key_is_named(tmp_path: Path) -> None:
     async with listening() as listener:
         transfer = notified(listener, key=f"#{KEY_NAME}")
-        async with primary(EditedZone().fill(20), tmp_path, every_zone=transfer) as (server, _):
-            await until(lambda: server.transfers.counters.notices_sent, "an answer that is believed")
+        async with run_primary(MutableZone().fill(20), tmp_path, all_zones=transfer) as (server, _):
+            await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer that is believed")
     assert listener.notices[0].had_tsig
 
 
 async def test_a_notice_is_repeated_until_it_is_answered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(notifier, "_REPLY_S", 0.05)
+    monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.05)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(0.01, 0.01, 0.05))
     async with (
         listening(ignored=4) as listener,
-        primary(EditedZone().fill(20), tmp_path, every_zone=notified(listener)) as (server, _),
+        run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(listener)) as (server, _),
     ):
-        await until(lambda: server.transfers.counters.notices_sent, "an answer")
+        await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer")
         assert listener.serials == [1] * 5
 
 
 async def test_a_refusal_ends_it_too(tmp_path: Path) -> None:
     async with listening() as listener:
         listener.rcode = dns.rcode.NOTAUTH
-        async with primary(EditedZone().fill(20), tmp_path, every_zone=notified(listener)) as (server, _):
-            await until(lambda: server.transfers.counters.notices_sent, "an answer")
+        async with run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(listener)) as (server, _):
+            await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer")
 
 
 async def test_it_is_given_up_where_nobody_ever_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(notifier, "_REPLY_S", 0.02)
+    monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.02)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(0.01, 0.01, 0.02))
-    zone = EditedZone().fill(20)
+    zone = MutableZone().fill(20)
     async with (
         listening(ignored=1000) as listener,
-        primary(zone, tmp_path, every_zone=notified(listener)) as (server, file),
+        run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file),
     ):
-        await until(lambda: server.transfers.counters.notices_failed == 1, "given up")
+        await wait_until(lambda: server.transfers.counters.notifies_failed == 1, "given up")
         assert set(listener.serials) == {1}
         await edit(server, zone, file)
-        await until(lambda: server.transfers.counters.notices_failed == 2, "given up again")
+        await wait_until(lambda: server.transfers.counters.notifies_failed == 2, "given up again")
         assert listener.serials[-1] == 2
 
 
 async def test_a_server_that_never_answers_holds_up_no_other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(notifier, "_AT_ONCE_PER_TARGET", 1)
-    monkeypatch.setattr(notifier, "_REPLY_S", 3600.0)
+    monkeypatch.setattr(notifier, "_MAX_IN_FLIGHT_PER_TARGET", 1)
+    monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 3600.0)
     async with (
         listening(ignored=1000) as away,
         listening() as there,
-        primary(EditedZone().fill(20), tmp_path, every_zone=notified(away, there)),
+        run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(away, there)),
     ):
         await heard(away, [1])
         await heard(there, [1])
@@ -167,21 +167,21 @@ async def test_a_server_that_never_answers_holds_up_no_other(tmp_path: Path, mon
 async def test_a_zone_that_goes_or_has_nobody_to_tell_before_its_turn_is_not_told_of(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(notifier, "_AT_ONCE_PER_TARGET", 1)
-    monkeypatch.setattr(notifier, "_REPLY_S", 0.1)
-    monkeypatch.setattr(notifier, "_ATTEMPTS", 1)
+    monkeypatch.setattr(notifier, "_MAX_IN_FLIGHT_PER_TARGET", 1)
+    monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(notifier, "_MAX_ATTEMPTS", 1)
     catalog, counters = Catalog(), TransferCounters()
     async with listening(ignored=1) as listener:
-        permissions = Permissions(catalog, TransferConfig(every_zone=notified(listener)))
-        telling = notifier.Notifier(catalog, permissions, KeyStore(), Sources(()), counters)
+        permissions = TransferPolicies(catalog, TransferConfig(all_zones=notified(listener)))
+        telling = notifier.Notifier(catalog, permissions, KeyStore(), SourceAddresses(()), counters)
         for name in ("stays", "goes", "ends", "comes"):
-            EditedZone(f"{name}.test").write(tmp_path / name)
+            MutableZone(f"{name}.test").write(tmp_path / name)
             catalog.replace(read_zone(ZoneFile(tmp_path / name)))
-            telling.announce(to_wire(f"{name}.test"))
-        await until(lambda: listener.notices, "the turn of the first")
+            telling.notify(to_wire(f"{name}.test"))
+        await wait_until(lambda: listener.notices, "the turn of the first")
         catalog.remove(to_wire("goes.test"))
         catalog.transfers[to_wire("ends.test")] = Transfer()
-        await until(lambda: (counters.notices_failed, counters.notices_sent) == (1, 1), "the others told")
+        await wait_until(lambda: (counters.notifies_failed, counters.notifies_sent) == (1, 1), "the others told")
         await telling.stop()
     assert [each.question[0].name.to_text() for each in listener.notices] == ["stays.test.", "comes.test."]
     gc.collect()  # a task that failed says so when it goes
@@ -191,14 +191,14 @@ async def test_a_zone_that_goes_or_has_nobody_to_tell_before_its_turn_is_not_tol
 async def test_news_goes_out_at_once_though_the_last_waits_for_its_turn(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(notifier, "_REPLY_S", 0.02)
+    monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.02)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(3600, 3600, 3600))
-    zone = EditedZone().fill(20)
+    zone = MutableZone().fill(20)
     async with (
         listening(ignored=1) as listener,
-        primary(zone, tmp_path, every_zone=notified(listener)) as (server, file),
+        run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file),
     ):
-        await until(lambda: listener.serials == [1], "the first")
+        await wait_until(lambda: listener.serials == [1], "the first")
         await edit(server, zone, file)
-        await until(lambda: server.transfers.counters.notices_sent == 1, "the second answered")
+        await wait_until(lambda: server.transfers.counters.notifies_sent == 1, "the second answered")
         assert listener.serials == [1, 2]

@@ -13,12 +13,12 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from server.app import NameServer
-from server.health.metrics import ServerCollector, exposition
-from server.transfer.slots import BusyError, Slots
-from tests.server.running import becomes
+from server.monitoring import ServerCollector, render_metrics
+from server.transfer.quota import QuotaExceededError, TransferQuota
+from tests.server.async_server import wait_for_answer
 from tests.server.transfer.daemon import HOST, KEY_NAME
-from tests.server.transfer.serving import ZONE, edit, over_tcp, over_udp, primary, query, serials, stream
-from tests.server.transfer.zone import EditedZone
+from tests.server.transfer.harness import ZONE, edit, query, run_primary, send_tcp, send_udp, serials, stream
+from tests.server.transfer.zone import MutableZone
 from zonemodel.hosted_zone import Transfer
 
 ANYBODY = Transfer(allow=("127.0.0.0/8",))
@@ -30,41 +30,41 @@ def rcode(message: dns.message.Message) -> str:
 
 
 async def test_nobody_may_transfer_unless_told_so(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path) as (server, _):
-        assert rcode(await over_tcp(server, query("AXFR"))) == "REFUSED"
-        assert rcode(await over_tcp(server, query("AXFR", signed=True))) == "REFUSED"
-        assert rcode(await over_udp(server, query("IXFR", serial=0))) == "REFUSED"
+    async with run_primary(MutableZone().fill(5), tmp_path) as (server, _):
+        assert rcode(await send_tcp(server, query("AXFR"))) == "REFUSED"
+        assert rcode(await send_tcp(server, query("AXFR", signed=True))) == "REFUSED"
+        assert rcode(await send_udp(server, query("IXFR", serial=0))) == "REFUSED"
         assert server.transfers.counters.refused == 3
 
 
 async def test_a_key_opens_and_an_address_does_not(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=KEY_ALONE) as (server, _):
-        assert rcode(await over_tcp(server, query("AXFR"))) == "REFUSED"
-        reply = await over_tcp(server, query("AXFR", signed=True))
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=KEY_ALONE) as (server, _):
+        assert rcode(await send_tcp(server, query("AXFR"))) == "REFUSED"
+        reply = await send_tcp(server, query("AXFR", signed=True))
         assert rcode(reply) == "NOERROR"
         assert reply.had_tsig
 
 
 async def test_one_zone_may_have_an_allow_list_of_its_own(tmp_path: Path) -> None:
     own = {b"\x04edit\x04test\x00": ANYBODY}
-    async with primary(EditedZone().fill(5), tmp_path, zones=own) as (server, _):
-        assert rcode(await over_tcp(server, query("AXFR"))) == "NOERROR"
+    async with run_primary(MutableZone().fill(5), tmp_path, zones=own) as (server, _):
+        assert rcode(await send_tcp(server, query("AXFR"))) == "NOERROR"
 
 
 async def test_names_that_are_no_apex_are_notauth(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
         for name in ("test", "www.edit.test", "elsewhere.example"):
-            assert rcode(await over_tcp(server, query("AXFR", name))) == "NOTAUTH"
+            assert rcode(await send_tcp(server, query("AXFR", name))) == "NOTAUTH"
 
 
 async def test_a_zone_does_not_fit_a_datagram(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=ANYBODY) as (server, _):
-        assert rcode(await over_udp(server, query("AXFR"))) == "FORMERR"
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+        assert rcode(await send_udp(server, query("AXFR"))) == "FORMERR"
 
 
 async def test_axfr_begins_and_ends_with_the_soa_and_has_each_record_once(tmp_path: Path) -> None:
-    zone = EditedZone().fill(1500)
-    async with primary(zone, tmp_path, every_zone=ANYBODY) as (server, _):
+    zone = MutableZone().fill(1500)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, _):
         messages = await stream(server, query("AXFR"))
         assert len(messages) > 1
         records = [rrset for each in messages for rrset in each.answer]
@@ -77,7 +77,7 @@ async def test_axfr_begins_and_ends_with_the_soa_and_has_each_record_once(tmp_pa
 
 
 async def test_edns_is_answered_in_the_first_message(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(1500), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(1500), tmp_path, all_zones=ANYBODY) as (server, _):
         message = query("AXFR")
         message.use_edns(0, payload=4096)
         replies = await stream(server, message)
@@ -85,24 +85,24 @@ async def test_edns_is_answered_in_the_first_message(tmp_path: Path) -> None:
 
 
 async def test_other_classes_and_versions_are_refused_as_for_all_questions(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
         chaos = dns.message.make_query(ZONE, "AXFR", "CH")
-        assert rcode(await over_tcp(server, chaos)) == "REFUSED"
+        assert rcode(await send_tcp(server, chaos)) == "REFUSED"
         newer = query("AXFR")
         newer.use_edns(1)
-        assert rcode(await over_tcp(server, newer)) == "BADVERS"
+        assert rcode(await send_tcp(server, newer)) == "BADVERS"
 
 
 async def test_names_in_capitals_get_the_zone_in_its_own_case(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(50), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(50), tmp_path, all_zones=ANYBODY) as (server, _):
         (plain,), (capitals,) = await stream(server, query("AXFR")), await stream(server, query("AXFR", "EDIT.test"))
         assert [rrset.to_text() for rrset in capitals.answer] == [rrset.to_text() for rrset in plain.answer]
         assert capitals.question[0].name.to_text() == "EDIT.test."
 
 
 async def test_ixfr_gives_what_changed_joined_into_one(tmp_path: Path) -> None:
-    zone = EditedZone().fill(500)
-    async with primary(zone, tmp_path, every_zone=ANYBODY) as (server, file):
+    zone = MutableZone().fill(500)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
         await becomes_served(server, zone)
         for _ in range(4):
             await edit(server, zone, file, 2)
@@ -113,24 +113,24 @@ async def test_ixfr_gives_what_changed_joined_into_one(tmp_path: Path) -> None:
         assert serials(await stream(server, query("IXFR", serial=4))) == [5, 4, 5, 5]
 
 
-async def becomes_served(server: NameServer, zone: EditedZone) -> None:
+async def becomes_served(server: NameServer, zone: MutableZone) -> None:
     """Wait until the version is served and its history settled: otherwise several edits make one step."""
     soa = f"ns.edit.test. hostmaster.edit.test. {zone.serial} {zone.refresh_s} 1 86400 60"
-    await becomes(server, ZONE, [soa], "SOA")
+    await wait_for_answer(server, ZONE, [soa], "SOA")
     await stream(server, query("IXFR", serial=zone.serial - 1))
 
 
 async def test_ixfr_without_history_gives_the_whole_zone(tmp_path: Path) -> None:
-    zone = EditedZone(serial=7).fill(50)
-    async with primary(zone, tmp_path, every_zone=ANYBODY) as (server, _):
+    zone = MutableZone(serial=7).fill(50)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, _):
         messages = await stream(server, query("IXFR", serial=3))
         assert serials(messages) == [7, 7]
         assert len(messages[0].answer) == len(zone.records) + 4
 
 
 async def test_ixfr_gives_the_whole_zone_where_that_is_shorter(tmp_path: Path) -> None:
-    zone = EditedZone().fill(40)
-    async with primary(zone, tmp_path, every_zone=ANYBODY) as (server, file):
+    zone = MutableZone().fill(40)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
         await becomes_served(server, zone)
         zone.records.clear()
         await edit(server, zone.fill(20), file)
@@ -138,16 +138,16 @@ async def test_ixfr_gives_the_whole_zone_where_that_is_shorter(tmp_path: Path) -
 
 
 async def test_ixfr_to_who_has_it_all_is_one_soa(tmp_path: Path) -> None:
-    async with primary(EditedZone(serial=7).fill(50), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone(serial=7).fill(50), tmp_path, all_zones=ANYBODY) as (server, _):
         for serial in (7, 8, 2**31 + 6):
-            for ask in (over_tcp, over_udp):
+            for ask in (send_tcp, send_udp):
                 reply = await ask(server, query("IXFR", serial=serial))
                 assert [rrset[0].serial for rrset in reply.answer] == [7]
 
 
 async def test_ixfr_over_udp_gives_what_fits_and_else_the_soa(tmp_path: Path) -> None:
-    zone = EditedZone().fill(500)
-    async with primary(zone, tmp_path, every_zone=ANYBODY) as (server, file):
+    zone = MutableZone().fill(500)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
         await becomes_served(server, zone)
         zone.records["one-more", "A", "192.0.2.77"] = 300
         await edit(server, zone, file, 0)
@@ -186,7 +186,7 @@ async def raw_udp(server: NameServer, message: dns.message.Message) -> dns.messa
 
 @pytest.mark.parametrize("kind", ["none", "other", "two"])
 async def test_ixfr_that_does_not_say_from_where_is_formerr(kind: str, tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
         message = query("IXFR", serial=1)
         if kind == "none":
             message.authority.clear()
@@ -194,44 +194,44 @@ async def test_ixfr_that_does_not_say_from_where_is_formerr(kind: str, tmp_path:
             message.authority = query("IXFR", "other.test", serial=1).authority
         else:
             message.authority.append(query("IXFR", ZONE, serial=2).authority[0])
-        assert rcode(await over_tcp(server, message)) == "FORMERR"
+        assert rcode(await send_tcp(server, message)) == "FORMERR"
 
 
 async def test_signed_questions_for_data_are_answered_signed(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path) as (server, _):
         for kind in ("SOA", "TXT", "ANY"):
-            for ask in (over_tcp, over_udp):
+            for ask in (send_tcp, send_udp):
                 reply = await ask(server, query(kind, signed=True))
                 assert reply.had_tsig
                 assert rcode(reply) == "NOERROR"
-        outside = await over_udp(server, query("SOA", "elsewhere.example", signed=True))
+        outside = await send_udp(server, query("SOA", "elsewhere.example", signed=True))
         assert outside.had_tsig
         assert rcode(outside) == "REFUSED"
 
 
 async def test_a_signed_question_for_much_is_answered_signed(tmp_path: Path) -> None:
-    zone = EditedZone()
+    zone = MutableZone()
     zone.records |= {("@", "TXT", f"{'x' * 200}{number}"): 60 for number in range(40)}
-    async with primary(zone, tmp_path) as (server, _):
-        reply = await over_tcp(server, query("ANY", signed=True))
+    async with run_primary(zone, tmp_path) as (server, _):
+        reply = await send_tcp(server, query("ANY", signed=True))
         assert reply.had_tsig
         assert sum(map(len, reply.answer)) > 40
 
 
 async def test_a_reader_that_leaves_frees_its_place(tmp_path: Path) -> None:
-    zone = EditedZone().fill(3000)
-    async with primary(zone, tmp_path, every_zone=ANYBODY, outgoing=1) as (server, _):
+    zone = MutableZone().fill(3000)
+    async with run_primary(zone, tmp_path, all_zones=ANYBODY, outgoing=1) as (server, _):
         for _ in range(5):
             assert len(await stream(server, query("AXFR"), count=1)) == 1
         assert serials(await stream(server, query("AXFR"))) == [1, 1]
 
 
 async def test_places_are_given_in_order_and_within_the_bounds() -> None:
-    slots, order = Slots(2, 1, most_waiting=2), list[str]()
+    slots, order = TransferQuota(2, 1, max_waiters=2), list[str]()
     release = asyncio.Event()
 
     async def hold(name: str, peer: str) -> None:
-        async with slots.one(peer):
+        async with slots.acquire(peer):
             order.append(name)
             await release.wait()
 
@@ -240,20 +240,20 @@ async def test_places_are_given_in_order_and_within_the_bounds() -> None:
             group.create_task(hold(name, peer))
         await asyncio.sleep(0)
         assert order == ["a1", "b1"]
-        with pytest.raises(BusyError):
+        with pytest.raises(QuotaExceededError):
             await hold("c", "c")
         waits = group.create_task(hold("gone", "c"))
         waits.cancel()
         release.set()
     assert order == ["a1", "b1", "a2", "b2"]
-    assert slots.taken == 0
+    assert slots.in_use == 0
 
 
 async def test_a_peer_with_many_that_wait_holds_up_no_other() -> None:
-    slots, order = Slots(2, 2, None), list[str]()
+    slots, order = TransferQuota(2, 2, None), list[str]()
 
     async def hold(peer: str) -> None:
-        async with slots.one(peer):
+        async with slots.acquire(peer):
             order.append(peer)
             await asyncio.sleep(0)
 
@@ -264,12 +264,12 @@ async def test_a_peer_with_many_that_wait_holds_up_no_other() -> None:
 
 
 async def test_transfers_are_counted_in_metrics(tmp_path: Path) -> None:
-    async with primary(EditedZone().fill(5), tmp_path, every_zone=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
         await stream(server, query("AXFR"))
-        await over_tcp(server, query("AXFR", "elsewhere.example"))
+        await send_tcp(server, query("AXFR", "elsewhere.example"))
         registry = CollectorRegistry()
         registry.register(ServerCollector(server))
-        text = exposition(registry).decode()
+        text = render_metrics(registry).decode()
     assert 'dns_api_server_transfers_sent_total{kind="AXFR"} 1.0' in text
     assert "dns_api_server_transfers_refused_total 1.0" in text
     assert "dns_api_server_zones_withheld 0.0" in text

@@ -18,10 +18,10 @@ import dns.tsigkeyring
 
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
 
-PATIENCE_S = 60.0
+SERIAL_TIMEOUT_S = 60.0
 TIMEOUT_S = 0.2
 
-Wire = tuple[str, int, str, str]
+RecordTuple = tuple[str, int, str, str]
 
 
 def keyring() -> dict[dns.name.Name, dns.tsig.Key]:
@@ -30,7 +30,7 @@ def keyring() -> dict[dns.name.Name, dns.tsig.Key]:
 
 
 @dataclass
-class EditedZone:
+class MutableZone:
     """A zone that changes: each edit takes some records away, adds others, and counts the serial up."""
 
     origin: str = "edit.test"
@@ -39,7 +39,7 @@ class EditedZone:
     records: dict[tuple[str, str, str], int] = field(default_factory=dict)
     random: random.Random = field(default_factory=lambda: random.Random(7))
 
-    def fill(self, count: int) -> EditedZone:
+    def fill(self, count: int) -> MutableZone:
         for _ in range(count):
             self._add()
         return self
@@ -81,15 +81,15 @@ class EditedZone:
         path.write_text(self.text())
 
 
-async def fetch(port: int, origin: str, *, signed: bool = True) -> list[Wire]:
+async def fetch(port: int, origin: str, *, signed: bool = True) -> list[RecordTuple]:
     """All records of a zone as a server transfers it, sorted, in their canonical form (RFC 4034 section 6.2)."""
     return await asyncio.to_thread(_fetch, port, origin, signed)
 
 
-def _fetch(port: int, origin: str, signed: bool) -> list[Wire]:
+def _fetch(port: int, origin: str, signed: bool) -> list[RecordTuple]:
     ring = keyring() if signed else None
     messages = dns.query.xfr(HOST, origin, port=port, keyring=ring, keyname=KEY_NAME, relativize=False, lifetime=60)
-    found: set[Wire] = set()
+    found: set[RecordTuple] = set()
     for message in messages:
         for rrset in message.answer:
             owner, kind = rrset.name.to_digestable().hex(), dns.rdatatype.to_text(rrset.rdtype)
@@ -107,12 +107,12 @@ async def serial(port: int, origin: str) -> int | None:
     return reply.answer[0][0].serial if reply.answer else None
 
 
-async def reaches(port: int, origin: str, wanted: int, patience_s: float = PATIENCE_S) -> None:
+async def wait_for_serial(port: int, origin: str, expected: int, timeout_s: float = SERIAL_TIMEOUT_S) -> None:
     """Wait until a server has this serial."""
     found: int | None = None
     try:
-        async with asyncio.timeout(patience_s):
-            while (found := await serial(port, origin)) != wanted:  # noqa: ASYNC110 - a server announces nothing to a test
+        async with asyncio.timeout(timeout_s):
+            while (found := await serial(port, origin)) != expected:  # noqa: ASYNC110 - a server announces nothing to a test
                 await asyncio.sleep(0.02)
     except TimeoutError:
-        raise AssertionError(f"the serial is still {found}, expected {wanted}") from None
+        raise AssertionError(f"the serial is still {found}, expected {expected}") from None

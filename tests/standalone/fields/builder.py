@@ -57,8 +57,8 @@ def obj(**spec: Any) -> dict[str, Any]:
     return {"apiVersion": API_VERSION, "kind": "Thing", "metadata": {"name": "a", "namespace": "n"}, "spec": spec}
 
 
-def with_status(made: dict[str, Any], phase: str) -> dict[str, Any]:
-    return {**made, "status": {"phase": phase}}
+def with_status(manifest: dict[str, Any], phase: str) -> dict[str, Any]:
+    return {**manifest, "status": {"phase": phase}}
 
 
 def apply(
@@ -116,19 +116,19 @@ def update(
     return stored(result)
 
 
-def stored(made: dict[str, Any]) -> dict[str, Any]:
-    return {**made, "metadata": {"uid": "uid-1", **made["metadata"]}}
+def stored(manifest: dict[str, Any]) -> dict[str, Any]:
+    return {**manifest, "metadata": {"uid": "uid-1", **manifest["metadata"]}}
 
 
-def content(made: dict[str, Any]) -> dict[str, Any]:
+def content(manifest: dict[str, Any]) -> dict[str, Any]:
     """An object without what the server itself writes."""
-    metadata = {name: value for name, value in made["metadata"].items() if name not in ("uid", "managedFields")}
-    return {**made, "metadata": metadata}
+    metadata = {name: value for name, value in manifest["metadata"].items() if name not in ("uid", "managedFields")}
+    return {**manifest, "metadata": metadata}
 
 
-def owners(made: dict[str, Any]) -> dict[tuple[str, str], Any]:
+def owners(manifest: dict[str, Any]) -> dict[tuple[str, str], Any]:
     """The fields of each manager, by manager and operation."""
-    entries = made["metadata"].get("managedFields", [])
+    entries = manifest["metadata"].get("managedFields", [])
     return {(entry["manager"], entry["operation"]): entry["fieldsV1"] for entry in entries}
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 
-from standalone.fields.apply import LAST_APPLIED, ApplyConflict, ApplyError, server_side_apply
+from standalone.fields.apply import LAST_APPLIED, ApplyConflictError, ApplyError, server_side_apply
 from standalone.schema.structural import StructuralSchema
 from tests.standalone.fields.builder import (
     API_VERSION,
@@ -23,10 +23,10 @@ from tests.standalone.fields.builder import (
     update,
     with_status,
 )
-from tests.standalone.vector import vectors
+from tests.standalone.vectors import load_vectors
 
 
-@pytest.mark.parametrize("case", vectors(Path(__file__).parent / "apply_vectors.jsonl"))
+@pytest.mark.parametrize("case", load_vectors(Path(__file__).parent / "apply_vectors.jsonl"))
 def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) -> None:
     schema = StructuralSchema.parse(case["schema"])
     live: dict[str, Any] | None = None
@@ -36,7 +36,7 @@ def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) 
         if step["kind"] == "update":
             live = update(live, step["obj"], step["manager"], **options)
         elif "causes" in expected:
-            with pytest.raises(ApplyConflict) as refused:
+            with pytest.raises(ApplyConflictError) as refused:
                 apply(live, step["obj"], step["manager"], force=step["force"], **options)
             assert sorted([each["field"], each["message"]] for each in refused.value.causes) == expected["causes"]
             continue
@@ -89,7 +89,7 @@ def test_a_second_applier_adds_its_fields_and_leaves_the_first_ones() -> None:
 
 def test_another_value_for_an_owned_field_is_a_conflict_that_names_owner_and_field() -> None:
     live = apply(None, obj(zone="z", records=[{"name": "www", "ttl": 5}]))
-    with pytest.raises(ApplyConflict) as refused:
+    with pytest.raises(ApplyConflictError) as refused:
         apply(live, obj(zone="other", records=[{"name": "www", "ttl": 6}]), "bob")
     assert refused.value.status_code == 409
     assert refused.value.message == (
@@ -104,7 +104,7 @@ def test_another_value_for_an_owned_field_is_a_conflict_that_names_owner_and_fie
 
 def test_one_conflict_is_told_in_one_line_and_updaters_with_their_version() -> None:
     live = update(None, obj(zone="z"), "kubectl-edit")
-    with pytest.raises(ApplyConflict) as refused:
+    with pytest.raises(ApplyConflictError) as refused:
         apply(live, obj(zone="other"), "bob")
     assert refused.value.message == (
         'Apply failed with 1 conflict: conflict with "kubectl-edit" using example.org/v1: .spec.zone'
@@ -186,7 +186,7 @@ def test_kubectl_takes_over_what_it_applied_from_the_client() -> None:
     created["metadata"]["annotations"] = {LAST_APPLIED: json.dumps(configuration)}
     live = update(None, created, "kubectl-client-side-apply")
     changed = obj(zone="other", ttl=1)
-    with pytest.raises(ApplyConflict):
+    with pytest.raises(ApplyConflictError):
         apply(live, changed, "somebody-else")
     live = apply(live, changed, "kubectl")
     assert live["spec"]["zone"] == "other"
@@ -199,7 +199,7 @@ def test_kubectl_does_not_take_over_what_others_changed_since() -> None:
     created["metadata"]["annotations"] = {LAST_APPLIED: json.dumps(obj(zone="z", ttl=1))}
     live = update(None, created, "kubectl-client-side-apply")
     live = update(live, {**live, "spec": {"zone": "z", "ttl": 2}}, "kubectl-edit")
-    with pytest.raises(ApplyConflict) as refused:
+    with pytest.raises(ApplyConflictError) as refused:
         apply(live, obj(zone="other", ttl=3), "kubectl")
     assert [conflict.field for conflict in refused.value.conflicts] == [".spec.ttl"]
 
@@ -280,7 +280,7 @@ def test_a_conflict_is_raised_exactly_when_something_owned_would_change(
     try:
         assert apply(live, two, "bob") == forced
         conflicted = False
-    except ApplyConflict:
+    except ApplyConflictError:
         conflicted = True
     lost = owners(live).get(("alice", "Apply")) != owners(forced).get(("alice", "Apply"))
     assert conflicted == lost

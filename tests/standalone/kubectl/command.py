@@ -33,12 +33,12 @@ class Command:
     home: Path
     namespace: str | None = None
 
-    def within(self, namespace: str) -> Command:
+    def with_namespace(self, namespace: str) -> Command:
         return replace(self, namespace=namespace)
 
     def run(self, *arguments: str, stdin: str | None = None, environment: dict[str, str] | None = None) -> Result:
         done = subprocess.run(
-            self._line(arguments),
+            self._build_argv(arguments),
             env=self._environment(environment),
             input="" if stdin is None else stdin,
             capture_output=True,
@@ -67,7 +67,7 @@ class Command:
     def stream(self, *arguments: str) -> Iterator[LineReader]:
         """The running command's output line by line; it is ended at the end of the block."""
         process = subprocess.Popen(
-            self._line(arguments),
+            self._build_argv(arguments),
             env=self._environment(None),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -82,14 +82,14 @@ class Command:
             process.kill()
             process.wait(TIMEOUT_S)
 
-    def _line(self, arguments: tuple[str, ...]) -> list[str]:
+    def _build_argv(self, arguments: tuple[str, ...]) -> list[str]:
         scope = () if self.namespace is None else ("--namespace", self.namespace)
         return [str(self.program), *scope, *arguments]
 
-    def _environment(self, more: dict[str, str] | None) -> dict[str, str]:
+    def _environment(self, extra: dict[str, str] | None) -> dict[str, str]:
         """Nothing of the person who runs the tests: neither configuration nor caches nor proxies."""
         own = {"HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig"), "PATH": os.environ["PATH"]}
-        return own | (more or {})
+        return own | (extra or {})
 
 
 class LineReader:
@@ -101,7 +101,7 @@ class LineReader:
         self._buffer = b""
         self.seen: list[str] = []
 
-    def until(self, wanted: Callable[[str], bool]) -> str:
+    def wait_for_line(self, predicate: Callable[[str], bool]) -> str:
         """The first line from here on that is wanted; fails with all lines so far when it does not come in time."""
         deadline = time.monotonic() + TIMEOUT_S
         with selectors.DefaultSelector() as selector:
@@ -110,7 +110,7 @@ class LineReader:
                 line = self._next_line()
                 if line is not None:
                     self.seen.append(line)
-                    if wanted(line):
+                    if predicate(line):
                         return line
                 elif selector.select(timeout=0.5):
                     part = os.read(self._output.fileno(), 65536)
@@ -118,7 +118,7 @@ class LineReader:
                     self._buffer += part
         raise AssertionError(f"the wanted line did not come; the program said {self.seen} {self._buffer!r}")
 
-    def end(self) -> int:
+    def wait_for_exit(self) -> int:
         """The exit code of the program, which has to end by itself."""
         return self._process.wait(TIMEOUT_S)
 

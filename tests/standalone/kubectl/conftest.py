@@ -85,7 +85,7 @@ def kubectl(cluster: Command) -> Command:
     """kubectl in a fresh namespace."""
     name = f"test-{_run}-{next(_counter)}"
     cluster.ok("create", "namespace", name)
-    return cluster.within(name)
+    return cluster.with_namespace(name)
 
 
 @pytest.fixture

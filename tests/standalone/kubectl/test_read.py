@@ -108,30 +108,30 @@ def test_secrets_and_services_are_printed_in_short(kubectl: Command) -> None:
 
 def test_watch_shows_the_present_state_and_then_each_change(three: Command) -> None:
     with three.stream("get", "ct", "-w") as watch:
-        watch.until(lambda line: line.startswith("c "))
+        watch.wait_for_line(lambda line: line.startswith("c "))
         assert columns(watch.seen[0]) == ["NAME", "SCHEDULE", "REPLICAS", "READY", "AGE"]
         three.ok("patch", "ct", "b", "--type=merge", "-p", '{"spec":{"replicas":9}}')
-        changed = watch.until(lambda line: line.startswith("b "))
+        changed = watch.wait_for_line(lambda line: line.startswith("b "))
         assert " 9 " in changed
         three.ok("create", "-f", "-", stdin=crontab("d"))
-        watch.until(lambda line: line.startswith("d "))
+        watch.wait_for_line(lambda line: line.startswith("d "))
         three.ok("delete", "ct", "a", "--wait=false")
-        watch.until(lambda line: line.startswith("a "))
+        watch.wait_for_line(lambda line: line.startswith("a "))
 
 
 def test_watch_in_events_tells_what_happened(three: Command) -> None:
     with three.stream("get", "ct", "-w", "--output-watch-events", "-l", "team=y") as watch:
-        watch.until(lambda line: columns(line)[:2] == ["ADDED", "c"])
+        watch.wait_for_line(lambda line: columns(line)[:2] == ["ADDED", "c"])
         three.ok("label", "ct", "c", "seen=1")
         three.ok("label", "ct", "c", "team=x", "--overwrite")
-        watch.until(lambda line: columns(line)[:2] == ["DELETED", "c"])
+        watch.wait_for_line(lambda line: columns(line)[:2] == ["DELETED", "c"])
 
 
 def test_watch_of_one_object_in_json(three: Command) -> None:
     with three.stream("get", "ct", "a", "-w", "-o", "jsonpath={.spec.replicas}{'\\n'}") as watch:
-        watch.until(lambda line: line == "3")
+        watch.wait_for_line(lambda line: line == "3")
         three.ok("patch", "ct", "a", "--type=merge", "-p", '{"spec":{"replicas":7}}')
-        watch.until(lambda line: line == "7")
+        watch.wait_for_line(lambda line: line == "7")
 
 
 def test_describe_shows_the_object_and_its_events(three: Command) -> None:

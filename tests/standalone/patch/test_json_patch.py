@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from standalone.patch import PatchError, json_patch
-from standalone.patch.json_patch import OPERATIONS_LIMIT
+from standalone.patch.json_patch import MAX_OPERATIONS
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-5, 5) | st.text("ab/~", max_size=2),
@@ -94,7 +94,7 @@ def test_operations(document: Any, operations: Any, result: Any) -> None:
         ([{"op": "replace", "path": "/l/x", "value": 1}], 422, "value was not a proper array index: 'x'"),
         ([{"op": "copy", "from": "/b", "path": "/c"}], 422, "copy operation does not apply"),
         ([{"op": "replace", "path": "", "value": 1}], 422, "the patched document must be an object"),
-        ([{"op": "test", "path": "/a", "value": 1}] * (OPERATIONS_LIMIT + 1), 413, "maximum operations"),
+        ([{"op": "test", "path": "/a", "value": 1}] * (MAX_OPERATIONS + 1), 413, "maximum operations"),
     ],
 )
 def test_refusals_say_what_is_wrong(operations: Any, status: int, said: str) -> None:

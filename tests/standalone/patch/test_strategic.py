@@ -10,7 +10,7 @@ import pytest
 
 from standalone.patch import PatchError, json_patch, strategic_merge_patch
 from standalone.resource import Resource
-from tests.standalone.vector import vectors
+from tests.standalone.vectors import load_vectors
 
 SERVICE = Resource("", "v1", "services", "service", "Service", "ServiceList", True)
 WEBHOOKS = Resource(
@@ -25,7 +25,7 @@ WEBHOOKS = Resource(
 ZONE = Resource("example.org", "v1", "zones", "zone", "Zone", "ZoneList", True, custom=True)
 
 
-@pytest.mark.parametrize("case", vectors(Path(__file__).parent / "patch_vectors.jsonl"))
+@pytest.mark.parametrize("case", load_vectors(Path(__file__).parent / "patch_vectors.jsonl"))
 def test_patches_give_what_was_recorded(case: dict[str, Any]) -> None:
     document, patch = case["document"], case["patch"]
     before = copy.deepcopy((document, patch))

@@ -28,7 +28,7 @@ def schema(**properties: Any) -> StructuralSchema:
     return StructuralSchema.parse(root({"type": "object", "properties": properties}))
 
 
-def ruled(rule: Mapping[str, Any], **properties: Any) -> StructuralSchema:
+def schema_with_rule(rule: Mapping[str, Any], **properties: Any) -> StructuralSchema:
     """A schema with one validation rule on `spec`."""
     spec = {"type": "object", "properties": properties, "x-kubernetes-validations": [dict(rule)]}
     return StructuralSchema.parse(root(spec))

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.schema.equality import same
+from standalone.schema.equality import json_equal
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-2, 2) | st.floats(-2, 2).map(round) | st.sampled_from([0.0, 1.0, "", "a"]),
@@ -39,10 +39,10 @@ def _typed(value: Any) -> Any:
     ],
 )
 def test_types_count(left: Any, right: Any, equal: bool) -> None:
-    assert same(left, right) is equal
+    assert json_equal(left, right) is equal
 
 
 @given(JSON, JSON)
 def test_same_means_equal_with_types(left: Any, right: Any) -> None:
-    assert same(left, right) == (repr(_typed(left)) == repr(_typed(right)))
-    assert same(left, copy.deepcopy(left))
+    assert json_equal(left, right) == (repr(_typed(left)) == repr(_typed(right)))
+    assert json_equal(left, copy.deepcopy(left))

@@ -8,11 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from kube.access import Access
 from kube.client import Client
 from kube.errors import NotFound
-from kube.resource import ResourceRef
-from standalone.up.manifest_source import ManifestError, ManifestSource, Problem, files_below, read
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig
+from standalone.up.manifest_source import (
+    ApplyFailure,
+    ManifestError,
+    ManifestSource,
+    list_manifest_files,
+    read_manifests,
+)
 from tests.standalone.insecure import InsecureApiServer
 
 CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
@@ -20,7 +26,7 @@ CONFIG_MAPS = ResourceRef("", "v1", "configmaps", "ConfigMap")
 
 @pytest.fixture
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
-    async with InsecureApiServer(tmp_path / "api") as api, Client(Access(api.url)) as client:
+    async with InsecureApiServer(tmp_path / "api") as api, Client(ClientConfig(api.url)) as client:
         yield client
 
 
@@ -37,13 +43,13 @@ def write(path: Path, text: str) -> Path:
 def test_a_folder_means_its_manifest_files_in_order(tmp_path: Path) -> None:
     for name in ("b.yaml", "a.json", "c.yml", "notes.txt"):
         write(tmp_path / name, "{}")
-    assert [path.name for path in files_below([tmp_path])] == ["a.json", "b.yaml", "c.yml"]
+    assert [path.name for path in list_manifest_files([tmp_path])] == ["a.json", "b.yaml", "c.yml"]
 
 
 def test_documents_and_lists_are_taken_apart(tmp_path: Path) -> None:
     text = config_map("one") + "---\n# nothing\n---\nkind: List\napiVersion: v1\nitems:\n"
     text += "- {apiVersion: v1, kind: ConfigMap, metadata: {name: two}}\n"
-    found = read(write(tmp_path / "m.yaml", text))
+    found = read_manifests(write(tmp_path / "m.yaml", text))
     assert [(each.content["metadata"]["name"], each.number) for each in found] == [("one", 1), ("two", 3)]
 
 
@@ -59,7 +65,7 @@ def test_documents_and_lists_are_taken_apart(tmp_path: Path) -> None:
 )
 def test_a_broken_file_is_told_by_its_place(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(ManifestError) as caught:
-        read(write(tmp_path / "m.yaml", text))
+        read_manifests(write(tmp_path / "m.yaml", text))
     assert message in str(caught.value)
 
 
@@ -67,7 +73,7 @@ def test_a_file_that_is_not_text_is_told(tmp_path: Path) -> None:
     path = tmp_path / "m.yaml"
     path.write_bytes(b"a: \xff")
     with pytest.raises(ManifestError, match="is not UTF-8 text"):
-        read(path)
+        read_manifests(path)
 
 
 async def test_namespaces_come_before_what_they_hold(client: Client, tmp_path: Path) -> None:
@@ -85,7 +91,7 @@ async def test_a_bad_manifest_keeps_nobody_else_back(client: Client, tmp_path: P
     write(tmp_path / "3.yaml", config_map("lost", namespace="missing"))
     applied, problems = await ManifestSource(client, [tmp_path]).apply_all()
     assert [each.content["metadata"]["name"] for each in applied] == ["one"]
-    assert [problem.place for problem in problems] == [
+    assert [problem.location for problem in problems] == [
         str(tmp_path / "1.yaml"),
         f"{tmp_path / '2.yaml'} (document 2)",
         f"{tmp_path / '3.yaml'} (document 1)",
@@ -105,12 +111,12 @@ async def test_an_unknown_field_is_refused(client: Client, tmp_path: Path) -> No
 async def test_changed_and_new_files_are_applied_again(
     client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("standalone.up.manifest_source.POLL_S", 0.01)
+    monkeypatch.setattr("standalone.up.manifest_source.POLL_INTERVAL_S", 0.01)
     write(tmp_path / "1.yaml", config_map("one"))
     source = ManifestSource(client, [tmp_path])
     await source.apply_all()
-    reports: asyncio.Queue[tuple[int, Sequence[Problem]]] = asyncio.Queue()
-    follower = asyncio.create_task(source.follow(lambda count, problems: reports.put_nowait((count, problems))))
+    reports: asyncio.Queue[tuple[int, Sequence[ApplyFailure]]] = asyncio.Queue()
+    follower = asyncio.create_task(source.watch(lambda count, problems: reports.put_nowait((count, problems))))
     try:
         write(tmp_path / "2.yaml", config_map("two"))
         assert await reports.get() == (1, [])

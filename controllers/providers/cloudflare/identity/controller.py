@@ -1,4 +1,8 @@
-"""The CloudflareIdentity controller: reads the token, has it checked, and says what came of it.
+"""What a token turns out to be: two questions to the API, and the verdict on an identity that their answers are.
+
+Owns the order of the questions and the words of the verdict. Never keeps a token.
+
+The CloudflareIdentity controller: reads the token, has it checked, and says what came of it.
 
 Owns `CloudflareIdentity.status` and which accounts can be operated on. The token goes from the Secret into a client and nowhere else. An
 outage of the API takes no working identity away: what is known of a token stays known until the API says otherwise.
@@ -8,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Final
 
 from controllers.api.condition import (
@@ -16,39 +20,116 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     changed_conditions,
-    headline,
     merge_conditions,
+    summarize_condition,
 )
-from controllers.api.patch import guard
-from controllers.core.providercontract.fault import tell
-from controllers.ledger.identity import READY
-from controllers.ledger.surroundings import Surroundings
-from controllers.providers.cloudflare.account import Accounts
-from controllers.providers.cloudflare.binding import CloudflareConfig
+from controllers.api.patch import resource_version_precondition
+from controllers.core.providercontract.field import format_errors
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.identity.check import CheckResult, check_token
+from controllers.providers.cloudflare.codec import TokenInfo
+from controllers.providers.cloudflare.config import CloudflareConfig
+from controllers.providers.cloudflare.errors import (
+    AccessDeniedError,
+    CloudflareError,
+    InvalidTokenError,
+    UnavailableError,
+)
 from controllers.providers.cloudflare.identity.resource import (
     CLOUDFLARE_IDENTITIES,
+    AccountStatus,
     CloudflareIdentity,
     CloudflareIdentityStatus,
     IdentityReason,
+    TokenStatus,
 )
-from controllers.providers.cloudflare.identity.rule import judge_spec
-from controllers.providers.cloudflare.pace import Paces
-from controllers.providers.cloudflare.secret import NoToken, Token, read_token
+from controllers.providers.cloudflare.ratelimit import AccountRateLimiters
+from controllers.providers.cloudflare.session import AccountRegistry, ApiToken, MissingToken, read_token
+from controllers.providers.cloudflare.webhook import validate_spec
+from controllers.providers.shared.api import READY
+from controllers.providers.shared.context import ProviderContext
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
-from kube.backoff import Backoff
 from kube.errors import NotFound
 from kube.informer import Informer
-from kube.object import ObjectKey, ObjectReference
-from kube.timestamp import time_text
+from kube.objects import ObjectKey, ObjectReference
+from kube.ratelimit import Backoff
+from kube.timestamp import format_time
 
-SOON_S: Final = 1.0
+ACTIVE: Final = "active"
+
+
+@dataclass(frozen=True, slots=True)
+class CheckResult:
+    """Whether the identity is ready, and what was found out on the way; `retry_after_s` is what the API asked to wait."""
+
+    reason: IdentityReason
+    message: str = ""
+    token: TokenStatus | None = None
+    account: AccountStatus | None = None
+    expires: datetime | None = None
+    retry_after_s: float = 0.0
+
+    @property
+    def status(self) -> ConditionStatus:
+        return ConditionStatus.TRUE if self.reason is IdentityReason.READY else ConditionStatus.FALSE
+
+    @property
+    def transient(self) -> bool:
+        """Whether the API could not be asked, so that nothing new is known."""
+        return self.reason is IdentityReason.PROVIDER_UNAVAILABLE
+
+
+async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
+    """Ask the API about the token and the accounts that it sees. Raises nothing of the API's."""
+    try:
+        token = await client.verify_token()
+        token_status = _build_token_status(token)
+        if token.status != ACTIVE or (token.expires is not None and token.expires <= now):
+            state = token.status if token.status != ACTIVE else "expired"
+            return CheckResult(
+                IdentityReason.ACCESS_TOKEN_INACTIVE, f"Cloudflare says that the token is {state}.", token_status
+            )
+        if token.not_before is not None and token.not_before > now:
+            return CheckResult(
+                IdentityReason.ACCESS_TOKEN_INACTIVE,
+                "The token does not work yet.",
+                token_status,
+                expires=token.not_before,
+            )
+        accounts = await client.list_accounts()
+    except InvalidTokenError as error:
+        return CheckResult(IdentityReason.ACCESS_TOKEN_INVALID, error.message)
+    except AccessDeniedError as error:
+        return CheckResult(IdentityReason.PROVIDER_ACCESS_DENIED, error.message)
+    except UnavailableError as error:
+        return CheckResult(IdentityReason.PROVIDER_UNAVAILABLE, error.message, retry_after_s=error.retry_after_s)
+    except CloudflareError as error:
+        return CheckResult(IdentityReason.RECONCILE_ERROR, error.message)
+    if not accounts:
+        message = "The token sees no account; it needs the permission to read one."
+        return CheckResult(IdentityReason.CLOUDFLARE_ACCOUNT_NOT_FOUND, message, token_status)
+    if len(accounts) > 1:
+        message = f"The token sees {len(accounts)} accounts; it has to be limited to one."
+        return CheckResult(IdentityReason.CLOUDFLARE_ACCOUNT_AMBIGUOUS, message, token_status)
+    found = accounts[0]
+    account = AccountStatus(id=found.id, name=found.name, type=found.type)
+    return CheckResult(IdentityReason.READY, "", token_status, account, token.expires)
+
+
+def _build_token_status(token: TokenInfo) -> TokenStatus:
+    return TokenStatus(
+        id=token.id,
+        status=token.status,
+        expires_on=format_time(token.expires) if token.expires is not None else None,
+        not_before=format_time(token.not_before) if token.not_before is not None else None,
+    )
+
+
+MIN_REQUEUE_S: Final = 1.0
 
 
 @dataclass(slots=True)
-class _Check:
+class _CachedCheck:
     """The last check of one identity; `inputs` is the state of identity and Secret that it was made for.
 
     `made` and `due` are on the clock of waiting times; `at` and `following` are times of day for people.
@@ -56,11 +137,11 @@ class _Check:
 
     inputs: tuple[str, int, str]
     result: CheckResult
-    made: float
+    checked_at: float
     due: float
     failures: int
-    at: str
-    following: str
+    last_check_time: str
+    next_check_time: str
 
 
 class IdentityReconciler:
@@ -68,28 +149,28 @@ class IdentityReconciler:
 
     def __init__(
         self,
-        surroundings: Surroundings,
+        context: ProviderContext,
         identities: Informer[CloudflareIdentity],
-        accounts: Accounts,
-        paces: Paces,
+        accounts: AccountRegistry,
+        limiters: AccountRateLimiters,
         config: CloudflareConfig,
     ) -> None:
-        self._surroundings = surroundings
+        self._context = context
         self._identities = identities
         self._accounts = accounts
-        self._paces = paces
+        self._limiters = limiters
         self._config = config
-        self._checks: dict[ObjectKey, _Check] = {}
-        patience = config.patience
-        self._backoff = Backoff(patience.retry_s, patience.retry_s, patience.retry_at_most_s)
+        self._checks: dict[ObjectKey, _CachedCheck] = {}
+        intervals = config.intervals
+        self._backoff = Backoff(intervals.retry_s, intervals.retry_s, intervals.max_retry_s)
 
-    def forget_check(self, key: ObjectKey) -> None:
+    def expire_check(self, key: ObjectKey) -> None:
         """Have the identity checked at the next look, unless that was done a moment ago.
 
         The API may refuse a token for one request that it calls active for another: the two do not chase each other.
         """
-        check, now = self._checks.get(key), self._surroundings.clock()
-        if check is not None and now - check.made >= self._config.patience.refusal_s:
+        check, now = self._checks.get(key), self._context.clock()
+        if check is not None and now - check.checked_at >= self._config.intervals.rejection_retry_s:
             check.due = now
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
@@ -98,111 +179,118 @@ class IdentityReconciler:
         if identity is None or identity.deleting:
             self._forget(key)
             return None
-        faults = judge_spec({"spec": identity.spec.dump()}, None)
-        if faults:
+        errors = validate_spec({"spec": identity.spec.dump()}, None)
+        if errors:
             self._forget(key)
-            refusal = _condition(ConditionType.ACCEPTED, False, IdentityReason.INVALID_SECRET_REF, f"{tell(faults)}.")
-            await self._write(identity, self._status(identity, [refusal], None))
+            rejection = _build_condition(
+                ConditionType.ACCEPTED, False, IdentityReason.INVALID_SECRET_REF, f"{format_errors(errors)}."
+            )
+            await self._write_status(identity, self._build_status(identity, [rejection], None))
             return None
-        token = await read_token(self._surroundings.client, key.namespace, identity.spec.access_token.secret_ref)
-        if isinstance(token, NoToken):
+        token = await read_token(self._context.client, key.namespace, identity.spec.access_token.secret_ref)
+        if isinstance(token, MissingToken):
             self._forget(key)
-            unready = _condition(READY, False, token.reason, token.message)
-            await self._write(identity, self._status(identity, [*_accepted(), unready], None))
+            not_ready = _build_condition(READY, False, token.reason, token.message)
+            await self._write_status(identity, self._build_status(identity, [*_accepted_conditions(), not_ready], None))
             return None
-        check = await self._checked(identity, token)
-        ready = _condition(
+        check = await self._check_if_due(identity, token)
+        ready = _build_condition(
             READY, check.result.status is ConditionStatus.TRUE, check.result.reason, check.result.message
         )
-        await self._write(identity, self._status(identity, [*_accepted(), ready], check))
-        return Requeue(max(check.due - self._surroundings.clock(), SOON_S))
+        await self._write_status(identity, self._build_status(identity, [*_accepted_conditions(), ready], check))
+        return Requeue(max(check.due - self._context.clock(), MIN_REQUEUE_S))
 
-    async def _checked(self, identity: CloudflareIdentity, token: Token) -> _Check:
+    async def _check_if_due(self, identity: CloudflareIdentity, token: ApiToken) -> _CachedCheck:
         """Return the check of the present token, made anew when it is due."""
-        key, clock = identity.key, self._surroundings.clock
+        key, clock = identity.key, self._context.clock
         inputs = (identity.meta.uid, identity.meta.generation, token.version)
-        before = self._checks.get(key)
-        same = before is not None and before.inputs == inputs
-        if before is not None and same and clock() < before.due:
-            return before
+        previous = self._checks.get(key)
+        same = previous is not None and previous.inputs == inputs
+        if previous is not None and same and clock() < previous.due:
+            return previous
         account = self._accounts.get(key) if same else None
-        client = account.client if account is not None else self._client(key, token)
-        result = await check_token(client, self._surroundings.wall_clock())
-        failures = before.failures + 1 if before is not None and same and result.transient else int(result.transient)
-        if before is not None and same and result.transient and before.result.status is ConditionStatus.TRUE:
-            result = before.result
-        check = self._checks[key] = self._noted(inputs, result, failures)
+        client = account.client if account is not None else self._create_client(key, token)
+        result = await check_token(client, self._context.wall_clock())
+        failures = (
+            previous.failures + 1 if previous is not None and same and result.transient else int(result.transient)
+        )
+        if previous is not None and same and result.transient and previous.result.status is ConditionStatus.TRUE:
+            result = previous.result
+        check = self._checks[key] = self._schedule_check(inputs, result, failures)
         if result.account is None:
-            self._accounts.drop(key)
+            self._accounts.remove(key)
         if account is None:
             if result.account is not None:
-                client.pace = self._paces.of(result.account.id)
+                client.limiter = self._limiters.for_account(result.account.id)
                 self._accounts.put(key, result.account.id, client)
             else:
                 self._accounts.retire(client)
         return check
 
-    def _noted(self, inputs: tuple[str, int, str], result: CheckResult, failures: int) -> _Check:
-        now, due_s = self._surroundings.wall_clock(), self._due_s(result, failures)
-        following = time_text(now + timedelta(seconds=due_s))
-        made = self._surroundings.clock()
-        return _Check(inputs, result, made, made + due_s, failures, time_text(now), following)
+    def _schedule_check(self, inputs: tuple[str, int, str], result: CheckResult, failures: int) -> _CachedCheck:
+        now, due_s = self._context.wall_clock(), self._next_check_s(result, failures)
+        next_check_time = format_time(now + timedelta(seconds=due_s))
+        checked_at = self._context.clock()
+        return _CachedCheck(inputs, result, checked_at, checked_at + due_s, failures, format_time(now), next_check_time)
 
-    def _client(self, key: ObjectKey, token: Token) -> CloudflareClient:
-        return CloudflareClient(token.text, self._config.address, self._paces.of(f"identity {key}"))
+    def _create_client(self, key: ObjectKey, token: ApiToken) -> CloudflareClient:
+        return CloudflareClient(token.text, self._config.address, self._limiters.for_account(f"identity {key}"))
 
-    def _due_s(self, result: CheckResult, failures: int) -> float:
-        patience = self._config.patience
+    def _next_check_s(self, result: CheckResult, failures: int) -> float:
+        intervals = self._config.intervals
         if failures:
             return max(self._backoff.delay_s(failures), result.retry_after_s)
-        due_s = patience.check_s if result.reason is IdentityReason.READY else patience.recheck_s
+        due_s = intervals.credential_check_s if result.reason is IdentityReason.READY else intervals.credential_retry_s
         if result.expires is not None:
-            left_s = (result.expires - self._surroundings.wall_clock()).total_seconds()
-            due_s = min(due_s, max(left_s, SOON_S))
+            remaining_s = (result.expires - self._context.wall_clock()).total_seconds()
+            due_s = min(due_s, max(remaining_s, MIN_REQUEUE_S))
         return due_s
 
     def _forget(self, key: ObjectKey) -> None:
         self._checks.pop(key, None)
-        self._accounts.drop(key)
+        self._accounts.remove(key)
 
-    def _status(
-        self, identity: CloudflareIdentity, wanted: list[Condition], check: _Check | None
+    def _build_status(
+        self, identity: CloudflareIdentity, desired: list[Condition], check: _CachedCheck | None
     ) -> CloudflareIdentityStatus:
         """Return the status to have."""
         old, generation = identity.status, identity.meta.generation
-        conditions = [each.model_copy(update={"observed_generation": generation}) for each in wanted]
-        types = {each.type for each in conditions}
-        kept = [each for each in old.conditions if each.type in types]
+        conditions = [condition.model_copy(update={"observed_generation": generation}) for condition in desired]
+        types = {condition.type for condition in conditions}
+        kept = [condition for condition in old.conditions if condition.type in types]
         return CloudflareIdentityStatus(
             observed_generation=generation,
             account=check.result.account if check is not None else None,
             access_token=check.result.token if check is not None else None,
-            conditions=merge_conditions(kept, conditions, time_text(self._surroundings.wall_clock())),
-            last_credential_check_time=check.at if check is not None else old.last_credential_check_time,
-            next_credential_check_time=check.following if check is not None else None,
+            conditions=merge_conditions(kept, conditions, format_time(self._context.wall_clock())),
+            last_credential_check_time=check.last_check_time if check is not None else old.last_credential_check_time,
+            next_credential_check_time=check.next_check_time if check is not None else None,
         )
 
-    async def _write(self, identity: CloudflareIdentity, status: CloudflareIdentityStatus) -> None:
+    async def _write_status(self, identity: CloudflareIdentity, status: CloudflareIdentityStatus) -> None:
         if status == identity.status:
             return
         meta = identity.meta
-        whole = [guard(meta.resource_version), {"op": "add", "path": "/status", "value": status.dump()}]
+        operations = [
+            resource_version_precondition(meta.resource_version),
+            {"op": "add", "path": "/status", "value": status.dump()},
+        ]
         try:
-            await self._surroundings.client.patch_json(
-                CLOUDFLARE_IDENTITIES, whole, name=meta.name, namespace=meta.namespace, subresource="status"
+            await self._context.client.patch_json(
+                CLOUDFLARE_IDENTITIES, operations, name=meta.name, namespace=meta.namespace, subresource="status"
             )
         except NotFound:
             return
-        about = ObjectReference.of(CLOUDFLARE_IDENTITIES, meta)
-        for each in changed_conditions(identity.status.conditions, status.conditions):
-            kind = EventType.NORMAL if each.status is ConditionStatus.TRUE else EventType.WARNING
-            self._surroundings.recorder.event(about, kind, each.reason, headline(each))
+        regarding = ObjectReference.from_meta(CLOUDFLARE_IDENTITIES, meta)
+        for condition in changed_conditions(identity.status.conditions, status.conditions):
+            kind = EventType.NORMAL if condition.status is ConditionStatus.TRUE else EventType.WARNING
+            self._context.recorder.event(regarding, kind, condition.reason, summarize_condition(condition))
 
 
-def _accepted() -> Iterator[Condition]:
-    yield _condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
+def _accepted_conditions() -> Iterator[Condition]:
+    yield _build_condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
 
 
-def _condition(kind: str, holds: bool, reason: IdentityReason, message: str) -> Condition:
-    status = ConditionStatus.TRUE if holds else ConditionStatus.FALSE
+def _build_condition(kind: str, ok: bool, reason: IdentityReason, message: str) -> Condition:
+    status = ConditionStatus.TRUE if ok else ConditionStatus.FALSE
     return Condition(type=str(kind), status=status, reason=reason.value, message=message)

@@ -10,16 +10,20 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from controllers.api.condition import ConditionStatus, ConditionType
-from controllers.api.crd import ACCEPTED, STANDING, Column, Kind, condition_column
-from controllers.api.object import ApiObject, parser
-from controllers.api.reason import Reason
-from controllers.api.verdict import ACCEPTED as FINE
-from controllers.api.verdict import Verdict, refused, waiting
-from controllers.ledger.identity import READY, IdentityStatus, current
-from controllers.providers.cloudflare.binding import GROUP
-from kube.object import ObjectKey
-from kube.resource import ResourceRef
+from controllers.api.condition import ACCEPTED as FINE
+from controllers.api.condition import (
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    condition_unknown,
+)
+from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
+from controllers.api.meta import ApiObject, make_parser
+from controllers.providers.cloudflare.config import GROUP
+from controllers.providers.shared.api import READY, IdentityStatus, current_condition
+from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
 
 CLOUDFLARE_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "cloudflareidentities", "CloudflareIdentity")
@@ -105,37 +109,37 @@ class CloudflareIdentityStatus(IdentityStatus):
 
 
 CloudflareIdentity = ApiObject[IdentitySpec, CloudflareIdentityStatus]
-parse_identity = parser(IdentitySpec, CloudflareIdentityStatus)
+parse_identity = make_parser(IdentitySpec, CloudflareIdentityStatus)
 
-IDENTITY_KIND: Final = Kind(
+IDENTITY_KIND: Final = KindDefinition(
     CLOUDFLARE_IDENTITIES,
     "API token of the Cloudflare provider's operations, and the account that it is for.",
     IdentitySpec,
     CloudflareIdentityStatus,
     (
-        Column("Account", ".status.account.name"),
+        PrinterColumn("Account", ".status.account.name"),
         ACCEPTED,
         condition_column(READY),
-        *STANDING,
+        *STATUS_COLUMNS,
     ),
     short_names=("cfid",),
     strict=False,
 )
 
 
-def judge_acceptance(key: ObjectKey, identity: CloudflareIdentity | None) -> Verdict:
+def evaluate_acceptance(key: ObjectKey, identity: CloudflareIdentity | None) -> ConditionResult:
     """Return what a class that refers to an identity can be told, without telling more of the identity than its name."""
     if identity is None:
-        return waiting(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} does not exist.")
-    accepted = current(identity, ConditionType.ACCEPTED)
+        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} does not exist.")
+    accepted = current_condition(identity, ConditionType.ACCEPTED)
     if accepted is None:
-        return waiting(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} has not been judged yet.")
+        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} has not been judged yet.")
     if accepted.status is not ConditionStatus.TRUE:
-        return refused(Reason.INVALID_IDENTITY_REF, f"CloudflareIdentity {key} is not accepted.")
+        return condition_false(Reason.INVALID_IDENTITY_REF, f"CloudflareIdentity {key} is not accepted.")
     return FINE
 
 
 def is_ready(identity: CloudflareIdentity) -> bool:
     """Say whether the identity's token works, as far as its status tells of its present generation."""
-    ready = current(identity, READY)
+    ready = current_condition(identity, READY)
     return ready is not None and ready.status is ConditionStatus.TRUE

@@ -11,11 +11,11 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from controllers.api.condition import ConditionStatus
-from controllers.api.crd import ACCEPTED, STANDING, Column, Kind, condition_column
-from controllers.api.object import ApiObject, parser
-from controllers.ledger.identity import READY, IdentityStatus
-from controllers.providers.route53.binding import GROUP
-from kube.resource import ResourceRef
+from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
+from controllers.api.meta import ApiObject, make_parser
+from controllers.providers.route53.config import GROUP
+from controllers.providers.shared.api import READY, IdentityStatus
+from kube.objects import ResourceRef
 from zonemodel.model import Model
 
 ROUTE53_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "route53identities", "Route53Identity")
@@ -123,19 +123,19 @@ class Route53IdentityStatus(IdentityStatus):
 
 
 Route53Identity = ApiObject[IdentitySpec, Route53IdentityStatus]
-parse_identity = parser(IdentitySpec, Route53IdentityStatus)
+parse_identity = make_parser(IdentitySpec, Route53IdentityStatus)
 
-IDENTITY_KIND: Final = Kind(
+IDENTITY_KIND: Final = KindDefinition(
     ROUTE53_IDENTITIES,
     "AWS account, region and credential source of the Route 53 provider's operations.",
     IdentitySpec,
     Route53IdentityStatus,
     (
-        Column("Region", ".spec.region"),
+        PrinterColumn("Region", ".spec.region"),
         ACCEPTED,
         condition_column(READY),
-        Column("Checked", ".status.lastCredentialCheckTime", "date", wide=True),
-        *STANDING,
+        PrinterColumn("Checked", ".status.lastCredentialCheckTime", "date", wide=True),
+        *STATUS_COLUMNS,
     ),
     strict=False,
 )

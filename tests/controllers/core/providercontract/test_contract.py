@@ -6,15 +6,20 @@ from typing import Any, Final
 
 import pytest
 
+from controllers.api.meta import ProviderRef
 from controllers.api.provider import Provider, parse_provider
-from controllers.api.reference import ProviderRef
-from controllers.core.admission.provider import validate_provider
-from controllers.core.admission.record_set import validate_record_set
-from controllers.core.cel.expression import Failure
-from controllers.core.providercontract.contract import Contract, Contracts
-from controllers.core.providercontract.resolution import Unresolved, resolve_version, storage_version
-from controllers.core.providercontract.target import Target
-from tests.controllers.core.admission.build import ABSENT, PROVIDER, provider, record_set, schema
+from controllers.core.celruntime.expression import CelFailure
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.contract import (
+    Contract,
+    ContractCache,
+    UnresolvedVersion,
+    resolve_version,
+    storage_version,
+)
+from controllers.core.webhook.claims import validate_record_set
+from controllers.core.webhook.provider import validate_provider
+from tests.controllers.core.webhook.build import ABSENT, PROVIDER, provider, record_set, schema
 
 
 def parsed(changes: dict[str, Any] | None = None) -> Provider:
@@ -28,7 +33,7 @@ def ref(version: str = "v1", name: str = PROVIDER) -> ProviderRef:
 def test_a_reference_means_the_served_version_of_its_name() -> None:
     version = resolve_version(parsed(), ref())
 
-    assert not isinstance(version, Unresolved)
+    assert not isinstance(version, UnresolvedVersion)
     assert version.name == "v1"
 
 
@@ -46,7 +51,7 @@ def test_a_reference_that_means_nothing_says_why(
 ) -> None:
     unresolved = resolve_version(found, wanted)
 
-    assert isinstance(unresolved, Unresolved)
+    assert isinstance(unresolved, UnresolvedVersion)
     assert unresolved.field == field
     assert words in unresolved.message
 
@@ -61,7 +66,7 @@ def test_the_storage_version_is_the_only_one_that_says_so() -> None:
 
 
 def test_a_version_is_compiled_once_for_as_long_as_it_says_the_same() -> None:
-    contracts = Contracts()
+    contracts = ContractCache()
 
     first = contracts.resolve(parsed(), ref())
     same = contracts.resolve(parsed(), ref())
@@ -73,9 +78,9 @@ def test_a_version_is_compiled_once_for_as_long_as_it_says_the_same() -> None:
 
 
 def test_a_provider_without_one_storage_version_has_no_storage_contract() -> None:
-    found = Contracts().storage(parsed({"spec.versions.0.storage": False}), PROVIDER)
+    found = ContractCache().storage(parsed({"spec.versions.0.storage": False}), PROVIDER)
 
-    assert isinstance(found, Unresolved)
+    assert isinstance(found, UnresolvedVersion)
     assert "storage" in found.message
 
 
@@ -93,13 +98,13 @@ def converting(expression: str) -> Contract:
     manifest = provider()
     manifest["spec"]["versions"].append(old)
     assert validate_provider(manifest) == []
-    found = Contracts().resolve(parse_provider(manifest), ref("v0"))
+    found = ContractCache().resolve(parse_provider(manifest), ref("v0"))
     assert isinstance(found, Contract)
     return found
 
 
 def test_a_payload_is_converted_by_the_expression_of_its_version() -> None:
-    conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(Target.RECORD_SET)
+    conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(ClaimKind.RECORD_SET)
 
     assert conversion is not None
     assert conversion.convert({"options": {"mode": "raw"}}) == {"options": {"raw": True}}
@@ -107,11 +112,11 @@ def test_a_payload_is_converted_by_the_expression_of_its_version() -> None:
 
 
 def test_a_conversion_that_fails_says_why() -> None:
-    conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(Target.RECORD_SET)
+    conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(ClaimKind.RECORD_SET)
 
     assert conversion is not None
     failed = conversion.convert({})
-    assert isinstance(failed, Failure)
+    assert isinstance(failed, CelFailure)
     assert "options" in failed.reason
 
 
@@ -120,13 +125,13 @@ def test_rules_over_pairs_read_both_items_and_what_they_stand_in() -> None:
         "self.type == 'CNAME' && other.type in ['TXT', 'MX'] && zone.domainName == 'example.com' && toVersion == 'v1'"
     )
     toggles = [{"name": "forbid-cname-coexistence", "when": when}]
-    contract = Contracts().resolve(parsed({"spec.versions.0.zoneUnit.disableValidations": toggles}), ref())
+    contract = ContractCache().resolve(parsed({"spec.versions.0.zoneUnit.disableValidations": toggles}), ref())
     assert isinstance(contract, Contract)
-    book = contract.pairs
+    book = contract.pair_rules
     assert book is not None
 
     def off(other: str) -> list[tuple[str, Any]]:
-        values = book.admit(
+        values = book.bind(
             {
                 "self": {"name": "www", "type": "CNAME"},
                 "other": {"name": "www", "type": other},
@@ -135,7 +140,7 @@ def test_rules_over_pairs_read_both_items_and_what_they_stand_in() -> None:
                 "toVersion": "v1",
             }
         )
-        return list(book.switched_off(values))  # type: ignore[arg-type] # a fault would fail the assertion below
+        return list(book.evaluate_toggles(values))  # type: ignore[arg-type] # a fault would fail the assertion below
 
     assert off("MX") == [("forbid-cname-coexistence", True)]
     assert off("A") == [("forbid-cname-coexistence", False)]
@@ -143,11 +148,11 @@ def test_rules_over_pairs_read_both_items_and_what_they_stand_in() -> None:
 
 def test_a_contract_without_expressions_has_no_books() -> None:
     bare = {"name": "v1", "served": True, "storage": True, "recordSet": {"supportedTypes": ["A"]}}
-    contract = Contracts().resolve(parsed({"spec.versions": [bare]}), ref())
+    contract = ContractCache().resolve(parsed({"spec.versions": [bare]}), ref())
 
     assert isinstance(contract, Contract)
-    assert contract.pairs is None
-    assert [contract.book(target) for target in Target] == [None, None, None]
+    assert contract.pair_rules is None
+    assert [contract.rule_set(target) for target in ClaimKind] == [None, None, None]
 
 
 ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
@@ -220,7 +225,7 @@ WITH_PROXY: Final[dict[str, Any]] = {
 def contract_with(record_sets: dict[str, Any]) -> Contract:
     manifest = provider({"spec.versions.0.recordSet": record_sets})
     assert validate_provider(manifest) == []
-    found = Contracts().resolve(parse_provider(manifest), ref())
+    found = ContractCache().resolve(parse_provider(manifest), ref())
     assert isinstance(found, Contract)
     return found
 

@@ -8,11 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from controllers.core.providercontract.dialect import WORK_LIMIT
-from controllers.core.providercontract.fault import Fault
-from controllers.core.providercontract.field import Field
-from controllers.core.providercontract.payload import PayloadSchema
-from controllers.core.providercontract.schema_check import judge_schema
+from controllers.core.providercontract.field import Field, FieldError
+from controllers.core.providercontract.schema import MAX_WORK, CompiledSchema, validate_schema
 
 Json = dict[str, Any]
 
@@ -27,12 +24,12 @@ def described(properties: dict[str, Json], **more: Any) -> Json:
 
 
 def schema_faults(schema: object) -> set[tuple[str, str]]:
-    return {(each.field, each.reason.name) for each in judge_schema(Field("s", schema))}
+    return {(each.field, each.reason.name) for each in validate_schema(Field("s", schema))}
 
 
-def faults(schema: Json, payload: object) -> list[Fault]:
+def faults(schema: Json, payload: object) -> list[FieldError]:
     assert schema_faults(schema) == set()
-    return list(PayloadSchema(schema).judge(Field("spec.options", payload)))
+    return list(CompiledSchema(schema).validate(Field("spec.options", payload)))
 
 
 def told(schema: Json, payload: object) -> set[tuple[str, str]]:
@@ -188,7 +185,7 @@ def test_all_faults_of_a_payload_are_told_at_once_and_always_in_the_same_order()
 @pytest.mark.parametrize(
     "payload",
     [
-        {"l": ["x"] * (WORK_LIMIT + 1)},
+        {"l": ["x"] * (MAX_WORK + 1)},
         {"l": [["x"] * 100] * 1_000},
         {"p": "a" * 3_000_000},
         {f"k{index}": 1 for index in range(50_000)},
@@ -231,6 +228,6 @@ keywords = st.sampled_from(
 @given(schema=st.dictionaries(keywords, json_values, max_size=5), payload=json_values)
 def test_no_schema_and_no_payload_is_a_crash(schema: Json, payload: object) -> None:
     if schema_faults(schema) == set():
-        for fault in PayloadSchema(schema).judge(Field("p", payload)):
+        for fault in CompiledSchema(schema).validate(Field("p", payload)):
             assert fault.field.startswith("p")
             assert len(str(fault)) < 2_000

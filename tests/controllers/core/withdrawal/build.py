@@ -6,14 +6,20 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from controllers.api.meta import ProviderRef
 from controllers.api.provider import Provider
-from controllers.api.record_withdrawal import ADDRESS_LABEL, RecordWithdrawal, address_label, parse_record_withdrawal
-from controllers.api.record_withdrawal_item import UnitWithdrawal
-from controllers.api.record_withdrawal_waiver import RecordWithdrawalWaiver, parse_record_withdrawal_waiver
-from controllers.api.reference import ProviderRef
+from controllers.api.record_withdrawal import (
+    ADDRESS_LABEL,
+    RecordWithdrawal,
+    RecordWithdrawalWaiver,
+    UnitWithdrawal,
+    address_label,
+    parse_record_withdrawal,
+    parse_record_withdrawal_waiver,
+)
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit
-from controllers.core.inputs import ZoneInputs
-from controllers.core.withdrawal.digest import spec_digest
+from controllers.core.withdrawal.waiver import spec_digest
+from controllers.core.zoneunit.inputs import ZoneInputs
 from tests.controllers.core import build
 
 ADDRESS = "192.0.2.1"
@@ -27,21 +33,21 @@ def provider(**version: Any) -> Provider:
 
 
 def withdrawal(
-    name: str = "old-ip", owner: str = "www", address: str = ADDRESS, *, namespace: str = "team", **more: Any
+    name: str = "old-ip", owner: str = "www", address: str = ADDRESS, *, namespace: str = "team", **overrides: Any
 ) -> RecordWithdrawal:
     """A withdrawal of zone team/example; `metadata` and `status` go over, all else is of the spec."""
-    metadata = build.meta(namespace, name, **more.pop("metadata", {}))
+    metadata = build.meta(namespace, name, **overrides.pop("metadata", {}))
     metadata.setdefault("labels", {ADDRESS_LABEL: address_label(address)})
     return parse_record_withdrawal(
         {
             "metadata": metadata,
-            "status": more.pop("status", {}),
+            "status": overrides.pop("status", {}),
             "spec": {
                 "zoneRef": {"namespace": "team", "name": "example"},
                 "provider": build.PROVIDER,
                 "name": owner,
                 "address": address,
-                **more,
+                **overrides,
             },
         }
     )
@@ -70,15 +76,15 @@ def inputs(
     *claims: RecordWithdrawal,
     waivers: Iterable[RecordWithdrawalWaiver] = (),
     labels: Mapping[str, Mapping[str, str]] | None = None,
-    **more: Any,
+    **overrides: Any,
 ) -> ZoneInputs:
     """Inputs of zone team/example with withdrawals."""
-    more.setdefault("provider", provider())
-    known = {"team": {}, **{claim.meta.namespace: {} for claim in claims}} if labels is None else labels
-    base = build.inputs(labels=known, **more)
+    overrides.setdefault("provider", provider())
+    cached = {"team": {}, **{claim.meta.namespace: {} for claim in claims}} if labels is None else labels
+    base = build.inputs(labels=cached, **overrides)
     of_namespace: dict[str, tuple[RecordWithdrawalWaiver, ...]] = {}
-    for each in waivers:
-        of_namespace[each.meta.namespace] = (*of_namespace.get(each.meta.namespace, ()), each)
+    for waiver in waivers:
+        of_namespace[waiver.meta.namespace] = (*of_namespace.get(waiver.meta.namespace, ()), waiver)
     versions = {
         claim.spec.provider.version: build.CONTRACTS.resolve(
             base.provider, ProviderRef(name=build.PROVIDER["name"], version=claim.spec.provider.version)
@@ -97,14 +103,14 @@ def observed(
 ) -> ZoneUnit:
     """Part 0 with the provider's result for its first withdrawal; the zone's class is that of the builders."""
     item: UnitWithdrawal = spec.withdrawals[0]
-    told = conditions or (("Withdrawn", "True", "Verified"), ("Ready", "True", "Withdrawn"))
+    reported = conditions or (("Withdrawn", "True", "Verified"), ("Ready", "True", "Withdrawn"))
     entry = {
         "claimNamespace": item.claim_namespace,
         "claimName": item.claim_name,
         "claimUID": item.claim_uid,
         "claimGeneration": item.claim_generation,
         "zoneClass": {"uid": "uid-team-hosted", "generation": 1},
-        "conditions": [build.condition(kind, status, reason, "Seen.") for kind, status, reason in told],
+        "conditions": [build.condition(kind, status, reason, "Seen.") for kind, status, reason in reported],
         "provider": {"data": {"serial": 7}, "state": {"secret": "note"}},
         **result,
     }

@@ -8,14 +8,12 @@ from typing import Any
 
 import pytest
 
-from controllers.api.record_withdrawal import ADDRESS_LABEL, RecordWithdrawal, address_label
-from controllers.api.record_withdrawal_reason import WithdrawalReason
+from controllers.api.record_withdrawal import ADDRESS_LABEL, RecordWithdrawal, WithdrawalReason, address_label
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
-from controllers.core.compose import Composition, compose
-from controllers.core.inputs import ZoneInputs
-from controllers.core.withdrawal.digest import spec_digest
-from controllers.core.withdrawal.inventory import take_inventory
-from controllers.core.withdrawal.rule import Acceptance
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance, compose_withdrawals
+from controllers.core.withdrawal.waiver import spec_digest
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.inputs import ZoneInputs
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import ADDRESS, inputs, provider, waiver, withdrawal
 
@@ -25,7 +23,7 @@ GRANT = {
 }
 
 
-def acceptance(found: ZoneInputs, claim: RecordWithdrawal) -> Acceptance:
+def acceptance(found: ZoneInputs, claim: RecordWithdrawal) -> WithdrawalAcceptance:
     return compose(found).inventory.acceptances[claim.key]
 
 
@@ -64,7 +62,7 @@ def test_an_ipv6_address_is_looked_for_in_aaaa_records() -> None:
 def test_a_withdrawal_neither_reserves_nor_hinders_a_record_of_the_name() -> None:
     claim, record = withdrawal(), build.record_set("www")
     composition = compose(replace(inputs(claim), record_sets=(record,)))
-    assert composition.record_verdicts[record.key].accepted
+    assert composition.record_results[record.key].accepted
     assert composition.inventory.acceptances[claim.key].accepted
     assert len(main_spec(composition).record_sets) == 1
 
@@ -270,7 +268,7 @@ def test_a_deleting_zone_waits_for_its_withdrawals_and_goes_on_composing_them() 
     leaving = build.zone(build.deleting(generation=2))
     waits = compose(inputs(claim, zone=leaving, units=[before]))
     assert not waits.delete_units
-    assert waits.hold_zone
+    assert waits.zone_needs_finalizer
     assert waits.inventory.acceptances[claim.key].accepted
     later = waiver(claim)
     (item,) = main_spec(compose(inputs(claim, zone=leaving, units=[before], waivers=[later]))).withdrawals
@@ -281,7 +279,7 @@ def test_a_deleting_zone_waits_for_its_withdrawals_and_goes_on_composing_them() 
 
 def test_a_zone_that_is_not_accepted_is_held_by_its_withdrawals_too() -> None:
     claim = withdrawal()
-    assert compose(inputs(claim, zone_class=None)).hold_zone
+    assert compose(inputs(claim, zone_class=None)).zone_needs_finalizer
 
 
 def test_of_257_withdrawals_those_that_have_gone_leave_the_ledger_all_the_same() -> None:
@@ -317,9 +315,9 @@ def test_a_ledger_of_another_generation_of_its_zone_binds_nothing() -> None:
     claim = withdrawal()
     found = inputs(claim)
     tomorrow = main_spec(compose(inputs()))
-    assert take_inventory(found, tomorrow).acceptances[claim.key].accepted
+    assert compose_withdrawals(found, tomorrow).acceptances[claim.key].accepted
     older = tomorrow.model_copy(update={"zone": tomorrow.zone.model_copy(update={"observed_generation": 0})})
-    said = take_inventory(found, older).acceptances[claim.key]
+    said = compose_withdrawals(found, older).acceptances[claim.key]
     assert said.message == "The ledger of Zone team/example is not composed for its generation 1."
 
 

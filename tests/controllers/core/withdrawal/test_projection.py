@@ -11,10 +11,14 @@ import pytest
 from controllers.api.condition import find_condition
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalStatus
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
-from controllers.core.compose import compose
-from controllers.core.withdrawal.projection import NOTHING_CURRENT, Ground, project_withdrawal
-from controllers.core.withdrawal.projector import changed_withdrawals
-from controllers.core.withdrawal.rule import ACCEPTED
+from controllers.core.withdrawal.inventory import ACCEPTED
+from controllers.core.withdrawal.projection import (
+    NO_OBSERVATION_MESSAGE,
+    ProjectionInputs,
+    changed_withdrawals,
+    project_withdrawal,
+)
+from controllers.core.zoneunit.compose import compose
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import inputs, observed, waiver, withdrawal
 
@@ -31,8 +35,8 @@ def said(status: RecordWithdrawalStatus) -> dict[str, tuple[str, str, str]]:
 
 BLOCKED = {
     "Accepted": ("True", "Accepted", ""),
-    "Withdrawn": ("Unknown", "DNSProbeFailed", NOTHING_CURRENT),
-    "Ready": ("False", "DNSProbeFailed", NOTHING_CURRENT),
+    "Withdrawn": ("Unknown", "DNSProbeFailed", NO_OBSERVATION_MESSAGE),
+    "Ready": ("False", "DNSProbeFailed", NO_OBSERVATION_MESSAGE),
 }
 
 
@@ -42,8 +46,8 @@ def composed(claim: RecordWithdrawal, *, waived: bool = False) -> ZoneUnitSpec:
     return composition.parts[0]
 
 
-def ground(claim: RecordWithdrawal, spec: ZoneUnitSpec, unit: ZoneUnit | None, **more: Any) -> Ground:
-    return replace(Ground(claim, spec.withdrawals[0], unit, build.zone_class()), **more)
+def ground(claim: RecordWithdrawal, spec: ZoneUnitSpec, unit: ZoneUnit | None, **more: Any) -> ProjectionInputs:
+    return replace(ProjectionInputs(claim, spec.withdrawals[0], unit, build.zone_class()), **more)
 
 
 def test_a_current_result_goes_over_with_its_message_and_public_evidence_only() -> None:
@@ -187,7 +191,10 @@ def test_a_claim_of_the_same_name_inherits_nothing() -> None:
     later = withdrawal(metadata={"uid": "uid-of-a-later-one"})
     unit = observed(spec)
     item = composed(later).withdrawals[0]
-    assert said(project_withdrawal(Ground(later, item, unit, build.zone_class()), ACCEPTED, build.NOW)) == BLOCKED
+    assert (
+        said(project_withdrawal(ProjectionInputs(later, item, unit, build.zone_class()), ACCEPTED, build.NOW))
+        == BLOCKED
+    )
 
 
 def test_success_is_taken_back_when_the_observation_is_no_longer_current() -> None:

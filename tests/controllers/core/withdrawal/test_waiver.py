@@ -12,22 +12,20 @@ import pytest
 
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
+    RECORD_WITHDRAWAL_WAIVERS,
     RECORD_WITHDRAWALS,
     RecordWithdrawal,
     address_label,
     parse_record_withdrawal,
 )
-from controllers.api.record_withdrawal_waiver import RECORD_WITHDRAWAL_WAIVERS
-from controllers.core.withdrawal.digest import spec_digest
+from controllers.core.waiver.controller import WaiverReconciler, build_status
 from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.core.withdrawal.reconciler import WaiverReconciler, judged_status
-from controllers.core.withdrawal.waiver import object_to_waiver
+from controllers.core.withdrawal.waiver import spec_digest, waiver_mismatch
 from controllers.runtime.recorder import EventRecorder
-from kube.access import Access
 from kube.client import Client
-from kube.resource import ResourceRef
-from kube.store import Change
-from kube.transport import REQUESTS
+from kube.informer import Change
+from kube.objects import ResourceRef
+from kube.transport import REQUEST_COUNTS, ClientConfig
 from standalone.up.install import install
 from tests.controllers.core import build
 from tests.controllers.core.withdrawal.build import waiver, withdrawal
@@ -37,7 +35,7 @@ from tests.standalone.insecure import InsecureApiServer
 
 def test_a_waiver_that_names_its_claim_exactly_is_accepted() -> None:
     claim = withdrawal()
-    status = judged_status(waiver(claim, metadata={"generation": 3}), claim, build.NOW)
+    status = build_status(waiver(claim, metadata={"generation": 3}), claim, build.NOW)
     (accepted,) = status.conditions
     assert (accepted.status, accepted.reason, accepted.message) == ("True", "Accepted", "")
     assert (status.observed_generation, accepted.observed_generation) == (3, 3)
@@ -53,7 +51,7 @@ def test_a_waiver_that_names_its_claim_exactly_is_accepted() -> None:
 )
 def test_a_waiver_is_told_what_differs(difference: dict[str, Any], field: str) -> None:
     claim = withdrawal()
-    (accepted,) = judged_status(waiver(claim, **difference), claim, build.NOW).conditions
+    (accepted,) = build_status(waiver(claim, **difference), claim, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
     assert accepted.message.startswith(field)
 
@@ -62,18 +60,18 @@ def test_a_waiver_is_told_what_differs(difference: dict[str, Any], field: str) -
 def test_a_waiver_does_not_count_for_the_claim_of_another_namespace_or_name(others: RecordWithdrawal) -> None:
     claim = withdrawal()
     ref = {"name": claim.meta.name, "uid": others.meta.uid}
-    told = object_to_waiver(waiver(claim, claimRef=ref, specDigest=spec_digest(others)), others)
+    told = waiver_mismatch(waiver(claim, claimRef=ref, specDigest=spec_digest(others)), others)
     assert told == "RecordWithdrawal team/old-ip does not exist."
 
 
 def test_an_address_that_is_not_canonical_releases_nothing() -> None:
     claim = withdrawal(address="2001:DB8::1")
-    assert (object_to_waiver(waiver(claim), claim) or "").startswith("spec.address: found 2001:DB8::1")
+    assert (waiver_mismatch(waiver(claim), claim) or "").startswith("spec.address: found 2001:DB8::1")
 
 
 def test_a_waiver_whose_claim_has_gone_is_told_so() -> None:
     claim = withdrawal()
-    (accepted,) = judged_status(waiver(claim), None, build.NOW).conditions
+    (accepted,) = build_status(waiver(claim), None, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
     assert accepted.message == "RecordWithdrawal team/old-ip does not exist."
 
@@ -87,9 +85,13 @@ async def test_a_waiver_follows_its_claim_and_is_left_alone_when_nothing_is_diff
     spec = withdrawal().spec.dump()
     claim = _manifest(RECORD_WITHDRAWALS, "old-ip", spec, **{ADDRESS_LABEL: address_label(spec["address"])})
 
-    async with InsecureApiServer(tmp_path) as api, Client(Access(api.url)) as client, asyncio.TaskGroup() as tasks:
+    async with (
+        InsecureApiServer(tmp_path) as api,
+        Client(ClientConfig(api.url)) as client,
+        asyncio.TaskGroup() as tasks,
+    ):
         await install(client)
-        informers = WithdrawalInformers.over(client)
+        informers = WithdrawalInformers.from_client(client)
         informers.register_indexes()
         reconciler = WaiverReconciler(client, informers, EventRecorder(client, "test"))
         work = (informers.claims.run(), informers.waivers.run(), reconciler.controller.run())
@@ -108,10 +110,10 @@ async def test_a_waiver_follows_its_claim_and_is_left_alone_when_nothing_is_diff
         await eventually(lambda: told() == ["RecordWithdrawal default/old-ip does not exist."])
         await client.create(RECORD_WITHDRAWALS, claim)
         await eventually(lambda: told() and "spec.claimRef.uid: found" in told()[0])
-        before = Counter(REQUESTS)
+        before = Counter(REQUEST_COUNTS)
         (key,) = (each for each, _ in informers.waivers.items())
         await reconciler.reconcile(key)
-        assert not Counter(REQUESTS) - before
+        assert not Counter(REQUEST_COUNTS) - before
         (found,) = (each for _, each in informers.claims.items())
         another = replace(found, meta=replace(found.meta, uid="another"))
         assert list(reconciler._keys_for_claim(Change(found.key, found, another))) == [key], "as a relist tells it"

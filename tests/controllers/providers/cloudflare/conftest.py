@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.controllers.providers.cloudflare.world import World, prepare
+from tests.controllers.providers.cloudflare.harness import Harness, prepare
 
 
 @pytest.fixture(scope="session")
@@ -20,6 +20,6 @@ def installation(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-async def world(tmp_path: Path, installation: Path) -> AsyncIterator[World]:
-    async with World(tmp_path, installation) as found:
+async def world(tmp_path: Path, installation: Path) -> AsyncIterator[Harness]:
+    async with Harness(tmp_path, installation) as found:
         yield found

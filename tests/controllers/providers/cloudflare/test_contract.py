@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from controllers.api.provider import parse_provider
-from controllers.core.admission.provider import validate_provider
-from controllers.core.admission.record_set import validate_record_set
-from controllers.core.providercontract.contract import Contract, Contracts
-from controllers.providers.cloudflare.binding import BINDING
+from controllers.core.providercontract.contract import Contract, ContractCache
+from controllers.core.webhook.claims import validate_record_set
+from controllers.core.webhook.provider import validate_provider
+from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.cloudflare.contract import provider_manifest
-from tests.controllers.providers.cloudflare.world import Object, a, cname, record_set, txt
+from tests.controllers.providers.cloudflare.harness import Object, a, cname, record_set, txt
 
 IDS = ["0" * 32, "1" * 32]
 MX = {"records": [{"preference": 0, "exchange": "."}]}
@@ -20,7 +20,7 @@ MX = {"records": [{"preference": 0, "exchange": "."}]}
 
 @pytest.fixture(scope="module")
 def contract() -> Contract:
-    found = Contracts().resolve(parse_provider(provider_manifest()), BINDING.provider)
+    found = ContractCache().resolve(parse_provider(provider_manifest()), BINDING.provider)
     assert isinstance(found, Contract)
     return found
 

@@ -88,9 +88,9 @@ async def test_deletes_come_before_posts(sdk: AsyncCloudflare, fake: FakeCloudfl
     zone_id = await new_zone(sdk, fake)
     address = fake.state.add_record(zone_id, **RECORDS[0])
     alias = {"type": "CNAME", "name": "www.example.com", "content": "example.net", "ttl": 60}
-    with pytest.raises(cloudflare.BadRequestError) as refusal:
+    with pytest.raises(cloudflare.BadRequestError) as rejection:
         await sdk.dns.records.batch(zone_id=zone_id, posts=[alias])  # type: ignore[list-item] # as above
-    assert refusal.value.errors[0].code == 81053
+    assert rejection.value.errors[0].code == 81053
     await sdk.dns.records.batch(zone_id=zone_id, posts=[alias], deletes=[{"id": address}])  # type: ignore[list-item]
     assert [each["type"] for each in fake.state.records[zone_id].values()] == ["CNAME"]
 
@@ -101,13 +101,13 @@ async def test_a_free_plan_has_few_records_and_no_tags(sdk: AsyncCloudflare, fak
     posts = [{**RECORDS[2], "name": f"host{number}.example.com"} for number in range(200)]
     await sdk.dns.records.batch(zone_id=zone_id, posts=posts)  # type: ignore[arg-type] # as above
     for refused, code in ((RECORDS[3], 81045), (RECORDS[0], 9300)):
-        with pytest.raises(cloudflare.BadRequestError) as refusal:
+        with pytest.raises(cloudflare.BadRequestError) as rejection:
             await sdk.dns.records.batch(zone_id=zone_id, posts=[refused])  # type: ignore[list-item] # as above
-        assert refusal.value.errors[0].code == code
+        assert rejection.value.errors[0].code == code
 
 
 async def test_a_wrong_token_is_refused(fake: FakeCloudflare) -> None:
     async with AsyncCloudflare(api_token="wrong", base_url=fake.url, max_retries=0) as sdk:
-        with pytest.raises(cloudflare.AuthenticationError) as refusal:
+        with pytest.raises(cloudflare.AuthenticationError) as rejection:
             await sdk.user.tokens.verify()
-        assert refusal.value.errors[0].code == 1000
+        assert rejection.value.errors[0].code == 1000

@@ -13,17 +13,17 @@ import pytest
 from controllers.api.group import RECORD_SETS, SECRETS, ZONES
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
 from kube.errors import KubeError
-from kube.timestamp import time_text
-from tests.controllers.providers.cloudflare.fake.failure import Kind
+from kube.timestamp import format_time
+from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.controllers.providers.cloudflare.world import (
+from tests.controllers.providers.cloudflare.harness import (
     IDENTITY,
-    PATIENCE,
+    INTERVALS,
     SECRET,
     TEAM,
     TOKEN,
     ZONE,
-    World,
+    Harness,
     a,
     identity,
     secret,
@@ -34,12 +34,12 @@ from tests.controllers.providers.cloudflare.world import (
 Spoil = Callable[[FakeCloudflare], object]
 
 
-async def until_ready(world: World, reason: str = "Ready") -> None:
+async def until_ready(world: Harness, reason: str = "Ready") -> None:
     status = "True" if reason == "Ready" else "False"
-    await world.until(lambda: world.says(world.identity, "Ready", status, reason))
+    await world.wait_until(lambda: world.has_reason(world.identity, "Ready", status, reason))
 
 
-async def test_a_working_token_is_told_of_without_being_told(world: World) -> None:
+async def test_a_working_token_is_told_of_without_being_told(world: Harness) -> None:
     world.cloudflare.state.tokens[TOKEN].expires_on = "2999-01-01T00:00:00Z"
     await world.apply(secret(f"{TOKEN}\n"))
     await world.apply(identity())
@@ -53,15 +53,15 @@ async def test_a_working_token_is_told_of_without_being_told(world: World) -> No
     assert found.status.access_token.expires_on == "2999-01-01T00:00:00Z"
     assert found.status.last_credential_check_time is not None
     assert found.status.next_credential_check_time is not None
-    assert world.says(found, "Accepted", "True", "Accepted")
-    await world.until_event(IDENTITY, "Ready")
+    assert world.has_reason(found, "Accepted", "True", "Accepted")
+    await world.wait_for_event(IDENTITY, "Ready")
 
 
-async def test_a_check_is_not_repeated_by_its_own_status(world: World) -> None:
+async def test_a_check_is_not_repeated_by_its_own_status(world: Harness) -> None:
     await world.apply(secret())
     await world.apply(identity())
     await until_ready(world)
-    await world.quiet()
+    await world.wait_until_idle()
     assert [call.path for call in world.cloudflare.calls] == ["/user/tokens/verify", "/accounts"]
 
 
@@ -70,7 +70,7 @@ def disable(fake: FakeCloudflare) -> None:
 
 
 def expire(fake: FakeCloudflare) -> None:
-    fake.state.tokens[TOKEN].expires_on = time_text(datetime.now(UTC) - timedelta(minutes=1))
+    fake.state.tokens[TOKEN].expires_on = format_time(datetime.now(UTC) - timedelta(minutes=1))
 
 
 def forget(fake: FakeCloudflare) -> None:
@@ -86,7 +86,7 @@ def double(fake: FakeCloudflare) -> None:
 
 
 def break_down(fake: FakeCloudflare) -> None:
-    fake.fail(Kind.BAD_GATEWAY_HTML, times=2)
+    fake.fail(FaultKind.BAD_GATEWAY_HTML, times=2)
 
 
 @pytest.mark.parametrize(
@@ -100,7 +100,7 @@ def break_down(fake: FakeCloudflare) -> None:
         (break_down, "ProviderUnavailable"),
     ],
 )
-async def test_a_token_that_does_not_do_is_told_of(world: World, spoil: Spoil, reason: str) -> None:
+async def test_a_token_that_does_not_do_is_told_of(world: Harness, spoil: Spoil, reason: str) -> None:
     spoil(world.cloudflare)
     await world.set_up()
     await world.apply(a("www"))
@@ -108,14 +108,14 @@ async def test_a_token_that_does_not_do_is_told_of(world: World, spoil: Spoil, r
     if reason == "ProviderUnavailable":
         await until_ready(world)
         return
-    await world.until(lambda: world.says(world.zone, "Programmed", "False", "ProviderIdentityNotReady"))
-    await world.until(lambda: world.record_says("www", "False", "ProviderIdentityNotReady"))
-    assert world.says(world.zone_class, "Accepted", "True", "Accepted")
+    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderIdentityNotReady"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
+    assert world.has_reason(world.zone_class, "Accepted", "True", "Accepted")
     assert world.cloudflare.writes == []
     assert await everything(world, TOKEN) == []
 
 
-async def test_secrets_that_come_later_and_change_are_followed(world: World) -> None:
+async def test_secrets_that_come_later_and_change_are_followed(world: Harness) -> None:
     await world.apply(identity())
     await until_ready(world, "SecretNotFound")
     await world.apply({**secret(), "data": {"other": "AA=="}})
@@ -133,7 +133,7 @@ async def test_secrets_that_come_later_and_change_are_followed(world: World) -> 
     assert found.status.account is None
 
 
-async def test_zones_go_on_with_a_new_token_and_rest_without_one(world: World) -> None:
+async def test_zones_go_on_with_a_new_token_and_rest_without_one(world: Harness) -> None:
     await world.ready_zone()
     world.cloudflare.state.add_token("second-token", world.account)
     await world.apply(secret("second-token"))
@@ -141,96 +141,96 @@ async def test_zones_go_on_with_a_new_token_and_rest_without_one(world: World) -
     del world.cloudflare.state.tokens[TOKEN]
     await world.publish(a("www"))
     await world.delete(SECRETS, SECRET)
-    await world.until(lambda: world.record_says("www", "False", "ProviderIdentityNotReady"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
     await world.delete(RECORD_SETS, "www")
-    await world.quiet()
+    await world.wait_until_idle()
     assert len(world.records()) == 1, "what cannot be reached is not called deleted"
     await world.apply(secret("second-token"))
-    await world.until_gone(RECORD_SETS, "www")
+    await world.wait_for_deletion(RECORD_SETS, "www")
     assert world.records() == []
 
 
-async def test_a_token_that_is_refused_later_is_checked_again(world: World) -> None:
+async def test_a_token_that_is_refused_later_is_checked_again(world: Harness) -> None:
     await world.ready_zone()
     del world.cloudflare.state.tokens[TOKEN]
     await world.apply(a("www"))
     await until_ready(world, "AccessTokenInvalid")
-    await world.until(lambda: world.record_says("www", "False", "ProviderIdentityNotReady"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
 
 
 async def test_a_token_that_one_request_refuses_and_another_calls_active_is_not_checked_all_the_time(
     tmp_path: Path, installation: Path
 ) -> None:
-    async with World(tmp_path, installation, patience=replace(PATIENCE, refusal_s=60.0)) as world:
+    async with Harness(tmp_path, installation, intervals=replace(INTERVALS, rejection_retry_s=60.0)) as world:
         await world.ready_zone()
-        fault = world.cloudflare.fail(Kind.UNAUTHORIZED, lambda call: call.path.startswith("/zones"), times=10_000)
+        fault = world.cloudflare.fail(FaultKind.UNAUTHORIZED, lambda call: call.path.startswith("/zones"), times=10_000)
         world.cloudflare.calls.clear()
         await world.apply(a("www"))
-        await world.until_async(lambda: _is(fault.times <= 10_000 - 8))
+        await world.wait_until_async(lambda: _is(fault.times <= 10_000 - 8))
         assert [call for call in world.cloudflare.calls if call.path == "/user/tokens/verify"] == []
         fault.times = 0
-        await world.until(lambda: world.is_programmed("www"))
+        await world.wait_until(lambda: world.is_programmed("www"))
 
 
-async def test_an_outage_takes_no_working_identity_away(world: World) -> None:
+async def test_an_outage_takes_no_working_identity_away(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
     await world.stop_manager()
     await world.start_manager()
-    await world.look_again()
-    world.cloudflare.fail(Kind.SERVER_ERROR, lambda call: call.path == "/user/tokens/verify", times=100)
+    await world.request_reconcile()
+    world.cloudflare.fail(FaultKind.SERVER_ERROR, lambda call: call.path == "/user/tokens/verify", times=100)
     await world.publish(a("two"))
-    assert world.says(world.identity, "Ready", "True", "Ready")
+    assert world.has_reason(world.identity, "Ready", "True", "Ready")
 
 
-async def test_a_class_waits_for_its_identity(world: World) -> None:
+async def test_a_class_waits_for_its_identity(world: Harness) -> None:
     await world.apply(zone_class())
     await world.apply(zone())
-    await world.until(lambda: world.says(world.zone_class, "Accepted", "Unknown", "IdentityNotResolved"))
-    await world.until(lambda: world.says(world.zone, "Accepted", "Unknown", "IdentityNotResolved"))
+    await world.wait_until(lambda: world.has_reason(world.zone_class, "Accepted", "Unknown", "IdentityNotResolved"))
+    await world.wait_until(lambda: world.has_reason(world.zone, "Accepted", "Unknown", "IdentityNotResolved"))
     await world.apply(secret())
     await world.apply(identity())
-    await world.until(lambda: world.says(world.zone_class, "Accepted", "True", "Accepted"))
-    await world.until(lambda: world.says(world.zone, "Programmed", "True", "Programmed"))
+    await world.wait_until(lambda: world.has_reason(world.zone_class, "Accepted", "True", "Accepted"))
+    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "True", "Programmed"))
     await world.delete(CLOUDFLARE_IDENTITIES, IDENTITY)
-    await world.until(lambda: world.says(world.zone_class, "Accepted", "Unknown", "IdentityNotResolved"))
+    await world.wait_until(lambda: world.has_reason(world.zone_class, "Accepted", "Unknown", "IdentityNotResolved"))
     await world.delete_and_wait(ZONES, ZONE)
 
 
-async def test_admission_names_every_fault_of_an_identity(world: World) -> None:
-    with pytest.raises(KubeError) as refusal:
+async def test_admission_names_every_fault_of_an_identity(world: Harness) -> None:
+    with pytest.raises(KubeError) as rejection:
         await world.apply(identity("Not_A_Name", "no key"))
     for field in ("spec.accessToken.secretRef.name", "spec.accessToken.secretRef.key"):
-        assert field in refusal.value.message
+        assert field in rejection.value.message
     await world.apply(identity())
     status = {"status": {"observedGeneration": 9, "conditions": [condition("Ready", "True", "Accepted")]}}
-    with pytest.raises(KubeError) as refusal:
+    with pytest.raises(KubeError) as rejection:
         await world.client.patch_merge(
             CLOUDFLARE_IDENTITIES, status, namespace=TEAM, name=IDENTITY, subresource="status"
         )
-    assert "observedGeneration" in refusal.value.message
-    assert "reason" in refusal.value.message
+    assert "observedGeneration" in rejection.value.message
+    assert "reason" in rejection.value.message
 
 
 async def test_the_token_is_shown_nowhere(
-    world: World, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
+    world: Harness, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
 ) -> None:
     caplog.set_level("DEBUG")
     await world.ready_zone()
     await world.publish(a("www"))
-    for kind in (Kind.SERVER_ERROR, Kind.NOT_SUCCESS, Kind.OK_HTML, Kind.HANG_UP):
+    for kind in (FaultKind.SERVER_ERROR, FaultKind.NOT_SUCCESS, FaultKind.OK_HTML, FaultKind.HANG_UP):
         world.cloudflare.fail(kind, lambda call: "dns_records" in call.path)
-        await world.look_again()
+        await world.request_reconcile()
     del world.cloudflare.state.tokens[TOKEN]
     await world.apply(a("two"))
     await until_ready(world, "AccessTokenInvalid")
-    await world.quiet()
+    await world.wait_until_idle()
     assert await everything(world, TOKEN) == []
     shown = capfd.readouterr()
     assert TOKEN not in shown.out + shown.err + caplog.text
 
 
-async def everything(world: World, text: str) -> list[str]:
+async def everything(world: Harness, text: str) -> list[str]:
     """The objects, Secrets apart, in which a text stands, plain or encoded."""
     forms = (text, base64.b64encode(text.encode()).decode())
     objects = [(ref, obj) for ref in world.all_refs for obj in (await world.client.list(ref, namespace=TEAM)).items]

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.controllers.providers.cloudflare.world import (
+from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,
     TEAM,
     TOKEN,
@@ -28,7 +28,7 @@ from tests.controllers.providers.cloudflare.world import (
     zone,
     zone_class,
 )
-from tests.product.run import running
+from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
 
 MAIL = {"records": [{"preference": 10, "exchange": "mail.example.net"}]}
@@ -66,13 +66,13 @@ def cloudflare() -> Iterator[FakeCloudflare]:
 def kubectl(cloudflare: FakeCloudflare, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Command]:
     folder, home = tmp_path_factory.mktemp("product"), tmp_path_factory.mktemp("home")
     programs = Path(sys.prefix) / "bin"
-    with running(folder, "--cloudflare", "--cloudflare-api-url", cloudflare.url, "--log-level", "debug") as product:
+    with run_product(folder, "--cloudflare", "--cloudflare-api-url", cloudflare.url, "--log-level", "debug") as product:
         shutil.copy(product.kubeconfig, home / "kubeconfig")
         command = Command(programs / "kubectl", home)
         command.ok("create", "namespace", TEAM)
-        yield command.within(TEAM)
+        yield command.with_namespace(TEAM)
         assert TOKEN not in product.log.read_text()
-    assert product.complaints() == ""
+    assert product.logged_errors() == ""
 
 
 def apply(kubectl: Command, *manifests: Object) -> None:

@@ -11,27 +11,27 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
-from controllers.providers.cloudflare.binding import ApiAddress
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.ownership.backend import CloudflareBackend
-from controllers.providers.cloudflare.pace import Pace
+from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
+from controllers.providers.cloudflare.ratelimit import AccountRateLimiter
 from kube.errors import KubeError
 from ownership.backends.protocol import Backend
-from ownership.entry import claim
+from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
-from ownership.view import Holder, read_ownership
+from ownership.view import OwnerKind, read_ownership
 from tests.cli.command import Cli
-from tests.controllers.providers.cloudflare.fake.failure import Kind
+from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.controllers.providers.cloudflare.world import (
+from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,
-    PACE,
+    RATE_LIMIT,
     TEAM,
     TOKEN,
     ZONE,
-    World,
+    Harness,
     a,
     cname,
     txt,
@@ -54,61 +54,61 @@ class TestBackend(BackendContract):
             account = fake.state.add_account()
             fake.state.add_token(TOKEN, account)
             zone_id = fake.state.add_zone(account, DOMAIN)
-            client = CloudflareClient(TOKEN, ApiAddress(fake.url), Pace(PACE))
+            client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), AccountRateLimiter(RATE_LIMIT))
             yield CloudflareBackend(client, zone_id, Fqdn(DOMAIN))
             await client.close()
 
 
-async def backend_of(world: World) -> tuple[CloudflareBackend, CloudflareClient]:
-    client = CloudflareClient(TOKEN, ApiAddress(world.cloudflare.url), Pace(PACE))
+async def backend_of(world: Harness) -> tuple[CloudflareBackend, CloudflareClient]:
+    client = CloudflareClient(TOKEN, ApiEndpoint(world.cloudflare.url), AccountRateLimiter(RATE_LIMIT))
     return CloudflareBackend(client, world.zone_id, Fqdn(DOMAIN)), client
 
 
-async def holder(world: World, owner: OwnerID = ME) -> Holder:
+async def holder(world: Harness, owner: OwnerID = ME) -> OwnerKind:
     backend, client = await backend_of(world)
-    found = (await read_ownership(backend, owner)).of(WWW, MemberType.A)
+    found = (await read_ownership(backend, owner)).lookup(WWW, MemberType.A)
     await client.close()
-    return found.holder
+    return found.owner_kind
 
 
-def addresses(world: World) -> set[str]:
+def addresses(world: Harness) -> set[str]:
     return {each["content"] for each in world.records() if each["type"] == "A"}
 
 
-async def test_claims_stand_in_the_zone_from_before_the_first_write_until_after_the_last_delete(world: World) -> None:
+async def test_claims_stand_in_the_zone_from_before_the_first_write_until_after_the_last_delete(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1", "192.0.2.2"))
-    assert await holder(world) is Holder.ME
+    assert await holder(world) is OwnerKind.SELF
     posted = [body["posts"][0]["name"] for call, body in world.cloudflare.bodies if "posts" in body]
     assert posted.index(owner_state_name(Fqdn(DOMAIN), ME)) < posted.index(WWW)
     await world.publish(a("www", "192.0.2.2"))
     writes = len(world.cloudflare.writes)
-    await world.look_again()
+    await world.request_reconcile()
     assert len(world.cloudflare.writes) <= writes + 4, "the former claim may be taken back"
-    await world.look_again()
+    await world.request_reconcile()
     settled = len(world.cloudflare.writes)
-    await world.look_again()
+    await world.request_reconcile()
     assert len(world.cloudflare.writes) == settled
     await world.delete_and_wait(RECORD_SETS, "www")
     assert addresses(world) == set()
-    assert await holder(world) is Holder.NOBODY
+    assert await holder(world) is OwnerKind.UNOWNED
 
 
-async def test_records_whose_status_was_lost_are_taken_back(world: World) -> None:
+async def test_records_whose_status_was_lost_are_taken_back(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
-    await world.quiet()
+    await world.wait_until_idle()
     await world.stop_manager()
     ids = world.record_ids("www")
     whole = [{"op": "replace", "path": "/status/recordSets", "value": []}]
     await world.client.patch_json(ZONE_UNITS, whole, namespace=TEAM, name=ZONE, subresource="status")
     await world.start_manager()
-    await world.look_again()
-    await world.until(lambda: world.is_programmed("www") and world.record_ids("www") == ids)
+    await world.request_reconcile()
+    await world.wait_until(lambda: world.is_programmed("www") and world.record_ids("www") == ids)
 
 
 async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_else(
-    world: World, tmp_path: Path, installation: Path
+    world: Harness, tmp_path: Path, installation: Path
 ) -> None:
     own = (a("www", "192.0.2.1", "192.0.2.2"), txt("text", "one", "x" * 300), cname("alias", "web.example.net"))
     zone_id = await world.ready_zone(parameters=PARAMETERS)
@@ -117,22 +117,22 @@ async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_e
     for name in ("theirs", "nobodys"):
         world.cloudflare.state.add_record(zone_id, type="A", name=f"{name}.{DOMAIN}", content="198.51.100.1", ttl=300)
     backend, client = await backend_of(world)
-    await Publisher(backend, OTHER).claim(
-        [claim(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))]
+    await Publisher(backend, OTHER).add(
+        [build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))]
     )
     await client.close()
     await world.stop_manager()
     before = world.contents()
     (tmp_path / "again").mkdir()
-    async with World(tmp_path / "again", installation) as again:
+    async with Harness(tmp_path / "again", installation) as again:
         again.cloudflare.state = world.cloudflare.state
         await again.set_up(parameters=PARAMETERS, adoption={"zoneID": zone_id})
         for each in (*own, a("theirs", "198.51.100.1"), a("nobodys", "198.51.100.1")):
             await again.apply(each)
         for name in ("www", "text", "alias"):
-            await again.until(lambda name=name: again.is_programmed(name))  # type: ignore[misc]  # mypy infers no default
+            await again.wait_until(lambda name=name: again.is_programmed(name))  # type: ignore[misc]  # mypy infers no default
         for name in ("theirs", "nobodys"):
-            await again.until(lambda name=name: again.record_says(name, "False", "ProviderConflict"))  # type: ignore[misc]  # the same
+            await again.wait_until(lambda name=name: again.record_has_reason(name, "False", "ProviderConflict"))  # type: ignore[misc]  # the same
         conflict = again.condition(again.record_set("theirs"), "Programmed")
         assert conflict is not None
         assert "belongs to 'elsewhere'" in conflict.message
@@ -143,37 +143,37 @@ async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_e
         assert left == {f"theirs.{DOMAIN}", f"nobodys.{DOMAIN}"}
 
 
-async def test_what_others_claim_too_is_neither_deleted_nor_replaced(world: World) -> None:
+async def test_what_others_claim_too_is_neither_deleted_nor_replaced(world: Harness) -> None:
     await world.ready_zone(parameters={**PARAMETERS, "zoneDeletionPolicy": "Delete"})
     await world.publish(a("www", "198.51.100.1"))
     backend, client = await backend_of(world)
-    shared = claim(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))
-    await Publisher(backend, OTHER).claim([shared])
+    shared = build_entry(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))
+    await Publisher(backend, OTHER).add([shared])
     await world.apply(a("www", "192.0.2.1"))
-    await world.until(lambda: world.record_says("www", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
     assert addresses(world) == {"198.51.100.1"}
-    await Publisher(backend, OTHER).withdraw([shared])
-    await world.look_again()
-    await world.until(lambda: world.is_programmed("www"))
-    other = claim(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
-    await Publisher(backend, OTHER).claim([other])
+    await Publisher(backend, OTHER).remove([shared])
+    await world.request_reconcile()
+    await world.wait_until(lambda: world.is_programmed("www"))
+    other = build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
+    await Publisher(backend, OTHER).add([other])
     await world.delete_and_wait(RECORD_SETS, "www")
     await world.delete(ZONES, ZONE)
-    await world.until(lambda: world.says(world.zone, "Programmed", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderConflict"))
     assert world.zone_id
-    await Publisher(backend, OTHER).withdraw([other])
+    await Publisher(backend, OTHER).remove([other])
     await client.close()
-    await world.until_gone(ZONES, ZONE)
+    await world.wait_for_deletion(ZONES, ZONE)
 
 
-async def test_records_of_another_owner_are_a_conflict_that_names_it(world: World) -> None:
+async def test_records_of_another_owner_are_a_conflict_that_names_it(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     world.cloudflare.state.add_record(zone_id, type="A", name=WWW, content="198.51.100.1", ttl=300)
     backend, client = await backend_of(world)
-    await Publisher(backend, OTHER).claim([claim(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))])
+    await Publisher(backend, OTHER).add([build_entry(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))])
     await client.close()
     await world.apply(a("www"))
-    await world.until(lambda: world.record_says("www", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
     condition = world.condition(world.record_set("www"), "Programmed")
     assert condition is not None
     assert "elsewhere" in condition.message
@@ -181,31 +181,31 @@ async def test_records_of_another_owner_are_a_conflict_that_names_it(world: Worl
     assert addresses(world) == {"198.51.100.1"}
 
 
-async def test_records_that_nobody_claims_are_a_conflict(world: World) -> None:
+async def test_records_that_nobody_claims_are_a_conflict(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     world.cloudflare.state.add_record(zone_id, type="A", name=WWW, content="198.51.100.1", ttl=300)
     await world.apply(a("www", "198.51.100.1"))
-    await world.until(lambda: world.record_says("www", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
     assert addresses(world) == {"198.51.100.1"}
 
 
-async def test_a_record_set_cannot_say_who_owns_what(world: World) -> None:
+async def test_a_record_set_cannot_say_who_owns_what(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www"))
     world.cloudflare.state.add_record(zone_id, type="A", name=f"theirs.{DOMAIN}", content="198.51.100.1", ttl=300)
-    forged = claim(ME, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
+    forged = build_entry(ME, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
     await world.apply(txt("_dnsweaver.theirs", forged.value, name="forged"))
     await world.apply(txt("_dnsweaver-state", "garbage", name="garbage"))
     for name in ("forged", "garbage"):
-        await world.until(partial(world.record_says, name, "False", "ProviderInvalidRequest"))
+        await world.wait_until(partial(world.record_has_reason, name, "False", "ProviderInvalidRequest"))
     await world.apply(a("theirs", "198.51.100.9"))
-    await world.until(lambda: world.record_says("theirs", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.record_has_reason("theirs", "False", "ProviderConflict"))
     for name in ("www", "forged", "garbage"):
         await world.delete_and_wait(RECORD_SETS, name)
     assert addresses(world) == {"198.51.100.1"}
 
 
-async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(world: World) -> None:
+async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
     name = owner_state_name(Fqdn(DOMAIN), OTHER)
@@ -214,30 +214,30 @@ async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(worl
     )
     await world.publish(a("more", "192.0.2.9"))
     await world.delete(RECORD_SETS, "www")
-    await world.until(lambda: world.record_says("www", "False", "ProviderConflict"))
+    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
     assert "192.0.2.1" in addresses(world)
     del world.cloudflare.state.records[zone_id][garbage]
-    await world.look_again()
-    await world.until_gone(RECORD_SETS, "www")
+    await world.request_reconcile()
+    await world.wait_for_deletion(RECORD_SETS, "www")
     assert addresses(world) == {"192.0.2.9"}
 
 
-async def test_faults_while_claiming_change_nothing_that_is_not_claimed(world: World) -> None:
+async def test_faults_while_claiming_change_nothing_that_is_not_claimed(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
-    for kind in (Kind.SERVER_ERROR, Kind.AFTER_HANG_UP, Kind.TOO_MANY, Kind.AFTER_SERVER_ERROR):
+    for kind in (FaultKind.SERVER_ERROR, FaultKind.AFTER_HANG_UP, FaultKind.TOO_MANY, FaultKind.AFTER_SERVER_ERROR):
         world.cloudflare.fail(kind, lambda call: call.path.endswith("/batch"))
     await world.publish(a("www", "192.0.2.1"))
     assert addresses(world) == {"192.0.2.1"}
-    assert await holder(world) is Holder.ME
+    assert await holder(world) is OwnerKind.SELF
 
 
 @pytest.mark.parametrize("ownership", [{"mode": "Snapshot"}, {"mode": "Snapshot", "ownerID": "a,b"}, {"mode": "Often"}])
-async def test_ownership_needs_a_name(world: World, ownership: dict[str, Any]) -> None:
+async def test_ownership_needs_a_name(world: Harness, ownership: dict[str, Any]) -> None:
     with pytest.raises(KubeError, match="ownership"):
         await world.apply(zone_class({"ownership": ownership}))
 
 
-async def test_the_command_reads_a_zone(world: World) -> None:
+async def test_the_command_reads_a_zone(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
     words = ("ownership", "show", "--cloudflare", zone_id, "--claims")

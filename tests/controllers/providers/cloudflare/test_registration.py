@@ -12,27 +12,27 @@ from controllers.api.group import PROVIDERS, ZONE_CLASSES, ZONE_UNITS
 from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
-from controllers.ledger.registration import Choice
-from controllers.ledger.surroundings import LedgerInformers, Surroundings
-from controllers.providers.cloudflare.binding import BINDING
+from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.cloudflare.registration import CLOUDFLARE
+from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.shared.registration import ProviderOptions
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
-from kube.access import Access
 from kube.client import Client
 from kube.informer import Informer
-from kube.resource import ResourceRef
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig
 
 
-def surroundings() -> Surroundings:
-    client = Client(Access("http://127.0.0.1:9"), field_manager="test")
-    informers = LedgerInformers(
+def surroundings() -> ProviderContext:
+    client = Client(ClientConfig("http://127.0.0.1:9"), field_manager="test")
+    informers = SharedInformers(
         Informer(client, PROVIDERS, parse_provider),
         Informer(client, ZONE_CLASSES, parse_zone_class),
         Informer(client, ZONE_UNITS, parse_zone_unit),
     )
     informers.register_indexes()
-    return Surroundings(client, informers, EventRecorder(client, "test"))
+    return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
 def test_secrets_are_watched_by_this_provider_alone(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +47,7 @@ def test_secrets_are_watched_by_this_provider_alone(monkeypatch: pytest.MonkeyPa
     for each in REGISTRATIONS:
         given = surroundings()
         followed.clear()
-        each.enable(Choice("system", each.binding)).attach(given)
+        each.enable(ProviderOptions("system", each.binding)).attach(given)
         assert ("Secret" in followed) is (each is CLOUDFLARE), each.name
 
 

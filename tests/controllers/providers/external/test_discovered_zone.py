@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from controllers.api.group import RECORD_SETS, ZONES
-from controllers.providers.external.binding import ExternalConfig
-from tests.controllers.probe.peer import free_port, running_peer, zone_text
-from tests.controllers.providers.external.world import DOMAIN, World
+from controllers.providers.external.config import ExternalConfig
+from tests.controllers.probe.reference_servers import free_port, run_reference_server, zone_text
+from tests.controllers.providers.external.harness import DOMAIN, Harness
 
 ABOVE, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
 
@@ -27,33 +27,35 @@ async def test_servers_are_found_anew_in_each_round(tmp_path: Path) -> None:
     two = f"ns1 IN A {FIRST}\nns2 IN A {SECOND}\n"
     config = ExternalConfig(port=port, queries_per_s=1000.0)
     async with (
-        running_peer("nsd", tmp_path / "above", {"test": zone_text("test", above())}, ABOVE, port) as parent,
-        running_peer("knot", tmp_path / "one", {DOMAIN: zone_text(DOMAIN, one, names=("ns1",))}, FIRST, port) as first,
-        running_peer("nsd", tmp_path / "two", {DOMAIN: zone_text(DOMAIN, two)}, SECOND, port) as second,
-        World(tmp_path, config) as world,
+        run_reference_server("nsd", tmp_path / "above", {"test": zone_text("test", above())}, ABOVE, port) as parent,
+        run_reference_server(
+            "knot", tmp_path / "one", {DOMAIN: zone_text(DOMAIN, one, names=("ns1",))}, FIRST, port
+        ) as first,
+        run_reference_server("nsd", tmp_path / "two", {DOMAIN: zone_text(DOMAIN, two)}, SECOND, port) as second,
+        Harness(tmp_path, config) as world,
     ):
         await world.zone(resolvers=[str(parent.address)])
         await world.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
-        message = await world.until_says(ZONES, "shop", "False", "ExternalResourceNotFound")
+        message = await world.wait_for_condition(ZONES, "shop", "False", "ExternalResourceNotFound")
         assert (
             message == f"No name server of {DOMAIN} is found. Seen besides: no name server of test delegates {DOMAIN}."
         )
-        await world.until_says(RECORD_SETS, "www", "False", "ProviderUnavailable")
+        await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
 
         await parent.edit("test", zone_text("test", above("ns1"), 2), 2)
-        await world.until_says(RECORD_SETS, "www", "True", "Programmed", asking=True)
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
         assert (await world.get(ZONES, "shop"))["status"]["nameServers"] == [f"ns1.{DOMAIN}"]
 
         # The zone takes in a second server, which lacks the record, before the zone above delegates to it.
         await first.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        message = await world.until_says(RECORD_SETS, "www", "False", "ExternalResourceNotFound", asking=True)
+        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", asking=True)
         assert message == f"Want 192.0.2.1; not there on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
-        await world.until_message(ZONES, "shop", "Programmed", "2 of 2 servers speak for the zone.")
-        told = (await world.condition(ZONES, "shop"))["message"]
-        assert f"the apex names ns2.{DOMAIN}, which the zone above does not delegate to" in told
+        await world.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers speak for the zone.")
+        reported = (await world.condition(ZONES, "shop"))["message"]
+        assert f"the apex names ns2.{DOMAIN}, which the zone above does not delegate to" in reported
         await parent.edit("test", zone_text("test", above("ns1", "ns2"), 3), 3)
         await second.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        await world.until_says(RECORD_SETS, "www", "True", "Programmed", asking=True)
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
         status = (await world.get(ZONES, "shop"))["status"]
         assert status["nameServers"] == [f"ns1.{DOMAIN}", f"ns2.{DOMAIN}"]
         assert [each["server"] for each in status["provider"]["data"]["servers"]] == status["nameServers"]

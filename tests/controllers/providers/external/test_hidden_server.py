@@ -6,9 +6,9 @@ from pathlib import Path
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.providers.external.binding import ExternalConfig
-from tests.controllers.probe.internet import RESOLVER, internet
-from tests.controllers.providers.external.world import DOMAIN, World
+from controllers.providers.external.config import ExternalConfig
+from tests.controllers.probe.fake_network import RESOLVER, build_network
+from tests.controllers.providers.external.harness import DOMAIN, Harness
 
 ONE, TWO, THREE, ADDRESS = "192.0.2.11", "192.0.2.12", "192.0.2.13", "192.0.2.1"
 ABOVE = f"shop NS ns1.shop\nshop NS ns2.shop\nns1.shop A {ONE}\nns2.shop A {TWO}\n"
@@ -22,12 +22,12 @@ def apex(*names: str) -> str:
 
 async def test_an_address_is_not_free_before_every_server_that_anybody_names_is_free_of_it(tmp_path: Path) -> None:
     both, all_three = apex("ns1", "ns2"), apex("ns1", "ns2", "ns3")
-    world_of_dns = internet(ABOVE, {ONE: both, TWO: all_three, THREE: all_three + BUSY})
-    async with World(tmp_path, ExternalConfig(queries_per_s=1000.0), world_of_dns) as world:
+    world_of_dns = build_network(ABOVE, {ONE: both, TWO: all_three, THREE: all_three + BUSY})
+    async with Harness(tmp_path, ExternalConfig(queries_per_s=1000.0), world_of_dns) as world:
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
             await world.next_round()
-            return await world.until_says(RECORD_WITHDRAWALS, "old", status, reason, kind)
+            return await world.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
 
         await world.zone(resolvers=[str(RESOLVER)])
         await world.withdrawal("old", "old", ADDRESS)
@@ -37,22 +37,22 @@ async def test_an_address_is_not_free_before_every_server_that_anybody_names_is_
 
         silent = world_of_dns.hosts.pop(THREE)
         assert f"ns3.{DOMAIN} TIMEOUT" in await until("Unknown", "DNSProbeFailed")
-        world.go_on(4000)
+        world.advance_time(4000)
         await until("Unknown", "DNSProbeFailed")
 
         # It has gone from the apex, and a server without an address has come.
         world_of_dns.serve(TWO, DOMAIN, apex("ns1", "ns2", "gone.example."))
         await world.next_round()
-        told = "1 of 3 servers gave no answer: gone.example NOADDRESS. NOADDRESS: the server has no address."
-        await world.until_message(RECORD_WITHDRAWALS, "old", "Withdrawn", told)
+        reported = "1 of 3 servers gave no answer: gone.example NOADDRESS. NOADDRESS: the server has no address."
+        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", reported)
         await world.record("www", "www", "A", {"addresses": ["192.0.2.2"]})
-        await world.until_says(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
-        await world.until_says(ZONES, "shop", "Unknown", "ProviderUnavailable")
+        await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
+        await world.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
         world_of_dns.serve(TWO, DOMAIN, both)
         await until("Unknown", "Reconciling")
-        await world.until_says(RECORD_SETS, "www", "True", "Programmed")
-        world.go_on(301)
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+        world.advance_time(301)
         await until("True", "Verified")
 
         # The former server comes back, named by one server, with the address.

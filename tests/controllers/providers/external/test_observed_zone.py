@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
-from tests.controllers.probe.peer import running_peer, silent_server, zone_text
-from tests.controllers.providers.external.world import DOMAIN, World
+from tests.controllers.probe.reference_servers import blackhole_server, run_reference_server, zone_text
+from tests.controllers.providers.external.harness import DOMAIN, Harness
 
 EMPTY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n"
 LONG = "".join(letter * 200 for letter in "abcdefghi")
@@ -25,10 +25,10 @@ child IN NS NS.elsewhere.test.
 async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> None:
     zones = {DOMAIN: zone_text(DOMAIN, EMPTY)}
     async with (
-        running_peer("nsd", tmp_path / "nsd", zones) as nsd,
-        running_peer("knot", tmp_path / "knot", zones) as knot,
-        running_peer("bind", tmp_path / "bind", zones) as bind,
-        World(tmp_path) as world,
+        run_reference_server("nsd", tmp_path / "nsd", zones) as nsd,
+        run_reference_server("knot", tmp_path / "knot", zones) as knot,
+        run_reference_server("bind", tmp_path / "bind", zones) as bind,
+        Harness(tmp_path) as world,
     ):
         peers = (nsd, knot, bind)
         await world.zone(*(peer.address for peer in peers))
@@ -37,10 +37,10 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
         await world.record("big", "big", "TXT", {"values": [LONG]})
         await world.record("mail", "mail", "MX", {"records": [{"preference": 10, "exchange": f"mx1.{DOMAIN}"}]})
         await world.record("child", "child", "NS", {"nameServers": ["ns.elsewhere.test"]})
-        await world.until_says(ZONES, "shop", "True", "Programmed")
+        await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
         names = ("www", "app", "big", "mail", "child")
         for name in names:
-            await world.until_says(RECORD_SETS, name, "False", "ExternalResourceNotFound")
+            await world.wait_for_condition(RECORD_SETS, name, "False", "ExternalResourceNotFound")
         www = await world.get(RECORD_SETS, "www")
         assert www["status"]["provider"]["data"]["pending"] == [
             f"www.{DOMAIN}. 300 IN A 192.0.2.1",
@@ -56,19 +56,19 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
             lines = (await world.get(RECORD_SETS, name))["status"]["provider"]["data"]["pending"]
             pasted += "\n".join(lines) + "\n"
         await nsd.edit(DOMAIN, zone_text(DOMAIN, pasted, 2), 2)
-        await world.look_again()
-        message = await world.until_says(ZONES, "shop", "True", "Programmed")
-        await world.until_says(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
+        await world.request_reconcile()
+        message = await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
+        await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
         for peer in (knot, bind):
             await peer.edit(DOMAIN, zone_text(DOMAIN, RECORDS, 2), 2)
         for name in names:
-            message = await world.until_says(RECORD_SETS, name, "True", "Programmed", asking=True)
+            message = await world.wait_for_condition(RECORD_SETS, name, "True", "Programmed", asking=True)
             assert message == "3 of 3 servers answer with the records."
             assert (await world.get(RECORD_SETS, name))["status"]["provider"]["data"] == {"pending": []}
 
         # One of them is edited to something else, and an alias takes the place of a name.
         await bind.edit(DOMAIN, zone_text(DOMAIN, RECORDS.replace("www IN A 192.0.2.2", "www IN A 192.0.2.9"), 3), 3)
-        message = await world.until_says(RECORD_SETS, "www", "False", "ExternalResourceMismatch", asking=True)
+        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceMismatch", asking=True)
         assert message == f"Want 192.0.2.1, 192.0.2.2; got from 1 of 3 servers: {bind.address} 192.0.2.1, 192.0.2.9."
         assert (await world.get(RECORD_SETS, "www"))["status"]["provider"]["data"]["pending"][-1] == (
             f"; remove: www.{DOMAIN}. A 192.0.2.9"
@@ -77,31 +77,31 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
         await bind.edit(DOMAIN, zone_text(DOMAIN, alias, 4), 4)
 
         async def mentions_alias() -> bool:
-            await world.look_again()
+            await world.request_reconcile()
             return "CNAME other" in (await world.condition(RECORD_SETS, "www"))["message"]
 
-        await world.until(mentions_alias)
+        await world.wait_until(mentions_alias)
 
         # Other TTLs are told and are no mismatch.
         slow = RECORDS.replace("www IN A", "www 60 IN A")
         await bind.edit(DOMAIN, zone_text(DOMAIN, slow, 5), 5)
-        message = await world.until_says(RECORD_SETS, "www", "True", "Programmed", asking=True)
+        message = await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
         assert message == f"3 of 3 servers answer with the records. TTL: want 300, got {bind.address} 60."
 
 
 async def test_lame_silent_and_stale_servers_are_told_apart(tmp_path: Path) -> None:
     async with (
-        running_peer("nsd", tmp_path / "good", {DOMAIN: zone_text(DOMAIN, RECORDS, 2)}) as good,
-        running_peer("knot", tmp_path / "lame", {"other.test": zone_text("other.test", EMPTY)}) as lame,
-        running_peer("bind", tmp_path / "stale", {DOMAIN: zone_text(DOMAIN, EMPTY, 1)}) as stale,
-        World(tmp_path) as world,
+        run_reference_server("nsd", tmp_path / "good", {DOMAIN: zone_text(DOMAIN, RECORDS, 2)}) as good,
+        run_reference_server("knot", tmp_path / "lame", {"other.test": zone_text("other.test", EMPTY)}) as lame,
+        run_reference_server("bind", tmp_path / "stale", {DOMAIN: zone_text(DOMAIN, EMPTY, 1)}) as stale,
+        Harness(tmp_path) as world,
     ):
-        with silent_server() as silent:
+        with blackhole_server() as silent:
             await world.zone(good.address, silent)
             await world.record("www", "www", "A", {"addresses": ["192.0.2.1", "192.0.2.2"]})
-            message = await world.until_says(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
+            message = await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
             assert message == f"No word from 1 of 2 servers: {silent} TIMEOUT."
-            await world.until_says(ZONES, "shop", "Unknown", "ProviderUnavailable")
+            await world.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
             async def servers_are(*servers: object) -> None:
                 await world.patch(
@@ -109,62 +109,62 @@ async def test_lame_silent_and_stale_servers_are_told_apart(tmp_path: Path) -> N
                 )
 
             await servers_are(silent)
-            message = await world.until_says(RECORD_SETS, "www", "False", "ProviderUnavailable")
+            message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
             assert message == f"No server answers: {silent} TIMEOUT."
             await servers_are(good.address, lame.address)
-            message = await world.until_says(RECORD_SETS, "www", "False", "ProviderConflict")
+            message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderConflict")
             assert message == f"Not authoritative: 1 of 2 servers: {lame.address} REFUSED."
-            await world.until_says(ZONES, "shop", "False", "ProviderConflict")
+            await world.wait_for_condition(ZONES, "shop", "False", "ProviderConflict")
             await servers_are(good.address, stale.address)
-            message = await world.until_says(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
+            message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
             assert message == f"Want 192.0.2.1, 192.0.2.2; not there on 1 of 2 servers: {stale.address} NXDOMAIN."
-            message = await world.until_says(ZONES, "shop", "True", "Programmed")
+            message = await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
             assert message == f"2 of 2 servers speak for the zone. Serials differ: {good.address} 2, {stale.address} 1."
             parameters = {
                 "nameServers": [str(good.address), str(stale.address), str(silent)],
                 "requireAllServers": False,
             }
             await world.patch(ZONE_CLASSES, "external", {"spec": {"parameters": parameters}})
-            message = await world.until_says(RECORD_SETS, "www", "True", "Programmed")
+            message = await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
             assert message == "1 of 3 servers answer with the records."
 
 
 async def test_a_deleted_record_set_waits_until_nobody_serves_it_and_nothing_else_is_done(tmp_path: Path) -> None:
     async with (
-        running_peer("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as one,
-        running_peer("bind", tmp_path / "bind", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as other,
-        World(tmp_path) as world,
+        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as one,
+        run_reference_server("bind", tmp_path / "bind", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as other,
+        Harness(tmp_path) as world,
     ):
         await world.zone(one.address, other.address)
         await world.record("www", "www", "A", {"addresses": ["192.0.2.1", "192.0.2.2"]})
         await world.record("mail", "mail", "MX", {"records": [{"preference": 10, "exchange": f"mx1.{DOMAIN}"}]})
-        await world.until_says(RECORD_SETS, "www", "True", "Programmed")
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
         await world.delete(RECORD_SETS, "www")
-        message = await world.until_says(RECORD_SETS, "www", "False", "ProviderChangePending")
+        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderChangePending")
         assert message == f"2 of 2 servers still serve it: {one.address}, {other.address}. Remove it from the zone."
         pending = (await world.get(RECORD_SETS, "www"))["status"]["provider"]["data"]["pending"]
         assert pending == [f"; remove: www.{DOMAIN}. 300 IN A 192.0.2.1", f"; remove: www.{DOMAIN}. 300 IN A 192.0.2.2"]
         await one.edit(DOMAIN, zone_text(DOMAIN, EMPTY, 2), 2)
-        await world.look_again()
+        await world.request_reconcile()
 
         async def one_is_left() -> bool:
-            await world.look_again()
+            await world.request_reconcile()
             return bool((await world.condition(RECORD_SETS, "www"))["message"].startswith("1 of 2 servers"))
 
-        await world.until(one_is_left)
+        await world.wait_until(one_is_left)
         # A server that does not answer might still serve it.
-        await other.end()
-        await world.until_says(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", asking=True)
+        await other.stop()
+        await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", asking=True)
         await other.start()
         await other.edit(DOMAIN, zone_text(DOMAIN, EMPTY, 2), 2)
-        await world.look_again()
-        await world.until_gone(RECORD_SETS, "www")
+        await world.request_reconcile()
+        await world.wait_for_deletion(RECORD_SETS, "www")
 
         # With the other policy nobody looks.
         parameters = {"deletionPolicy": "Forget"}
         await world.patch(ZONE_CLASSES, "external", {"spec": {"parameters": parameters}})
         await one.edit(DOMAIN, zone_text(DOMAIN, RECORDS, 3), 3)
         await world.delete(RECORD_SETS, "mail")
-        await world.until_gone(RECORD_SETS, "mail")
+        await world.wait_for_deletion(RECORD_SETS, "mail")
         await world.delete(ZONES, "shop")
-        await world.until_gone(ZONES, "shop")
+        await world.wait_for_deletion(ZONES, "shop")

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.controllers.providers.hosted.world import World
+from tests.controllers.providers.hosted.harness import Harness
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[World]:
-    async with World(tmp_path) as found:
+async def world(tmp_path: Path) -> AsyncIterator[Harness]:
+    async with Harness(tmp_path) as found:
         yield found

@@ -11,23 +11,23 @@ from aiohttp import web
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import PROVIDERS
 from controllers.providers.hosted.contract import provider_manifest
-from kube.object import ObjectKey
-from tests.controllers.core.admission.authority import Authority
+from kube.objects import ObjectKey
 from tests.controllers.core.build import schema
-from tests.controllers.core.conversion.webhook import ConversionServer, failure, uid_of
-from tests.controllers.providers.hosted.world import TEAM, World, item
+from tests.controllers.core.providercontract.conversion.fake_webhook import ConversionServer, failure, uid_of
+from tests.controllers.core.webhook.certificates import CertificateAuthority
+from tests.controllers.providers.hosted.harness import TEAM, Harness, item
 
 SERVERS = {"servers": ["ns1.dns.test", "ns2.dns.test"]}
 TO_STORAGE = "{'parameters': {'nameServers': self.parameters.servers.map(s, {'name': s})}}"
 OLDER: dict[str, Any] = {"provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha0"}, "parameters": SERVERS}
 
 
-def accepted(world: World) -> Condition | None:
+def accepted(world: Harness) -> Condition | None:
     found = world.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
     return find_condition(found.status.conditions, "Accepted") if found is not None else None
 
 
-async def add_version(world: World, to_storage: dict[str, Any]) -> None:
+async def add_version(world: Harness, to_storage: dict[str, Any]) -> None:
     """Let the Provider serve v1alpha0 too, whose parameters are a list of names."""
     (version,) = provider_manifest()["spec"]["versions"]
     names = {"type": "array", "maxItems": 16, "items": {"type": "string", "maxLength": 253}}
@@ -47,13 +47,13 @@ async def add_version(world: World, to_storage: dict[str, Any]) -> None:
     await world.client.patch_merge(PROVIDERS, spec, name=world.config.binding.provider_name)
 
 
-async def test_parameters_are_converted_by_expression(world: World) -> None:
+async def test_parameters_are_converted_by_expression(world: Harness) -> None:
     await add_version(world, {"cel": TO_STORAGE})
     await world.start_servers("ns-a")
     await world.zone_class(**OLDER)
-    await world.until(lambda: world.says(accepted(world), "True", "Accepted"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
     await world.unit("example", [item("www")])
-    await world.until(lambda: world.is_programmed("example", "www"))
+    await world.wait_until(lambda: world.is_programmed("example", "www"))
 
 
 @pytest.mark.parametrize(
@@ -70,19 +70,19 @@ async def test_parameters_are_converted_by_expression(world: World) -> None:
     ],
 )
 async def test_parameters_that_cannot_be_had_in_the_storage_version_are_invalid(
-    world: World, parameters: dict[str, Any], expression: str, words: str
+    world: Harness, parameters: dict[str, Any], expression: str, words: str
 ) -> None:
     await add_version(world, {"cel": expression})
     await world.zone_class(**{**OLDER, "parameters": parameters})
-    await world.until(lambda: world.says(accepted(world), "False", "InvalidParameters"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
     found = accepted(world)
     assert found is not None
     assert words in found.message
 
 
-async def test_parameters_are_converted_by_webhook(world: World, tmp_path: Path) -> None:
+async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Path) -> None:
     (tmp_path / "tls").mkdir()
-    async with ConversionServer(Authority(), tmp_path / "tls") as webhook:
+    async with ConversionServer(CertificateAuthority(), tmp_path / "tls") as webhook:
         down = True
 
         async def handle(request: web.Request) -> web.StreamResponse:
@@ -95,7 +95,9 @@ async def test_parameters_are_converted_by_webhook(world: World, tmp_path: Path)
         await add_version(world, {"webhook": webhook.declaration()})
         await world.start_servers("ns-a")
         await world.zone_class(**OLDER)
-        await world.until(lambda: world.says(accepted(world), "Unknown", "ProviderStorageVersionNotResolved"))
+        await world.wait_until(
+            lambda: world.has_reason(accepted(world), "Unknown", "ProviderStorageVersionNotResolved")
+        )
         found = accepted(world)
         assert found is not None
         assert "is not available: Service dns-system/convert answered with HTTP status 503." in found.message
@@ -103,14 +105,14 @@ async def test_parameters_are_converted_by_webhook(world: World, tmp_path: Path)
         assert webhook.requests[0]["request"]["context"] == {}
 
         down = False
-        await world.until(lambda: world.says(accepted(world), "True", "Accepted"))
+        await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
         await world.unit("example", [item("www")])
-        await world.until(lambda: world.is_programmed("example", "www"))
+        await world.wait_until(lambda: world.is_programmed("example", "www"))
 
 
-async def test_a_refusal_of_the_webhook_makes_parameters_invalid(world: World, tmp_path: Path) -> None:
+async def test_a_refusal_of_the_webhook_makes_parameters_invalid(world: Harness, tmp_path: Path) -> None:
     (tmp_path / "tls").mkdir()
-    async with ConversionServer(Authority(), tmp_path / "tls") as webhook:
+    async with ConversionServer(CertificateAuthority(), tmp_path / "tls") as webhook:
 
         async def refuse(request: web.Request) -> web.StreamResponse:
             return web.json_response(failure(await uid_of(request), retryable=False, message="too old"))
@@ -118,7 +120,7 @@ async def test_a_refusal_of_the_webhook_makes_parameters_invalid(world: World, t
         webhook.handler = refuse
         await add_version(world, {"webhook": webhook.declaration()})
         await world.zone_class(**OLDER)
-        await world.until(lambda: world.says(accepted(world), "False", "InvalidParameters"))
+        await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
         found = accepted(world)
         assert found is not None
         assert "failed: the webhook says Unsupported: too old." in found.message

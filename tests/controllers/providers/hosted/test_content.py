@@ -6,42 +6,47 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.content import Fate, choose, needs_base
-from controllers.providers.hosted.item import DEFAULT_TTL_S, RecordKey
-from tests.controllers.providers.hosted.build import items_of, one
-from tests.controllers.providers.hosted.world import item
+from controllers.providers.hosted.zoneunit.snapshot import (
+    DEFAULT_TTL_S,
+    Disposition,
+    RecordKey,
+    build_content,
+    needs_base,
+)
+from tests.controllers.providers.hosted.builders import build_items, single_item
+from tests.controllers.providers.hosted.harness import item
 from zonemodel.name import OwnerName
 from zonemodel.record import RecordType
 
 WWW = RecordKey("www", RecordType.A)
-OLD = one(item("www", "192.0.2.1")).line
+OLD = single_item(item("www", "192.0.2.1")).entry
 assert OLD is not None
 
 
 @pytest.mark.parametrize(
     ("written", "served_before", "frozen", "fate", "address"),
     [
-        (item("www", "192.0.2.2"), True, False, Fate.SERVED, "192.0.2.2"),
-        (item("www", "192.0.2.2"), False, False, Fate.SERVED, "192.0.2.2"),
-        (item("www", "192.0.2.2", allowed=False), True, False, Fate.DEFERRED, "192.0.2.1"),
-        (item("www", "192.0.2.1", allowed=False), True, False, Fate.SERVED, "192.0.2.1"),
-        (item("www", "192.0.2.2", allowed=False), False, False, Fate.DEFERRED, None),
-        (item("www", "192.0.2.2"), True, True, Fate.DEFERRED, "192.0.2.1"),
-        (item("www", "192.0.2.2"), False, True, Fate.DEFERRED, None),
-        (item("www", "256.0.2.2"), True, False, Fate.FAULTY, "192.0.2.1"),
-        (item("www", "256.0.2.2"), False, False, Fate.FAULTY, None),
-        (item("www", deletionRequested=True), True, False, Fate.LEAVING, None),
-        (item("www", deletionRequested=True, allowed=False), True, False, Fate.LEAVING, None),
-        (item("www", deletionRequested=True), True, True, Fate.LEAVING, None),
+        (item("www", "192.0.2.2"), True, False, Disposition.SERVED, "192.0.2.2"),
+        (item("www", "192.0.2.2"), False, False, Disposition.SERVED, "192.0.2.2"),
+        (item("www", "192.0.2.2", allowed=False), True, False, Disposition.DEFERRED, "192.0.2.1"),
+        (item("www", "192.0.2.1", allowed=False), True, False, Disposition.SERVED, "192.0.2.1"),
+        (item("www", "192.0.2.2", allowed=False), False, False, Disposition.DEFERRED, None),
+        (item("www", "192.0.2.2"), True, True, Disposition.DEFERRED, "192.0.2.1"),
+        (item("www", "192.0.2.2"), False, True, Disposition.DEFERRED, None),
+        (item("www", "256.0.2.2"), True, False, Disposition.INVALID, "192.0.2.1"),
+        (item("www", "256.0.2.2"), False, False, Disposition.INVALID, None),
+        (item("www", deletionRequested=True), True, False, Disposition.DELETING, None),
+        (item("www", deletionRequested=True, allowed=False), True, False, Disposition.DELETING, None),
+        (item("www", deletionRequested=True), True, True, Disposition.DELETING, None),
     ],
 )
 def test_fate_of_one_item(
-    written: dict[str, Any], served_before: bool, frozen: bool, fate: Fate, address: str | None
+    written: dict[str, Any], served_before: bool, frozen: bool, fate: Disposition, address: str | None
 ) -> None:
     assert OLD is not None
-    content = choose([items_of(written)], {WWW: OLD} if served_before else {}, frozen)
-    assert content.fates == ((fate,),)
-    line = content.lines.get(WWW)
+    content = build_content([build_items(written)], {WWW: OLD} if served_before else {}, frozen)
+    assert content.dispositions == ((fate,),)
+    line = content.entries.get(WWW)
     body = line.record.a if line is not None else None
     assert (body.addresses[0] if body is not None else None) == address
 
@@ -57,43 +62,45 @@ def alias(target: str, **more: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("written", "fate"),
     [
-        (alias("new.test"), Fate.MISPLACED),
-        (alias("old.test"), Fate.MISPLACED),
-        (alias("new.test", deletionRequested=True), Fate.LEAVING),
-        (item("ns1"), Fate.SERVED),
-        (item("ns2", type="CNAME", cname={"target": "new.test"}), Fate.SERVED),
+        (alias("new.test"), Disposition.CNAME_AT_NAME_SERVER),
+        (alias("old.test"), Disposition.CNAME_AT_NAME_SERVER),
+        (alias("new.test", deletionRequested=True), Disposition.DELETING),
+        (item("ns1"), Disposition.SERVED),
+        (item("ns2", type="CNAME", cname={"target": "new.test"}), Disposition.SERVED),
     ],
 )
-def test_alias_does_not_come_where_a_name_server_has_its_addresses(written: dict[str, Any], fate: Fate) -> None:
-    content = choose([items_of(written)], {}, False, HOSTS)
-    assert content.fates == ((fate,),)
-    assert ALIAS not in content.lines
+def test_alias_does_not_come_where_a_name_server_has_its_addresses(written: dict[str, Any], fate: Disposition) -> None:
+    content = build_content([build_items(written)], {}, False, HOSTS)
+    assert content.dispositions == ((fate,),)
+    assert ALIAS not in content.entries
 
 
 def test_alias_that_was_served_before_a_name_server_came_stays_as_it_was() -> None:
-    old = one(alias("old.test")).line
+    old = single_item(alias("old.test")).entry
     assert old is not None
-    items = items_of(alias("new.test"))
+    items = build_items(alias("new.test"))
     assert needs_base([items], False, HOSTS)
-    content = choose([items], {ALIAS: old}, False, HOSTS)
-    assert content.fates == ((Fate.MISPLACED,),)
-    assert content.lines == {ALIAS: old}
+    content = build_content([items], {ALIAS: old}, False, HOSTS)
+    assert content.dispositions == ((Disposition.CNAME_AT_NAME_SERVER,),)
+    assert content.entries == {ALIAS: old}
 
 
 def test_of_two_items_with_one_identity_the_first_is_served() -> None:
-    content = choose([items_of(item("www", claim="a")), items_of(item("www", "192.0.2.9", claim="b"))], {}, False)
-    assert content.fates == ((Fate.SERVED,), (Fate.SHADOWED,))
-    assert content.lines == {WWW: OLD}
+    content = build_content(
+        [build_items(item("www", claim="a")), build_items(item("www", "192.0.2.9", claim="b"))], {}, False
+    )
+    assert content.dispositions == ((Disposition.SERVED,), (Disposition.DUPLICATE,))
+    assert content.entries == {WWW: OLD}
 
 
 def test_item_that_leaves_makes_room_for_another_of_its_identity() -> None:
-    items = items_of(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
-    assert choose([items], {}, False).fates == ((Fate.LEAVING, Fate.SERVED),)
+    items = build_items(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
+    assert build_content([items], {}, False).dispositions == ((Disposition.DELETING, Disposition.SERVED),)
 
 
 def test_record_that_no_item_holds_any_more_leaves_the_snapshot() -> None:
     assert OLD is not None
-    assert choose([items_of()], {WWW: OLD}, True).lines == {}
+    assert build_content([build_items()], {WWW: OLD}, True).entries == {}
 
 
 @pytest.mark.parametrize(
@@ -109,7 +116,7 @@ def test_record_that_no_item_holds_any_more_leaves_the_snapshot() -> None:
 def test_what_was_served_before_matters_only_where_something_is_held(
     written: dict[str, Any], frozen: bool, needed: bool
 ) -> None:
-    assert needs_base([items_of(written)], frozen) is needed
+    assert needs_base([build_items(written)], frozen) is needed
 
 
 @pytest.mark.parametrize(
@@ -126,12 +133,12 @@ def test_what_was_served_before_matters_only_where_something_is_held(
     ],
 )
 def test_item_without_a_wire_form_says_why(written: dict[str, Any], fault: str) -> None:
-    found = one(written)
-    assert found.line is None
-    assert fault in found.fault
+    found = single_item(written)
+    assert found.entry is None
+    assert fault in found.error
 
 
 def test_only_the_body_of_the_type_is_served_and_ttl_has_a_default() -> None:
-    line = one(item("www", ttl=None, txt={"values": ["x"]})).line
+    line = single_item(item("www", ttl=None, txt={"values": ["x"]})).entry
     assert line is not None
     assert line.record.dump() == {"name": "www", "type": "A", "ttl": DEFAULT_TTL_S, "a": {"addresses": ["192.0.2.1"]}}

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from controllers.api.provider import parse_provider
-from controllers.core.providercontract.resolution import storage_version
+from controllers.core.providercontract.contract import storage_version
 from controllers.providers.hosted.contract import provider_manifest
 
 VERSION: Mapping[str, Any] = provider_manifest()["spec"]["versions"][0]

@@ -7,10 +7,14 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from controllers.providers.hosted.content import as_written
-from controllers.providers.hosted.layout import Layout, lay_out, page_count_of
-from tests.controllers.providers.hosted.build import DOMAIN, head, items_of
-from tests.controllers.providers.hosted.world import item
+from controllers.providers.hosted.zoneunit.snapshot import (
+    SnapshotLayout,
+    build_layout,
+    desired_entries,
+    infer_page_count,
+)
+from tests.controllers.providers.hosted.builders import DOMAIN, build_items, header
+from tests.controllers.providers.hosted.harness import item
 from tests.effort import effort
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef
 from zonemodel.snapshot import Snapshot, assemble
@@ -18,8 +22,8 @@ from zonemodel.snapshot import Snapshot, assemble
 BULK = "x" * 3000
 
 
-def laid_out(items: list[dict[str, Any]], count: int = 0, before: Layout | None = None) -> Layout:
-    return lay_out("zone", head(), as_written([items_of(*items)]), count, before)
+def laid_out(items: list[dict[str, Any]], count: int = 0, before: SnapshotLayout | None = None) -> SnapshotLayout:
+    return build_layout("zone", header(), desired_entries([build_items(*items)]), count, before)
 
 
 def text(number: int, word: str = "") -> dict[str, Any]:
@@ -28,20 +32,20 @@ def text(number: int, word: str = "") -> dict[str, Any]:
     return found
 
 
-def reassembled(layout: Layout) -> Snapshot:
+def reassembled(layout: SnapshotLayout) -> Snapshot:
     """What a name server makes of the objects."""
     spec = HostedZoneSpec(
         domain_name=DOMAIN,
         serial=1,
-        soa=layout.head.soa,
-        name_servers=layout.head.name_servers,
-        transfer=layout.head.transfer,
+        soa=layout.header.soa,
+        name_servers=layout.header.name_servers,
+        transfer=layout.header.transfer,
         digest=layout.digest,
         record_sets=tuple(line.record for line in layout.inline),
         pages=tuple(PageRef(name=page.name, digest=page.digest) for page in layout.pages),
     )
     pages = {
-        page.name: Page(zone="zone", digest=page.digest, record_sets=tuple(line.record for line in page.lines))
+        page.name: Page(zone="zone", digest=page.digest, record_sets=tuple(line.record for line in page.entries))
         for page in layout.pages
     }
     snapshot = assemble(spec, pages)
@@ -62,7 +66,7 @@ def test_small_zone_stands_inline_and_a_large_one_in_pages() -> None:
     large = laid_out([text(number) for number in range(300)])
     assert large.inline == ()
     assert len(large.pages) == large.page_count == 4
-    assert page_count_of(len(large.pages)) == large.page_count
+    assert infer_page_count(len(large.pages)) == large.page_count
 
 
 def test_edit_renews_one_page_and_keeps_the_others_as_they_are() -> None:

@@ -10,14 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from controllers.api.meta import ProviderRef
 from controllers.api.provider import parse_provider
-from controllers.api.reference import ProviderRef
-from controllers.core.providercontract.contract import Contract, Contracts
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.providercontract.field import Field
-from controllers.core.providercontract.target import Target
 from controllers.providers.hosted.contract import provider_manifest
-from controllers.providers.hosted.parameter_rule import parse_parameters
-from controllers.providers.hosted.parameters import Parameters
+from controllers.providers.hosted.parameters import Parameters, parse_parameters
 
 SERVERS = [{"name": "ns1.dns.test"}]
 
@@ -26,12 +25,12 @@ def refused(parameters: dict[str, Any]) -> set[str]:
     """The fields that the schema refuses."""
     manifest = provider_manifest()
     version = manifest["spec"]["versions"][0]["name"]
-    found = Contracts().resolve(
+    found = ContractCache().resolve(
         parse_provider(manifest), ProviderRef(name=manifest["metadata"]["name"], version=version)
     )
     assert isinstance(found, Contract), found
     spec = Field("", {"spec": {"parameters": parameters}}).child("spec")
-    faults = found.judge_payload(Target.ZONE_CLASS, "parameters", spec, required=True)
+    faults = found.validate_payload(ClaimKind.ZONE_CLASS, "parameters", spec, required=True)
     return {fault.field.removeprefix("spec.parameters.") for fault in faults}
 
 

@@ -6,8 +6,12 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.parameter_rule import parse_parameters
-from controllers.providers.hosted.parameters import Parameters, head_of, servers_without_addresses
+from controllers.providers.hosted.parameters import (
+    Parameters,
+    build_header,
+    parse_parameters,
+    servers_without_addresses,
+)
 from zonemodel.name import Fqdn
 
 SERVERS = [{"name": "ns1.dns.test"}]
@@ -26,7 +30,9 @@ def parsed(payload: dict[str, Any]) -> Parameters:
 
 
 def test_defaults_make_a_whole_head() -> None:
-    head = head_of(parsed({"nameServers": [{"name": "ns1.dns.test"}, {"name": "ns2.dns.test"}]}), Fqdn("example.test"))
+    head = build_header(
+        parsed({"nameServers": [{"name": "ns1.dns.test"}, {"name": "ns2.dns.test"}]}), Fqdn("example.test")
+    )
     assert head.soa.dump() == {
         "mname": "ns1.dns.test",
         "rname": "hostmaster.example.test",
@@ -44,7 +50,7 @@ def test_defaults_make_a_whole_head() -> None:
     "payload", [{"negativeTTL": 30}, {"soa": {"minimum": 30}}, {"negativeTTL": 30, "soa": {"minimum": 30}}]
 )
 def test_negative_ttl_is_the_minimum_of_the_soa(payload: dict[str, Any]) -> None:
-    assert head_of(parsed({"nameServers": SERVERS, **payload}), Fqdn("example.test")).soa.minimum == 30
+    assert build_header(parsed({"nameServers": SERVERS, **payload}), Fqdn("example.test")).soa.minimum == 30
 
 
 def test_null_counts_as_left_out() -> None:

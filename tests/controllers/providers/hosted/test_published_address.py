@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.item import Line, RecordKey
-from controllers.providers.hosted.published_address import PublishedZone
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry
+from controllers.providers.hosted.zoneunit.withdrawal import PublishedZone
 from zonemodel.hosted_zone import HostedRecordSet, NameServer
 from zonemodel.name import Fqdn
 from zonemodel.record import RecordType
@@ -20,9 +20,9 @@ def record(name: str, kind: str, ttl: int, **body: Any) -> HostedRecordSet:
 
 
 def zone(*records: HostedRecordSet) -> PublishedZone:
-    lines = {RecordKey(each.name, each.type): Line.of(each) for each in records}
+    lines = {RecordKey(each.name, each.type): SnapshotEntry.from_record(each) for each in records}
     servers = (NameServer(name="ns1.example.com", addresses=("192.0.2.53",)), NameServer(name="ns.example.net"))
-    return PublishedZone.of(Fqdn("example.com"), lines, servers)
+    return PublishedZone.build(Fqdn("example.com"), lines, servers)
 
 
 EXAMPLE = zone(
@@ -55,27 +55,27 @@ EXAMPLE = zone(
     ],
 )
 def test_a_name_gives_the_address_with_the_largest_ttl_on_the_way(name: str, ttl_s: int) -> None:
-    assert EXAMPLE.ttl_of(name, RecordType.A, ADDRESS) == ttl_s
+    assert EXAMPLE.address_ttl(name, RecordType.A, ADDRESS) == ttl_s
 
 
 @pytest.mark.parametrize(
     "name", ["nothing", "out", "loop", "own.app", "below.app", "x.below.app", "v6", "ns1", "*", "tree"]
 )
 def test_a_name_that_leads_elsewhere_does_not_give_it(name: str) -> None:
-    assert EXAMPLE.ttl_of(name, RecordType.A, ADDRESS) is None
+    assert EXAMPLE.address_ttl(name, RecordType.A, ADDRESS) is None
 
 
 def test_addresses_are_compared_as_addresses_and_by_family() -> None:
-    assert EXAMPLE.ttl_of("v6", RecordType.AAAA, "2001:db8::1") == 300
-    assert EXAMPLE.ttl_of("www", RecordType.AAAA, ADDRESS) is None
+    assert EXAMPLE.address_ttl("v6", RecordType.AAAA, "2001:db8::1") == 300
+    assert EXAMPLE.address_ttl("www", RecordType.AAAA, ADDRESS) is None
 
 
 def test_the_classes_own_servers_give_their_addresses() -> None:
-    assert EXAMPLE.ttl_of("ns1", RecordType.A, "192.0.2.53") == 0
+    assert EXAMPLE.address_ttl("ns1", RecordType.A, "192.0.2.53") == 0
 
 
 def test_a_wildcard_at_the_apex_reaches_every_name_that_nothing_else_has() -> None:
     found = zone(record("*", "A", 30, addresses=[ADDRESS]), record("a.b", "TXT", 30, values=["x"]))
-    assert found.ttl_of("any.name", RecordType.A, ADDRESS) == 30
-    assert found.ttl_of("b", RecordType.A, ADDRESS) is None
-    assert found.ttl_of("c.b", RecordType.A, ADDRESS) is None
+    assert found.address_ttl("any.name", RecordType.A, ADDRESS) == 30
+    assert found.address_ttl("b", RecordType.A, ADDRESS) is None
+    assert found.address_ttl("c.b", RecordType.A, ADDRESS) is None

@@ -9,18 +9,18 @@ import pytest
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import PROVIDERS
 from controllers.providers.hosted.contract import provider_manifest
-from kube.object import ObjectKey
-from tests.controllers.providers.hosted.world import PARAMETERS, TEAM, World
+from kube.objects import ObjectKey
+from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness
 
 
-def accepted(world: World) -> Condition | None:
+def accepted(world: Harness) -> Condition | None:
     found = world.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
     return find_condition(found.status.conditions, "Accepted") if found is not None else None
 
 
-async def test_class_is_accepted_for_its_generation(world: World) -> None:
+async def test_class_is_accepted_for_its_generation(world: Harness) -> None:
     await world.zone_class()
-    await world.until(lambda: world.says(accepted(world), "True", "Accepted"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
     patch = {"spec": {"parameters": {"negativeTTL": 60}}}
     await world.client.patch_merge(world.class_ref, patch, namespace=TEAM, name="hosted")
 
@@ -28,7 +28,7 @@ async def test_class_is_accepted_for_its_generation(world: World) -> None:
         found = accepted(world)
         return found is not None and found.observed_generation == 2
 
-    await world.until(is_current)
+    await world.wait_until(is_current)
 
 
 @pytest.mark.parametrize(
@@ -54,28 +54,28 @@ async def test_class_is_accepted_for_its_generation(world: World) -> None:
     ],
 )
 async def test_class_that_cannot_be_followed_is_refused(
-    world: World, spec: dict[str, Any], reason: str, words: str
+    world: Harness, spec: dict[str, Any], reason: str, words: str
 ) -> None:
     await world.zone_class(**spec)
-    await world.until(lambda: world.says(accepted(world), "False", reason))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "False", reason))
     found = accepted(world)
     assert found is not None
     assert words in found.message
 
 
-async def test_class_waits_for_the_provider(world: World) -> None:
+async def test_class_waits_for_the_provider(world: Harness) -> None:
     await world.client.delete(PROVIDERS, name=world.config.binding.provider_name)
     await world.zone_class()
-    await world.until(lambda: world.says(accepted(world), "Unknown", "ProviderStorageVersionNotResolved"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "Unknown", "ProviderStorageVersionNotResolved"))
     await world.client.create(PROVIDERS, provider_manifest())
-    await world.until(lambda: world.says(accepted(world), "True", "Accepted"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
 
 
-async def test_storage_version_that_this_controller_does_not_run_is_refused(world: World) -> None:
+async def test_storage_version_that_this_controller_does_not_run_is_refused(world: Harness) -> None:
     manifest = provider_manifest()
     (version,) = manifest["spec"]["versions"]
     newer = {**version, "name": "v1"}
     versions = {"spec": {"versions": [{**version, "storage": False}, newer]}}
     await world.client.patch_merge(PROVIDERS, versions, name=world.config.binding.provider_name)
     await world.zone_class()
-    await world.until(lambda: world.says(accepted(world), "False", "InvalidProvider"))
+    await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidProvider"))

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.controllers.providers.route53.world import World, entering, runtime_credentials
+from tests.controllers.providers.route53.harness import Harness, run_harness, runtime_credentials
 
 
 @pytest.fixture
@@ -26,6 +26,6 @@ def runtime(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-async def world(tmp_path: Path, aws: FakeAws) -> AsyncIterator[World]:
-    async with entering(tmp_path, aws) as world:
+async def world(tmp_path: Path, aws: FakeAws) -> AsyncIterator[Harness]:
+    async with run_harness(tmp_path, aws) as world:
         yield world

@@ -20,7 +20,7 @@ from botocore.config import Config
 from moto.server import ThreadedMotoServer
 
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.controllers.providers.route53.world import (
+from tests.controllers.providers.route53.harness import (
     KEY_ID,
     SECRET,
     Object,
@@ -35,14 +35,14 @@ from tests.controllers.providers.route53.world import (
     zone_class,
 )
 from tests.product.product import Product
-from tests.product.run import running
+from tests.product.run import run_product
 from tests.standalone.kubectl.command import Command
 
 MOTO_ACCOUNT = "123456789012"
 ACCOUNT = "111111111111"
 OPTIONS = ("--route53", "--route53-requests-per-second", "1000", "--route53-change-check-seconds", "0.1")
 MOTO_CANNOT_ADOPT = "its hosted zone IDs do not begin with Z, which every one of Route 53 does"
-PATIENCE = "--timeout=30s"
+INTERVALS = "--timeout=30s"
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,11 +90,11 @@ def stack(aws_url: tuple[str, str, str], tmp_path_factory: pytest.TempPathFactor
     with pytest.MonkeyPatch.context() as patch:
         for key, value in {**runtime_credentials(), "AWS_ENDPOINT_URL": url}.items():
             patch.setenv(key, value)
-        with running(tmp_path_factory.mktemp(f"product-{name}"), *OPTIONS) as product:
+        with run_product(tmp_path_factory.mktemp(f"product-{name}"), *OPTIONS) as product:
             home = tmp_path_factory.mktemp(f"home-{name}")
             shutil.copy(product.kubeconfig, home / "kubeconfig")
             yield Stack(name, account, product, Command(folder / "kubectl", home), url)
-        assert product.complaints() == ""
+        assert product.logged_errors() == ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +113,7 @@ class Stage:
         self.kubectl.ok("apply", "-f", "-", stdin=yaml.safe_dump_all(manifests))
 
     def wait(self, *kinds: str, condition: str = "Programmed") -> None:
-        self.kubectl.ok("wait", *kinds, f"--for=condition={condition}", PATIENCE)
+        self.kubectl.ok("wait", *kinds, f"--for=condition={condition}", INTERVALS)
 
     def set_up(self, *records: Object, adopt: str | None = None, **parameters: Any) -> None:
         own = identity(accountID=self.stack.account)
@@ -141,7 +141,7 @@ class Stage:
 def stage(stack: Stack) -> Stage:
     namespace = f"r53-{secrets.token_hex(4)}"
     stack.kubectl.ok("create", "namespace", namespace)
-    return Stage(stack, stack.kubectl.within(namespace), namespace)
+    return Stage(stack, stack.kubectl.with_namespace(namespace), namespace)
 
 
 both = pytest.mark.parametrize("aws_url", ["fake", "moto"], indirect=True, scope="module")
@@ -184,14 +184,14 @@ def test_a_record_set_lives_from_apply_to_delete(stage: Stage, kind: str) -> Non
     before = stage.held()
     assert len(before) == 1
     stage.apply({**claim, "spec": {**claim["spec"], **change}})
-    stage.kubectl.ok("wait", "recordset/www", "--for=jsonpath={.status.observedGeneration}=2", PATIENCE)
+    stage.kubectl.ok("wait", "recordset/www", "--for=jsonpath={.status.observedGeneration}=2", INTERVALS)
     stage.wait("recordset/www")
     after = stage.held()
     assert after.keys() == before.keys()
     assert after != before
-    stage.kubectl.ok("delete", "recordset/www", PATIENCE)
+    stage.kubectl.ok("delete", "recordset/www", INTERVALS)
     assert stage.held() == {}
-    stage.kubectl.ok("delete", "zone/zone", PATIENCE)
+    stage.kubectl.ok("delete", "zone/zone", INTERVALS)
     assert len(stage.zones()) == 1, "Retain is the default"
 
 
@@ -199,11 +199,11 @@ def test_a_record_set_lives_from_apply_to_delete(stage: Stage, kind: str) -> Non
 def test_a_hosted_zone_is_deleted_or_left_with_its_zone(stage: Stage) -> None:
     stage.set_up(a("www"), zoneDeletionPolicy="Delete")
     assert len(stage.zones()) == 1
-    stage.kubectl.ok("delete", "recordset/www", "zone/zone", PATIENCE)
+    stage.kubectl.ok("delete", "recordset/www", "zone/zone", INTERVALS)
     assert stage.zones() == []
     stage.apply(zone_class(zoneDeletionPolicy="Retain"), zone(domain=stage.domain))
     stage.wait("zone/zone")
-    stage.kubectl.ok("delete", "zone/zone", PATIENCE)
+    stage.kubectl.ok("delete", "zone/zone", INTERVALS)
     assert len(stage.zones()) == 1
 
 
@@ -220,7 +220,7 @@ def test_an_existing_hosted_zone_is_taken_over(stage: Stage) -> None:
     assert stage.zones() == [made["Id"]]
     events = stage.kubectl.ok("get", "events", "--field-selector", "reason=ExternalResourceAdopted", "-o", "name")
     assert len(events.split()) == 2
-    stage.kubectl.ok("delete", "recordset/old", "zone/zone", PATIENCE)
+    stage.kubectl.ok("delete", "recordset/old", "zone/zone", INTERVALS)
     assert stage.zones() == [made["Id"]]
 
 
@@ -228,15 +228,17 @@ def test_an_existing_hosted_zone_is_taken_over(stage: Stage) -> None:
 def test_admission_refuses_what_an_alias_cannot_have(stage: Stage) -> None:
     claim = alias("www", "lb.example.net.")
     for more in ({"ttl": 60}, {"a": {"addresses": ["192.0.2.1"]}}):
-        refusal = stage.kubectl.run(
+        rejection = stage.kubectl.run(
             "apply", "-f", "-", stdin=yaml.safe_dump({**claim, "spec": {**claim["spec"], **more}})
         )
-        assert refusal.code == 1
-        assert "must be left out beside spec.options.alias" in refusal.stderr
+        assert rejection.code == 1
+        assert "must be left out beside spec.options.alias" in rejection.stderr
     wrong = {**claim, "spec": {**claim["spec"], "type": "TXT"}}
     assert "type A and AAAA only" in stage.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(wrong)).stderr
     plain = a("www", ttl=None)
     assert "spec.ttl" in stage.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(plain)).stderr
     for adoption in ("/hostedzone/Z1", "arn:aws:route53:::hostedzone/Z1", "z1"):
-        refusal = stage.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(zone(domain=stage.domain, adopt=adoption)))
-        assert "spec.adoption.hostedZoneId" in refusal.stderr
+        rejection = stage.kubectl.run(
+            "apply", "-f", "-", stdin=yaml.safe_dump(zone(domain=stage.domain, adopt=adoption))
+        )
+        assert "spec.adoption.hostedZoneId" in rejection.stderr

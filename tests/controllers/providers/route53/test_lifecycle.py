@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from tests.controllers.providers.route53.world import Object, World, a, alias, cname, record, txt, wire
+from tests.controllers.providers.route53.harness import Harness, Object, a, alias, api_record_set, cname, record, txt
 
 LONG = "x" * 3953
 """The longest text that Route 53 takes: its strings, their quotes and the spaces between are 4,000 characters."""
@@ -98,7 +98,7 @@ KINDS: dict[str, tuple[Object, str, Any, Object, Any]] = {
     "kind",
     [pytest.param(each, marks=pytest.mark.slow) if each in {"AAAA", "MX", "CAA", "NS"} else each for each in KINDS],
 )
-async def test_a_record_set_is_created_changed_left_alone_and_deleted(world: World, kind: str) -> None:
+async def test_a_record_set_is_created_changed_left_alone_and_deleted(world: Harness, kind: str) -> None:
     claim, fqdn, held, change, changed = KINDS[kind]
     name, rdtype = claim["metadata"]["name"], claim["spec"]["type"]
     member = "AliasTarget" if kind == "ALIAS" else VALUES
@@ -106,66 +106,66 @@ async def test_a_record_set_is_created_changed_left_alone_and_deleted(world: Wor
     assert world.records()[fqdn, rdtype][member] == held
 
     before = world.aws.count()
-    await world.quiet(2)
+    await world.wait_until_idle(2)
     assert world.aws.count() == before, "a second look writes nothing"
 
     await world.apply({**claim, "spec": {**claim["spec"], **change}})
-    await world.programmed(RECORD_SETS, name)
+    await world.wait_until_programmed(RECORD_SETS, name)
     assert world.records()[fqdn, rdtype][member] == changed
     before = world.aws.count()
-    await world.quiet(1)
+    await world.wait_until_idle(1)
     assert world.aws.count() == before
 
     await world.delete(RECORD_SETS, name)
-    await world.gone(RECORD_SETS, name)
+    await world.wait_for_deletion(RECORD_SETS, name)
     assert world.records() == {}
-    await world.event(name, "Route53RecordSetChangeSubmitted")
-    event = await world.event(name, "Route53RecordSetChangeInSync")
+    await world.wait_for_event(name, "Route53RecordSetChangeSubmitted")
+    event = await world.wait_for_event(name, "Route53RecordSetChangeInSync")
     assert (event["related"]["kind"], event["related"]["name"]) == ("Zone", "zone")
 
 
-async def test_events_of_a_zone_tell_of_its_change(world: World) -> None:
+async def test_events_of_a_zone_tell_of_its_change(world: Harness) -> None:
     await world.set_up()
-    submitted = await world.event("zone", "Route53HostedZoneChangeSubmitted")
+    submitted = await world.wait_for_event("zone", "Route53HostedZoneChangeSubmitted")
     assert world.zone.id in submitted["message"]
-    await world.event("zone", "Route53HostedZoneChangeInSync")
+    await world.wait_for_event("zone", "Route53HostedZoneChangeInSync")
 
 
-async def test_drift_is_healed(world: World) -> None:
+async def test_drift_is_healed(world: Harness) -> None:
     await world.set_up(a("www"), a("api", "192.0.2.7"))
     zone = world.zone
     with world.aws.lock:
-        zone.apply([("UPSERT", wire("www.example.test.", "A", "203.0.113.66", ttl=5))])
+        zone.apply([("UPSERT", api_record_set("www.example.test.", "A", "203.0.113.66", ttl=5))])
         zone.apply([("DELETE", world.records()["api.example.test.", "A"])])
-    await world.quiet(1)
-    await world.programmed(RECORD_SETS, "www")
+    await world.wait_until_idle(1)
+    await world.wait_until_programmed(RECORD_SETS, "www")
 
     async def healed() -> bool | None:
         found = world.records()
         expected = {("www.example.test.", "A"), ("api.example.test.", "A")}
         return True if found.keys() == expected and found["www.example.test.", "A"]["TTL"] == "60" else None
 
-    await world.until(healed, lambda: f"drift stays: {world.records()}")
-    await world.programmed(RECORD_SETS, "api")
+    await world.wait_until(healed, lambda: f"drift stays: {world.records()}")
+    await world.wait_until_programmed(RECORD_SETS, "api")
 
 
-async def test_a_type_that_changes_is_deleted_and_created_in_one_batch(world: World) -> None:
+async def test_a_type_that_changes_is_deleted_and_created_in_one_batch(world: Harness) -> None:
     await world.set_up(a("www", name="old"))
     await world.stop_manager()
     await world.delete(RECORD_SETS, "old")
     await world.apply(cname("www", "web.example.net", name="new"))
     await world.start_manager()
-    await world.gone(RECORD_SETS, "old")
-    await world.programmed(RECORD_SETS, "new")
+    await world.wait_for_deletion(RECORD_SETS, "old")
+    await world.wait_until_programmed(RECORD_SETS, "new")
     assert list(world.records()) == [("www.example.test.", "CNAME")]
     batches = [call.request["ChangeBatch"] for call in world.aws.calls if call.operation == "ChangeResourceRecordSets"]
     actions = [[(each["Action"], each["ResourceRecordSet"]["Type"]) for each in batch["Changes"]] for batch in batches]
     assert actions[-1] == [("DELETE", "A"), ("CREATE", "CNAME")]
 
 
-async def test_an_alias_takes_the_place_of_values(world: World) -> None:
+async def test_an_alias_takes_the_place_of_values(world: Harness) -> None:
     await world.set_up(a("www"))
     await world.apply(alias("www", "lb.example.net."))
-    await world.programmed(RECORD_SETS, "www")
+    await world.wait_until_programmed(RECORD_SETS, "www")
     assert world.records()["www.example.test.", "A"]["AliasTarget"] == target("lb.example.net.")
     assert (await world.get(ZONES, "zone"))["status"]["provider"]["data"] == {"hostedZoneID": world.zone.id}

@@ -9,17 +9,17 @@ from datetime import UTC, datetime
 
 import pytest
 
-from controllers.providers.route53.client import Account
+from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.identity.resource import IdentitySpec
-from controllers.providers.route53.ownership.backend import HostedZoneOwnership
-from controllers.providers.route53.session import Chain, Sessions
-from controllers.providers.route53.throttle import Throttle
-from kube.object import ObjectKey
+from controllers.providers.route53.ownership_backend import Route53Backend
+from controllers.providers.route53.ratelimit import AccountRateLimiter
+from controllers.providers.route53.session import CredentialChain, SessionCache
+from kube.objects import ObjectKey
 from ownership.backends.protocol import Backend
-from ownership.error import BackendError, ConflictError, OutcomeUnknownError, RefusedError, UnavailableError
-from tests.controllers.providers.route53.fake.fault import Fault, Trouble
+from ownership.errors import BackendError, ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
+from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
-from tests.controllers.providers.route53.world import ACCOUNT, DOMAIN, KEY_ID, SECRET, wire
+from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, api_record_set
 from tests.ownership.contract import BackendContract
 from zonemodel.name import Fqdn
 
@@ -32,13 +32,13 @@ def backend(aws: FakeAws) -> Iterator[Backend]:
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
     aws.route53.create_hosted_zone(ACCOUNT, {"Name": DOMAIN, "CallerReference": "r"})
     (zone,) = aws.route53.zones.values()
-    chain = Chain(
+    chain = CredentialChain(
         ObjectKey("team", "identity"), IdentitySpec.model_validate({"accountID": ACCOUNT, "region": "eu-central-1"})
     )
     with ThreadPoolExecutor(2) as threads:
-        sessions = Sessions(aws.url, lambda: datetime.now(UTC))
-        account = Account(chain, sessions, Throttle(10_000.0, time.monotonic), threads)
-        yield HostedZoneOwnership(account, zone.id, Fqdn(DOMAIN))
+        sessions = SessionCache(aws.url, lambda: datetime.now(UTC))
+        account = Route53Api(chain, sessions, AccountRateLimiter(10_000.0, time.monotonic), threads)
+        yield Route53Backend(account, zone.id, Fqdn(DOMAIN))
 
 
 class TestHostedZone(BackendContract):
@@ -48,9 +48,9 @@ class TestHostedZone(BackendContract):
 async def test_values_of_others_stay_spelled_as_they_are(aws: FakeAws, backend: Backend) -> None:
     (zone,) = aws.route53.zones.values()
     theirs = '"in" "\\040parts"'
-    zone.apply([("CREATE", wire(f"{NAME}.", "TXT", theirs, ttl=77))])
+    zone.apply([("CREATE", api_record_set(f"{NAME}.", "TXT", theirs, ttl=77))])
     await backend.add_txt(NAME, b"ours\x00", (b"in parts",))
-    (held,) = [each.shown() for each in zone.records.values() if each.type == "TXT"]
+    (held,) = [each.to_response() for each in zone.records.values() if each.type == "TXT"]
     assert [each["Value"] for each in held["ResourceRecords"]] == [theirs, '"ours\\000"']
     assert held["TTL"] == "77"
     await backend.delete_txt(NAME, b"ours\x00")
@@ -66,7 +66,7 @@ async def test_a_value_that_came_between_reading_and_writing_is_a_conflict(aws: 
 
     def somebody_is_faster(changes: list[tuple[str, dict[str, object]]]) -> None:
         zone.apply = apply  # type: ignore[method-assign]  # once only
-        zone.apply([("UPSERT", wire(f"{NAME}.", "TXT", '"one"', '"theirs"'))])
+        zone.apply([("UPSERT", api_record_set(f"{NAME}.", "TXT", '"one"', '"theirs"'))])
         zone.apply(changes)
 
     zone.apply = somebody_is_faster  # type: ignore[method-assign]  # the moment cannot be met from outside
@@ -78,26 +78,26 @@ async def test_a_value_that_came_between_reading_and_writing_is_a_conflict(aws: 
 @pytest.mark.parametrize(
     ("trouble", "operation", "expected"),
     [
-        (Trouble.CUT_AFTER, CHANGE, OutcomeUnknownError),
-        (Trouble.CUT_BEFORE, CHANGE, OutcomeUnknownError),
-        (Trouble.THROTTLING, CHANGE, UnavailableError),
-        (Trouble.PRIOR_REQUEST, CHANGE, UnavailableError),
-        (Trouble.DENIED, CHANGE, RefusedError),
-        (Trouble.CUT_BEFORE, LIST, UnavailableError),
-        (Trouble.UNAVAILABLE, LIST, UnavailableError),
-        (Trouble.DENIED, LIST, RefusedError),
+        (FaultKind.CUT_AFTER, CHANGE, OutcomeUnknownError),
+        (FaultKind.CUT_BEFORE, CHANGE, OutcomeUnknownError),
+        (FaultKind.THROTTLING, CHANGE, UnavailableError),
+        (FaultKind.PRIOR_REQUEST, CHANGE, UnavailableError),
+        (FaultKind.DENIED, CHANGE, RejectedError),
+        (FaultKind.CUT_BEFORE, LIST, UnavailableError),
+        (FaultKind.UNAVAILABLE, LIST, UnavailableError),
+        (FaultKind.DENIED, LIST, RejectedError),
     ],
 )
 async def test_troubles_are_told_apart(
-    aws: FakeAws, backend: Backend, trouble: Trouble, operation: str, expected: type[BackendError]
+    aws: FakeAws, backend: Backend, trouble: FaultKind, operation: str, expected: type[BackendError]
 ) -> None:
-    aws.faults.plan(Fault(trouble, operation))
+    aws.faults.inject(Fault(trouble, operation))
     with pytest.raises(expected):
         await backend.add_txt(NAME, b"one", ())
 
 
 async def test_a_list_whose_second_page_fails_is_none(aws: FakeAws, backend: Backend) -> None:
     aws.route53.page_limit = 1
-    aws.faults.plan(Fault(Trouble.HALF_ANSWER, LIST, skip=1))
+    aws.faults.inject(Fault(FaultKind.HALF_ANSWER, LIST, skip=1))
     with pytest.raises(UnavailableError):
         await backend.list_states(())

@@ -12,13 +12,13 @@ import structlog
 
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
-from tests.controllers.providers.route53.fake.fault import Fault, Trouble
-from tests.controllers.providers.route53.world import (
+from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
+from tests.controllers.providers.route53.harness import (
     ACCOUNT,
     OTHER_ACCOUNT,
     TEAM,
+    Harness,
     Object,
-    World,
     a,
     cname,
     identity,
@@ -50,7 +50,7 @@ def log() -> Iterator[list[str]]:
     structlog.configure(**before)
 
 
-async def everything(world: World) -> tuple[list[Object], list[str]]:
+async def everything(world: Harness) -> tuple[list[Object], list[str]]:
     """All objects, and every message that people read."""
     objects = [each for ref in KINDS for each in (await world.client.list(ref, namespace=TEAM)).items]
     messages = [condition["message"] for each in objects for condition in _conditions(each)]
@@ -66,7 +66,7 @@ def _conditions(obj: Object) -> Iterator[Object]:
         yield from entry.get("conditions", ())
 
 
-async def test_planted_secrets_are_nowhere_to_be_read(world: World, log: list[str]) -> None:
+async def test_planted_secrets_are_nowhere_to_be_read(world: Harness, log: list[str]) -> None:
     identities = world.aws.identities
     identities.add_role(ROLE, EXTERNAL_ID)
     chain = [{"roleARN": ROLE, "externalID": EXTERNAL_ID}]
@@ -74,22 +74,22 @@ async def test_planted_secrets_are_nowhere_to_be_read(world: World, log: list[st
     await world.apply(
         identity(accountID=ACCOUNT, assumeRoleChain=chain), zone_class(zoneDeletionPolicy="Delete"), zone()
     )
-    await world.condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AccountMismatch")
+    await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AccountMismatch")
     await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{**chain[0], "externalID": "wrong"}]))
-    await world.condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AssumeRoleFailed")
+    await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AssumeRoleFailed")
     await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
-    await world.programmed(ZONES, "zone")
+    await world.wait_until_programmed(ZONES, "zone")
 
     marker = secrets.token_hex(8)
-    for trouble, operation in (
-        (Trouble.DENIED, "ListResourceRecordSets"),
-        (Trouble.DENIED, "ChangeResourceRecordSets"),
-        (Trouble.THROTTLING, "ListResourceRecordSets"),
-        (Trouble.HALF_ANSWER, "ListResourceRecordSets"),
-        (Trouble.NO_XML, "GetHostedZone"),
+    for fault_kind, operation in (
+        (FaultKind.DENIED, "ListResourceRecordSets"),
+        (FaultKind.DENIED, "ChangeResourceRecordSets"),
+        (FaultKind.THROTTLING, "ListResourceRecordSets"),
+        (FaultKind.HALF_ANSWER, "ListResourceRecordSets"),
+        (FaultKind.NO_XML, "GetHostedZone"),
     ):
-        world.aws.faults.plan(Fault(trouble, operation))
-        await world.request_look(f"{trouble}-{operation}-{marker}")
+        world.aws.faults.inject(Fault(fault_kind, operation))
+        await world.request_reconcile(f"{fault_kind}-{operation}-{marker}")
         await world.apply(a(f"r-{secrets.token_hex(3)}"))
     await world.apply(cname("deep", "x.example.net"), a("www"))
     with world.aws.lock:
@@ -107,8 +107,8 @@ async def test_planted_secrets_are_nowhere_to_be_read(world: World, log: list[st
             ]
         )
     await world.apply(cname("bad", "x.example.net"))
-    await world.condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
-    await world.programmed(RECORD_SETS, "www")
+    await world.wait_for_condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
+    await world.wait_until_programmed(RECORD_SETS, "www")
 
     objects, messages = await everything(world)
     logged = "\n".join(log)
@@ -123,7 +123,7 @@ async def test_planted_secrets_are_nowhere_to_be_read(world: World, log: list[st
             assert secret not in text, f"{secret[:4]}… stands in: {text[:200]}"
 
 
-async def test_a_caller_reference_stays_in_the_private_state(world: World) -> None:
+async def test_a_caller_reference_stays_in_the_private_state(world: Harness) -> None:
     await world.set_up(a("www"))
     reference = world.zone.reference
     for ref in (ZONE_CLASSES, ZONES, RECORD_SETS, ROUTE53_IDENTITIES, PROVIDERS):

@@ -138,9 +138,9 @@ def values(name: str, kind: str, *texts: str, ttl: int = 60, **more: Any) -> dic
 
 def refused(call: Any) -> str:
     """The code of the refusal of a call."""
-    with pytest.raises(ClientError) as refusal:
+    with pytest.raises(ClientError) as rejection:
         call()
-    return str(refusal.value.response["Error"]["Code"])
+    return str(rejection.value.response["Error"]["Code"])
 
 
 def test_a_zone_is_created_with_four_name_servers_and_its_own_records(service: Service) -> None:

@@ -11,20 +11,14 @@ from enum import Enum, auto
 from ipaddress import AddressValueError, IPv4Address, IPv6Address
 from typing import Any
 
-from tests.controllers.providers.cloudflare.fake.failure import (
-    ADDRESS_OR_CNAME,
-    CNAME,
-    IDENTICAL,
-    NS,
-    ApiError,
-)
+from tests.controllers.providers.cloudflare.fake.errors import ADDRESS_OR_CNAME, CNAME, IDENTICAL, NS, ApiError
 
 Record = dict[str, Any]
 
 TYPES = ("A", "AAAA", "CNAME", "MX", "NS", "TXT", "CAA")
 PROXIABLE = ("A", "AAAA", "CNAME")
-COMMENT_LIMIT = 100
-TAG_LIMIT = 20
+MAX_COMMENT_CHARS = 100
+MAX_TAGS = 20
 CHARACTER_STRING_OCTETS = 255
 WRITABLE = ("type", "name", "content", "ttl", "proxied", "comment", "tags", "priority", "data", "settings")
 _QUOTED = re.compile(r'"((?:[^"\\]|\\.)*)"')
@@ -39,11 +33,11 @@ class TextForm(Enum):
     BARE = auto()  # without quotes
 
 
-def moment() -> str:
+def timestamp() -> str:
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
-def merged(record: Record, body: Record) -> Record:
+def apply_patch(record: Record, body: Record) -> Record:
     """Return the record after a PATCH."""
     changed = {**record, **{key: body[key] for key in WRITABLE if key in body}}
     if "content" in body and "data" not in body:
@@ -51,7 +45,7 @@ def merged(record: Record, body: Record) -> Record:
     return changed
 
 
-def checked(body: Record, zone_name: str, *, tags_allowed: int) -> Record:
+def validate_record(body: Record, zone_name: str, *, tags_allowed: int) -> Record:
     """Return the writable fields as they are kept. Raises ApiError."""
     kind = body.get("type")
     if kind not in TYPES:
@@ -79,8 +73,8 @@ def _ttl(ttl: Any) -> int:
 
 
 def _comment(comment: Any) -> str | None:
-    if comment is not None and len(comment) > COMMENT_LIMIT:
-        raise ApiError(400, 9313, f"DNS record comment exceeds {COMMENT_LIMIT} characters.")
+    if comment is not None and len(comment) > MAX_COMMENT_CHARS:
+        raise ApiError(400, 9313, f"DNS record comment exceeds {MAX_COMMENT_CHARS} characters.")
     return comment or None
 
 
@@ -139,7 +133,7 @@ def _caa(data: Record) -> Record:
     }
 
 
-def refuse_conflict(record: Record, others: list[Record]) -> None:
+def check_conflict(record: Record, others: list[Record]) -> None:
     """Raise ApiError when a record cannot stand beside the others of its zone."""
     kind = record["type"]
     for other in others:
@@ -158,11 +152,11 @@ def refuse_conflict(record: Record, others: list[Record]) -> None:
 
 def _identity(record: Record) -> tuple[Any, ...]:
     if record["type"] == "TXT":
-        return (octets(record["content"]),)
+        return (txt_octets(record["content"]),)
     return record["content"], record.get("priority")
 
 
-def octets(content: str) -> bytes:
+def txt_octets(content: str) -> bytes:
     """What a TXT content says, quoted or not."""
     strings = _QUOTED.findall(content)
     if not content.startswith('"') or not strings:
@@ -175,17 +169,17 @@ def octets(content: str) -> bytes:
     return b"".join(said)
 
 
-def shown(record: Record, form: TextForm) -> Record:
+def to_response(record: Record, form: TextForm) -> Record:
     """Return a record as a response shows it."""
     if record["type"] != "TXT" or form is TextForm.AS_SENT:
         return dict(record)
-    said = octets(record["content"]).decode()
+    said = txt_octets(record["content"]).decode()
     if form is TextForm.BARE:
         return {**record, "content": said}
     size = CHARACTER_STRING_OCTETS if form is TextForm.SPLIT else max(len(said), 1)
     pieces = [said[at : at + size] for at in range(0, len(said), size)]
-    return {**record, "content": " ".join('"' + _escaped(piece) + '"' for piece in pieces)}
+    return {**record, "content": " ".join('"' + _escape(piece) + '"' for piece in pieces)}
 
 
-def _escaped(text: str) -> str:
+def _escape(text: str) -> str:
     return text.replace("\\", "\\\\").replace('"', '\\"')

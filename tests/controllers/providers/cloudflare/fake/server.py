@@ -17,7 +17,7 @@ from cloudflare.types.dns import RecordBatchResponse, RecordResponse
 from cloudflare.types.user import TokenVerifyResponse
 from cloudflare.types.zones import Zone, ZoneDeleteResponse
 
-from tests.controllers.providers.cloudflare.fake.failure import (
+from tests.controllers.providers.cloudflare.fake.errors import (
     BAD_HEADER,
     INVALID_TOKEN,
     NO_RECORD,
@@ -25,7 +25,7 @@ from tests.controllers.providers.cloudflare.fake.failure import (
     ApiError,
     Call,
     Fault,
-    Kind,
+    FaultKind,
 )
 from tests.controllers.providers.cloudflare.fake.state import State, Token
 
@@ -61,7 +61,7 @@ class FakeCloudflare:
                 web.get(f"{PREFIX}/zones/{{zone}}/dns_records", self._handler(self._records)),
                 web.get(f"{PREFIX}/zones/{{zone}}/dns_records/{{record}}", self._handler(self._record)),
                 web.post(f"{PREFIX}/zones/{{zone}}/dns_records/batch", self._handler(self._batch)),
-                web.route("*", "/{rest:.*}", self._handler(self._nothing)),
+                web.route("*", "/{rest:.*}", self._handler(self._not_found)),
             ]
         )
         self._runner = web.AppRunner(app, shutdown_timeout=0.1)
@@ -75,7 +75,7 @@ class FakeCloudflare:
         if self._runner is not None:
             await self._runner.cleanup()
 
-    def fail(self, kind: Kind, chosen: Callable[[Call], bool] = lambda _: True, **more: Any) -> Fault:
+    def fail(self, kind: FaultKind, chosen: Callable[[Call], bool] = lambda _: True, **more: Any) -> Fault:
         """Order a fault."""
         fault = Fault(kind, chosen, **more)
         self.faults.append(fault)
@@ -92,9 +92,9 @@ class FakeCloudflare:
             call = Call(request.method, request.path.removeprefix(PREFIX), dict(request.query))
             self.calls.append(call)
             self.headers.append(dict(request.headers))
-            fault = next((each for each in self.faults if each.strikes(call)), None)
-            if fault is not None and not fault.kind.after:
-                return await self._strike(request, fault)
+            fault = next((each for each in self.faults if each.matches(call)), None)
+            if fault is not None and not fault.kind.takes_effect:
+                return await self._inject_fault(request, fault)
             body = await request.json() if request.can_read_body else {}
             self.bodies.append((call, body))
             if call.writes:
@@ -104,34 +104,34 @@ class FakeCloudflare:
             except ApiError as error:
                 return _envelope(error.status, errors=[{"code": error.code, "message": error.message}])
             if fault is not None:
-                payload = _spoilt(payload, fault.kind)
+                payload = _corrupt_payload(payload, fault.kind)
                 if fault.kind.name.startswith("AFTER"):
-                    return await self._strike(request, fault)
+                    return await self._inject_fault(request, fault)
             return _envelope(200, **payload)
 
         return handle
 
-    async def _strike(self, request: web.Request, fault: Fault) -> web.StreamResponse:
+    async def _inject_fault(self, request: web.Request, fault: Fault) -> web.StreamResponse:
         match fault.kind:
-            case Kind.SERVER_ERROR | Kind.AFTER_SERVER_ERROR:
+            case FaultKind.SERVER_ERROR | FaultKind.AFTER_SERVER_ERROR:
                 return _envelope(500, errors=[{"code": 10013, "message": "Unknown error occurred"}])
-            case Kind.BAD_GATEWAY_HTML:
+            case FaultKind.BAD_GATEWAY_HTML:
                 return web.Response(status=502, text=PAGE, content_type="text/html")
-            case Kind.UNAUTHORIZED:
+            case FaultKind.UNAUTHORIZED:
                 return _envelope(401, errors=[{"code": INVALID_TOKEN.code, "message": INVALID_TOKEN.message}])
-            case Kind.NOT_THERE:
+            case FaultKind.NOT_THERE:
                 return _envelope(404, errors=[{"code": NO_RECORD.code, "message": NO_RECORD.message}])
-            case Kind.NOT_FOUND_HTML:
+            case FaultKind.NOT_FOUND_HTML:
                 return web.Response(status=404, text=PAGE, content_type="text/html")
-            case Kind.OK_HTML | Kind.AFTER_HTML:
+            case FaultKind.OK_HTML | FaultKind.AFTER_HTML:
                 return web.Response(status=200, text=PAGE, content_type="text/html")
-            case Kind.TOO_MANY:
+            case FaultKind.TOO_MANY:
                 headers = {"Retry-After": str(fault.retry_after_s)}
                 error = {"code": 10429, "message": "Please wait and consider throttling your request speed"}
                 return _envelope(429, errors=[error], headers=headers)
-            case Kind.NOT_SUCCESS:
+            case FaultKind.NOT_SUCCESS:
                 return _envelope(200, errors=[{"code": 10500, "message": "Internal error"}])
-            case Kind.NO_RESULT | Kind.AFTER_NO_RESULT:
+            case FaultKind.NO_RESULT | FaultKind.AFTER_NO_RESULT:
                 return _envelope(200, result=None)
         assert request.transport is not None
         request.transport.abort()
@@ -187,7 +187,7 @@ class FakeCloudflare:
     def _batch(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
         return {"result": self._typed(self.state.batch(token, request.match_info["zone"], body), RecordBatchResponse)}
 
-    def _nothing(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
+    def _not_found(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
         raise NO_ROUTE
 
     def _page(self, request: web.Request, found: list[Any], kind: Any) -> dict[str, Any]:
@@ -224,22 +224,22 @@ def _envelope(
     return web.json_response(body, status=status, headers=headers)
 
 
-def _spoilt(payload: dict[str, Any], kind: Kind) -> dict[str, Any]:
+def _corrupt_payload(payload: dict[str, Any], kind: FaultKind) -> dict[str, Any]:
     """Return a payload whose objects have wrong identifiers, when that is the fault."""
     result = payload.get("result")
-    if kind not in {Kind.MALFORMED_ID, Kind.DUPLICATE_ID} or not result:
+    if kind not in {FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID} or not result:
         return payload
     if isinstance(result, list):
-        return {**payload, "result": _misnamed(result, kind)}
+        return {**payload, "result": _corrupt_last_id(result, kind)}
     if "id" in result:
-        wrong = "not-an-identifier" if kind is Kind.MALFORMED_ID else result["id"]
+        wrong = "not-an-identifier" if kind is FaultKind.MALFORMED_ID else result["id"]
         return {**payload, "result": {**result, "id": wrong}}
-    return {**payload, "result": {verb: _misnamed(each or [], kind) for verb, each in result.items()}}
+    return {**payload, "result": {verb: _corrupt_last_id(each or [], kind) for verb, each in result.items()}}
 
 
-def _misnamed(objects: list[dict[str, Any]], kind: Kind) -> list[dict[str, Any]]:
+def _corrupt_last_id(objects: list[dict[str, Any]], kind: FaultKind) -> list[dict[str, Any]]:
     """Return objects of which the last has a wrong identifier."""
     if not objects:
         return objects
-    wrong = "not-an-identifier" if kind is Kind.MALFORMED_ID else objects[0]["id"]
+    wrong = "not-an-identifier" if kind is FaultKind.MALFORMED_ID else objects[0]["id"]
     return [*objects[:-1], {**objects[-1], "id": wrong}]

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.controllers.providers.cloudflare.fake.failure import (
+from tests.controllers.providers.cloudflare.fake.errors import (
     NO_RECORD,
     NO_ROUTE,
     NO_ZONE,
@@ -21,11 +21,11 @@ from tests.controllers.providers.cloudflare.fake.failure import (
 from tests.controllers.providers.cloudflare.fake.record import (
     Record,
     TextForm,
-    checked,
-    merged,
-    moment,
-    refuse_conflict,
-    shown,
+    apply_patch,
+    check_conflict,
+    timestamp,
+    to_response,
+    validate_record,
 )
 
 ID_DIGITS = 32
@@ -38,7 +38,7 @@ def new_id() -> str:
     return secrets.token_hex(ID_DIGITS // 2)
 
 
-def in_unicode(name: str) -> str:
+def to_unicode(name: str) -> str:
     """Return the form that zones are kept, shown and found in, whichever they were made with."""
     return name.encode("idna").decode("idna")
 
@@ -78,7 +78,7 @@ class State:
             "id": self.new_id(),
             "name": name,
             "type": "standard",
-            "created_on": moment(),
+            "created_on": timestamp(),
             "settings": {"enforce_twofactor": False},
         }
         self.accounts[account["id"]] = account
@@ -94,7 +94,7 @@ class State:
         servers = [] if kind != "full" else [f"{who}.ns.cloudflare.test" for who in ("ada", "bob")]
         zone: dict[str, Any] = {
             "id": self.new_id(),
-            "name": in_unicode(name),
+            "name": to_unicode(name),
             "status": status or self.new_zone_status,
             "paused": False,
             "type": kind,
@@ -103,8 +103,8 @@ class State:
             "original_name_servers": None,
             "original_registrar": None,
             "original_dnshost": None,
-            "modified_on": moment(),
-            "created_on": moment(),
+            "modified_on": timestamp(),
+            "created_on": timestamp(),
             "activated_on": None,
             "meta": {"step": 2, "custom_certificate_quota": 0, "page_rule_quota": 3, "phishing_detected": False},
             "owner": {"id": None, "type": "user", "email": None},
@@ -147,7 +147,7 @@ class State:
             raise ApiError(403, 0, 'Requires permission "com.cloudflare.api.account.zone.create"')
         if not isinstance(name, str) or "." not in name:
             raise ApiError(400, 1049, f"{name} is not a registered domain")
-        if any(zone["name"] == in_unicode(name) and zone["account"]["id"] == account for zone in self.zones.values()):
+        if any(zone["name"] == to_unicode(name) and zone["account"]["id"] == account for zone in self.zones.values()):
             raise ApiError(400, 1061, f"{name} already exists")
         if body.get("jump_start"):
             raise AssertionError("jump_start imports records that nobody declared")
@@ -163,14 +163,16 @@ class State:
     def list_records(self, token: Token, zone_id: str) -> list[Record]:
         self.zone(token, zone_id)
         return [
-            shown(each, self.text_form) for each in self.records[zone_id].values() if each["id"] not in self.unlisted
+            to_response(each, self.text_form)
+            for each in self.records[zone_id].values()
+            if each["id"] not in self.unlisted
         ]
 
     def record(self, token: Token, zone_id: str, record_id: str) -> Record:
         self.zone(token, zone_id)
         if record_id not in self.records[zone_id]:
             raise NO_RECORD
-        return shown(self.records[zone_id][record_id], self.text_form)
+        return to_response(self.records[zone_id][record_id], self.text_form)
 
     def batch(self, token: Token, zone_id: str, body: dict[str, Any]) -> dict[str, Any]:
         """Delete, patch, put and post, in this order, all or nothing."""
@@ -183,7 +185,7 @@ class State:
         draft = {key: dict(record) for key, record in self.records[zone_id].items()}
         result: dict[str, Any] = dict.fromkeys(("deletes", "patches", "puts", "posts"))
         for verb, outcome in self._batch(zone_id, draft, body):
-            result[verb] = [*(result[verb] or ()), shown(outcome, self.text_form)]
+            result[verb] = [*(result[verb] or ()), to_response(outcome, self.text_form)]
         self.records[zone_id] = draft
         return result
 
@@ -197,31 +199,33 @@ class State:
                 before = draft.get(each.get("id"))
                 if before is None:
                     raise NO_RECORD
-                source = merged(before, each) if verb == "patches" else each
+                source = apply_patch(before, each) if verb == "patches" else each
                 yield verb, self._put(zone_id, draft, before, source)
         for each in body.get("posts") or ():
             yield "posts", self._post(zone_id, draft, each)
 
     def _put(self, zone_id: str, draft: dict[str, Record], before: Record, body: Record) -> Record:
         kept = self._kept(zone_id, body)
-        refuse_conflict(kept, [record for key, record in draft.items() if key != before["id"]])
+        check_conflict(kept, [record for key, record in draft.items() if key != before["id"]])
         own = {key: before[key] for key in ("id", "meta", "created_on")}
-        draft[before["id"]] = record = {**own, **kept, "modified_on": moment()}
+        draft[before["id"]] = record = {**own, **kept, "modified_on": timestamp()}
         return record
 
     def _post(self, zone_id: str, draft: dict[str, Record], body: Record) -> Record:
         zone = self.zones[zone_id]
         kept = self._kept(zone_id, body)
-        refuse_conflict(kept, list(draft.values()))
+        check_conflict(kept, list(draft.values()))
         if len(draft) >= self.quotas[zone["plan"]["legacy_id"]]:
             raise QUOTA
-        now = moment()
+        now = timestamp()
         record = {"id": self.new_id(), "meta": {}, "created_on": now, "modified_on": now, **kept}
         draft[record["id"]] = record
         return record
 
     def _kept(self, zone_id: str, body: Record) -> Record:
         zone = self.zones[zone_id]
-        record = checked(body, zone["name"].encode("idna").decode(), tags_allowed=TAG_LIMITS[zone["plan"]["legacy_id"]])
+        record = validate_record(
+            body, zone["name"].encode("idna").decode(), tags_allowed=TAG_LIMITS[zone["plan"]["legacy_id"]]
+        )
         self.alter(record)
         return record

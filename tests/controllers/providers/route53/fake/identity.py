@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from tests.controllers.providers.route53.fake.error import AwsError, access_denied
+from tests.controllers.providers.route53.fake.errors import AwsError, access_denied
 
 CREDENTIAL = re.compile(r"Credential=([A-Za-z0-9]+)/")
 ROLE = re.compile(r"arn:aws:iam::([0-9]{12}):role/(?:.*/)?([^/]+)")
@@ -51,7 +51,7 @@ class Identities:
     def add_role(self, arn: str, external_id: str | None = None) -> None:
         self.roles[arn] = external_id
 
-    def caller_of(self, authorization: str, token: str | None) -> Caller:
+    def authenticate(self, authorization: str, token: str | None) -> Caller:
         """Return who signed a request. Raises AwsError."""
         found = CREDENTIAL.search(authorization)
         key = self.keys.get(found[1]) if found is not None else None
@@ -61,7 +61,7 @@ class Identities:
             raise AwsError("ExpiredToken", "The security token included in the request is expired", 403)
         return key.caller
 
-    def answer(self, caller: Caller, form: dict[str, str]) -> tuple[str, dict[str, Any]]:
+    def handle(self, caller: Caller, form: dict[str, str]) -> tuple[str, dict[str, Any]]:
         """Answer a call of STS. Raises AwsError."""
         action = form.get("Action", "")
         match action:

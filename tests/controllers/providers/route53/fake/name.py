@@ -5,14 +5,14 @@
 
 from __future__ import annotations
 
-from tests.controllers.providers.route53.fake.error import AwsError
+from tests.controllers.providers.route53.fake.errors import AwsError
 
 Labels = tuple[bytes, ...]
 
 PLAIN = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_")
 
 
-def read_name(text: str) -> Labels:
+def parse_name(text: str) -> Labels:
     """Return the lowercase labels, leftmost first; a last dot is optional."""
     labels: list[bytes] = []
     label = bytearray()
@@ -40,15 +40,15 @@ def read_name(text: str) -> Labels:
     return tuple(each.lower() for each in labels)
 
 
-def write_name(labels: Labels) -> str:
+def format_name(labels: Labels) -> str:
     """Return the name as the service writes it, with its last dot."""
-    return "".join(f"{_escaped(label)}." for label in labels)
+    return "".join(f"{_escape(label)}." for label in labels)
 
 
 def sort_key(labels: Labels) -> str:
     """Return what listings are sorted by: the labels in reverse, each with its dot."""
-    return "".join(f"{_escaped(label)}." for label in reversed(labels))
+    return "".join(f"{_escape(label)}." for label in reversed(labels))
 
 
-def _escaped(label: bytes) -> str:
+def _escape(label: bytes) -> str:
     return "".join(chr(octet) if octet in PLAIN else f"\\{octet:03o}" for octet in label)

@@ -10,15 +10,15 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from tests.controllers.providers.route53.fake.error import AwsError, invalid_input, no_such_zone
-from tests.controllers.providers.route53.fake.name import Labels, read_name, sort_key, write_name
+from tests.controllers.providers.route53.fake.errors import AwsError, invalid_input, no_such_zone
+from tests.controllers.providers.route53.fake.name import Labels, format_name, parse_name, sort_key
 from tests.controllers.providers.route53.fake.zone import NAME_SERVERS, HostedZone
 
 ALPHABET = string.ascii_uppercase + string.digits
-PAGE_LIMIT = 300
-ID_LIMIT = 32
-TAGS_IN_A_CALL = 10
-TAGS_LIMIT = 50
+MAX_PAGE_ITEMS = 300
+MAX_ID_CHARS = 32
+MAX_TAGS_PER_CALL = 10
+MAX_TAGS = 50
 
 Answer = dict[str, Any]
 
@@ -43,7 +43,7 @@ class Route53:
         self.zones: dict[str, HostedZone] = {}
         self.changes: dict[str, Change] = {}
         self.polls_until_insync = 1
-        self.page_limit = PAGE_LIMIT
+        self.page_limit = MAX_PAGE_ITEMS
         self._references: set[tuple[str, str]] = set()
 
     def zone(self, account: str, zone_id: str) -> HostedZone:
@@ -60,7 +60,7 @@ class Route53:
         if not 1 <= len(reference) <= 128:
             raise invalid_input("The caller reference must have 1 to 128 characters")
         if len(labels) == 1 and labels[0] in {b"com", b"net", b"org"}:
-            message = f"A conflicting domain already exists: {write_name(labels)} is reserved by AWS"
+            message = f"A conflicting domain already exists: {format_name(labels)} is reserved by AWS"
             raise AwsError("ConflictingDomainExists", message, 400)
         config = request.get("HostedZoneConfig", {})
         zone_id = f"Z{''.join(secrets.choice(ALPHABET) for _ in range(20))}"
@@ -69,14 +69,14 @@ class Route53:
         self.zones[zone_id] = zone
         self._references.add((account, reference))
         return {
-            "HostedZone": _shown(zone),
+            "HostedZone": _to_response(zone),
             "ChangeInfo": self._begin().info(),
             "DelegationSet": {"NameServers": list(NAME_SERVERS)},
         }
 
     def get_hosted_zone(self, account: str, zone_id: str) -> Answer:
         zone = self.zone(account, zone_id)
-        answer: Answer = {"HostedZone": _shown(zone)}
+        answer: Answer = {"HostedZone": _to_response(zone)}
         if not zone.private:
             answer["DelegationSet"] = {"NameServers": list(NAME_SERVERS)}
         return answer
@@ -95,10 +95,10 @@ class Route53:
         if "hostedzoneid" in query and "dnsname" not in query:
             raise invalid_input("A hosted zone ID needs a DNS name")
         if "dnsname" in query:
-            floor = (sort_key(read_name(query["dnsname"])), query.get("hostedzoneid", ""))
+            floor = (sort_key(parse_name(query["dnsname"])), query.get("hostedzoneid", ""))
             zones = [zone for zone in zones if (sort_key(zone.labels), zone.id) >= floor]
         answer: Answer = {
-            "HostedZones": [_shown(zone) for zone in zones[:limit]],
+            "HostedZones": [_to_response(zone) for zone in zones[:limit]],
             "DNSName": query.get("dnsname"),
             "HostedZoneId": query.get("hostedzoneid"),
             "IsTruncated": len(zones) > limit,
@@ -110,18 +110,18 @@ class Route53:
 
     def list_record_sets(self, account: str, zone_id: str, query: dict[str, str]) -> Answer:
         zone = self.zone(account, zone_id)
-        limit = min(_limit(query, PAGE_LIMIT, PAGE_LIMIT), self.page_limit)
+        limit = min(_limit(query, MAX_PAGE_ITEMS, MAX_PAGE_ITEMS), self.page_limit)
         if "type" in query and "name" not in query:
             raise invalid_input("A record type needs a record name")
         start = (query["name"], query.get("type", ""), query.get("identifier", "")) if "name" in query else None
         records, following = zone.page(start, limit)
         answer: Answer = {
-            "ResourceRecordSets": [record.shown() for record in records],
+            "ResourceRecordSets": [record.to_response() for record in records],
             "IsTruncated": following is not None,
             "MaxItems": str(limit),
         }
         if following is not None:
-            answer["NextRecordName"], answer["NextRecordType"] = write_name(following.labels), following.type
+            answer["NextRecordName"], answer["NextRecordType"] = format_name(following.labels), following.type
             answer["NextRecordIdentifier"] = following.identifier or None
         return answer
 
@@ -132,8 +132,8 @@ class Route53:
         return {"ChangeInfo": self._begin().info()}
 
     def get_change(self, change_id: str) -> Answer:
-        if len(change_id) > ID_LIMIT:
-            raise invalid_input(f"Member must have length less than or equal to {ID_LIMIT}")
+        if len(change_id) > MAX_ID_CHARS:
+            raise invalid_input(f"Member must have length less than or equal to {MAX_ID_CHARS}")
         change = self.changes.get(change_id)
         if change is None:
             raise AwsError("NoSuchChange", f"Could not find resource with ID: {change_id}", 404)
@@ -144,11 +144,11 @@ class Route53:
     def change_tags(self, account: str, zone_id: str, request: Answer) -> Answer:
         zone = self.zone(account, zone_id)
         added, removed = request.get("AddTags", []), request.get("RemoveTagKeys", [])
-        if len(added) > TAGS_IN_A_CALL or len(removed) > TAGS_IN_A_CALL or not (added or removed):
-            raise invalid_input(f"Between 1 and {TAGS_IN_A_CALL} tags can be added or removed in one call")
+        if len(added) > MAX_TAGS_PER_CALL or len(removed) > MAX_TAGS_PER_CALL or not (added or removed):
+            raise invalid_input(f"Between 1 and {MAX_TAGS_PER_CALL} tags can be added or removed in one call")
         tags = {key: value for key, value in zone.tags.items() if key not in removed}
         tags |= {each["Key"]: each.get("Value", "") for each in added}
-        if len(tags) > TAGS_LIMIT or any(len(key) > 128 or len(value) > 256 for key, value in tags.items()):
+        if len(tags) > MAX_TAGS or any(len(key) > 128 or len(value) > 256 for key, value in tags.items()):
             raise invalid_input("Too many tags, or tags that are too long")
         zone.tags = tags
         return {}
@@ -157,7 +157,7 @@ class Route53:
         tags = [{"Key": key, "Value": value} for key, value in sorted(self.zone(account, zone_id).tags.items())]
         return {"ResourceTagSet": {"ResourceType": "hostedzone", "ResourceId": zone_id, "Tags": tags}}
 
-    def settle(self) -> None:
+    def complete_changes(self) -> None:
         """Have every change be INSYNC."""
         for change in self.changes.values():
             change.polls = 0
@@ -177,7 +177,7 @@ def _change_id(_: int) -> str:
 
 def _zone_name(text: str) -> Labels:
     try:
-        return read_name(text)
+        return parse_name(text)
     except AwsError as error:
         raise AwsError("InvalidDomainName", error.message, 400) from error
 
@@ -189,7 +189,7 @@ def _limit(query: dict[str, str], default: int, highest: int) -> int:
     return min(int(text), highest)
 
 
-def _shown(zone: HostedZone) -> Answer:
+def _to_response(zone: HostedZone) -> Answer:
     return {
         "Id": f"/hostedzone/{zone.id}",
         "Name": zone.name,

@@ -15,8 +15,7 @@ from urllib.parse import parse_qsl
 from aiohttp import web
 
 from tests.controllers.providers.route53.fake import xml
-from tests.controllers.providers.route53.fake.error import AwsError, access_denied
-from tests.controllers.providers.route53.fake.fault import Fault, Faults, Trouble
+from tests.controllers.providers.route53.fake.errors import AwsError, Fault, FaultInjector, FaultKind, access_denied
 from tests.controllers.providers.route53.fake.identity import Caller, Identities
 from tests.controllers.providers.route53.fake.route53 import Route53
 
@@ -58,8 +57,8 @@ class FakeAws:
     def __init__(self) -> None:
         self.route53 = Route53()
         self.identities = Identities()
-        self.faults = Faults()
-        self.bare_refusals = False
+        self.faults = FaultInjector()
+        self.bare_batch_errors = False
         """Whether a refused batch is answered with its messages alone, as in the API reference, and not as an error with a code."""
         self.calls: list[Call] = []
         self.url = ""
@@ -70,13 +69,13 @@ class FakeAws:
         names = operations or tuple(WRITES)
         return sum(call.operation in names for call in self.calls)
 
-    def answer(self, operation: str, caller: Caller, zone_id: str, query: dict[str, str], body: bytes) -> bytes:
+    def handle(self, operation: str, caller: Caller, zone_id: str, query: dict[str, str], body: bytes) -> bytes:
         """Do one call of Route 53. Raises AwsError."""
         request = xml.read(body) if body else {}
         code = ""
         try:
             with self.lock:
-                value = self._do(operation, caller.account, zone_id, query, request)
+                value = self._dispatch(operation, caller.account, zone_id, query, request)
         except AwsError as error:
             code = error.code
             raise
@@ -84,7 +83,7 @@ class FakeAws:
             self.calls.append(Call(operation, caller.account, zone_id, request or dict(query), code))
         return xml.write(f"{operation}Response", value)
 
-    def _do(
+    def _dispatch(
         self, operation: str, account: str, zone_id: str, query: dict[str, str], request: dict[str, Any]
     ) -> dict[str, Any]:
         service = self.route53
@@ -148,39 +147,39 @@ class _Handler:
         operation, zone_id, form = _operation(request, body)
         fault = self._fake.faults.take(operation)
         if fault is not None:
-            if fault.trouble is Trouble.SLOW:
+            if fault.fault_kind is FaultKind.SLOW:
                 await asyncio.sleep(fault.delay_s)
-            elif (response := _wrong_at_once(request, fault)) is not None:
-                self._fake.calls.append(Call(operation, "", zone_id, {}, fault.trouble.value))
+            elif (response := _immediate_fault(request, fault)) is not None:
+                self._fake.calls.append(Call(operation, "", zone_id, {}, fault.fault_kind.value))
                 return response
-        response = self._answered(request, body, operation, zone_id, form, fault)
-        if fault is not None and fault.trouble in {Trouble.CUT_AFTER, Trouble.HALF_ANSWER}:
-            return await _cut(request, response, half=fault.trouble is Trouble.HALF_ANSWER)
+        response = self._respond(request, body, operation, zone_id, form, fault)
+        if fault is not None and fault.fault_kind in {FaultKind.CUT_AFTER, FaultKind.HALF_ANSWER}:
+            return await _truncate_response(request, response, half=fault.fault_kind is FaultKind.HALF_ANSWER)
         return response
 
-    def _answered(
+    def _respond(
         self, request: web.Request, body: bytes, operation: str, zone_id: str, form: dict[str, str], fault: Fault | None
     ) -> web.Response:
         identities, sts = self._fake.identities, bool(form)
         try:
             token = request.headers.get("X-Amz-Security-Token")
-            caller = identities.caller_of(request.headers.get("Authorization", ""), token)
-            if fault is not None and fault.trouble is Trouble.DENIED:
+            caller = identities.authenticate(request.headers.get("Authorization", ""), token)
+            if fault is not None and fault.fault_kind is FaultKind.DENIED:
                 service = "sts" if sts else "route53"
                 raise access_denied(caller.arn, f"{service}:{operation}", f"arn:aws:route53:::hostedzone/{zone_id}")
             if sts:
                 with self._fake.lock:
-                    action, value = identities.answer(caller, form)
+                    action, value = identities.handle(caller, form)
                 self._fake.calls.append(Call(action, caller.account, "", dict(form)))
                 metadata = {"RequestId": secrets.token_hex(8)}
                 content = {f"{action}Result": value, "ResponseMetadata": metadata}
                 return _xml(xml.write(f"{action}Response", content, STS_NAMESPACE))
-            answer = self._fake.answer(operation, caller, zone_id, dict(request.query), body)
+            answer = self._fake.handle(operation, caller, zone_id, dict(request.query), body)
             return _xml(answer, 201 if operation == "CreateHostedZone" else 200)
         except AwsError as error:
-            if self._fake.bare_refusals and error.code == "InvalidChangeBatch":
+            if self._fake.bare_batch_errors and error.code == "InvalidChangeBatch":
                 return _xml(xml.write(error.code, {"Messages": [error.message[1:-1]]}), error.status)
-            return _refusal(error, STS_NAMESPACE if sts else xml.NAMESPACE)
+            return _error_response(error, STS_NAMESPACE if sts else xml.NAMESPACE)
 
 
 def _operation(request: web.Request, body: bytes) -> tuple[str, str, dict[str, str]]:
@@ -193,25 +192,25 @@ def _operation(request: web.Request, body: bytes) -> tuple[str, str, dict[str, s
     raise web.HTTPNotFound
 
 
-def _wrong_at_once(request: web.Request, fault: Fault) -> web.Response | None:
+def _immediate_fault(request: web.Request, fault: Fault) -> web.Response | None:
     headers = {"Retry-After": fault.retry_after} if fault.retry_after is not None else {}
-    match fault.trouble:
-        case Trouble.CUT_BEFORE:
+    match fault.fault_kind:
+        case FaultKind.CUT_BEFORE:
             _abort(request)
             return web.Response()
-        case Trouble.THROTTLING:
-            return _refusal(AwsError("Throttling", "Rate exceeded", 400), headers=headers)
-        case Trouble.PRIOR_REQUEST:
+        case FaultKind.THROTTLING:
+            return _error_response(AwsError("Throttling", "Rate exceeded", 400), headers=headers)
+        case FaultKind.PRIOR_REQUEST:
             words = "The request was rejected because Route 53 was still processing a prior request."
-            return _refusal(AwsError("PriorRequestNotComplete", words, 400), headers=headers)
-        case Trouble.UNAVAILABLE:
-            return _refusal(AwsError("ServiceUnavailable", "Service is unavailable", 503), headers=headers)
-        case Trouble.NO_XML:
+            return _error_response(AwsError("PriorRequestNotComplete", words, 400), headers=headers)
+        case FaultKind.UNAVAILABLE:
+            return _error_response(AwsError("ServiceUnavailable", "Service is unavailable", 503), headers=headers)
+        case FaultKind.NO_XML:
             return web.Response(status=502, text="<html><body>Bad Gateway</body></html>", content_type="text/html")
     return None
 
 
-async def _cut(request: web.Request, response: web.Response, *, half: bool) -> web.StreamResponse:
+async def _truncate_response(request: web.Request, response: web.Response, *, half: bool) -> web.StreamResponse:
     if not half:
         _abort(request)
         return web.Response()
@@ -234,7 +233,9 @@ def _xml(body: bytes, status: int = 200) -> web.Response:
     return web.Response(body=body, status=status, content_type="text/xml", headers=headers)
 
 
-def _refusal(error: AwsError, namespace: str = xml.NAMESPACE, headers: dict[str, str] | None = None) -> web.Response:
+def _error_response(
+    error: AwsError, namespace: str = xml.NAMESPACE, headers: dict[str, str] | None = None
+) -> web.Response:
     content = {
         "Error": {"Type": "Sender", "Code": error.code, "Message": error.message},
         "RequestId": secrets.token_hex(8),

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.controllers.providers.route53.fake.error import AwsError, invalid_batch, invalid_input
-from tests.controllers.providers.route53.fake.name import Labels, read_name, sort_key, write_name
-from tests.controllers.providers.route53.fake.value import ValueFaultError, check_value
+from tests.controllers.providers.route53.fake.errors import AwsError, invalid_batch, invalid_input
+from tests.controllers.providers.route53.fake.name import Labels, format_name, parse_name, sort_key
+from tests.controllers.providers.route53.fake.value import InvalidValueError, check_value
 
-VALUES_LIMIT = 1000
+MAX_BATCH_VALUES = 1000
 RECORD_SETS_QUOTA = 10_000
-VALUE_LIMIT = 4000
-CHARACTERS_LIMIT = 32000
+MAX_VALUE_CHARS = 4000
+MAX_BATCH_CHARS = 32000
 NAME_SERVERS = ("ns-1.awsdns-00.com", "ns-514.awsdns-00.net", "ns-1025.awsdns-00.org", "ns-1537.awsdns-00.co.uk")
 
 RecordKey = tuple[Labels, str, str]
@@ -37,8 +37,8 @@ class RecordSet:
     def key(self) -> RecordKey:
         return self.labels, self.type, self.identifier
 
-    def shown(self) -> Wire:
-        return {**self.wire, "Name": write_name(self.labels)}
+    def to_response(self) -> Wire:
+        return {**self.wire, "Name": format_name(self.labels)}
 
 
 class HostedZone:
@@ -55,12 +55,12 @@ class HostedZone:
         self.records: dict[RecordKey, RecordSet] = {}
         self.quota = RECORD_SETS_QUOTA
         for wire in _apex(labels):
-            record = read_record_set(wire)
+            record = parse_record_set(wire)
             self.records[record.key] = record
 
     @property
     def name(self) -> str:
-        return write_name(self.labels)
+        return format_name(self.labels)
 
     @property
     def is_empty(self) -> bool:
@@ -74,7 +74,7 @@ class HostedZone:
         records = self.sorted()
         if start is not None:
             name, rdtype, identifier = start
-            floor = (sort_key(read_name(name)), rdtype, identifier)
+            floor = (sort_key(parse_name(name)), rdtype, identifier)
             records = [each for each in records if (sort_key(each.labels), each.type, each.identifier) >= floor]
         return records[:limit], records[limit] if len(records) > limit else None
 
@@ -85,8 +85,8 @@ class HostedZone:
         after = dict(self.records)
         for action, wire in changes:
             try:
-                record = read_record_set(wire)
-            except ValueFaultError as fault:
+                record = parse_record_set(wire)
+            except InvalidValueError as fault:
                 faults.append(str(fault))
                 continue
             faults += self._change(after, action, record)
@@ -98,9 +98,9 @@ class HostedZone:
         self.records = after
 
     def _change(self, after: dict[RecordKey, RecordSet], action: str, record: RecordSet) -> Iterator[str]:
-        named = f"resource record set [name='{write_name(record.labels)}', type='{record.type}']"
+        named = f"resource record set [name='{format_name(record.labels)}', type='{record.type}']"
         if record.labels[-len(self.labels) :] != self.labels:
-            yield f"RRSet with DNS name {write_name(record.labels)} is not permitted in zone {self.name}"
+            yield f"RRSet with DNS name {format_name(record.labels)} is not permitted in zone {self.name}"
             return
         current = after.get(record.key)
         match action:
@@ -126,7 +126,7 @@ class HostedZone:
         for labels in sorted(touched):
             records = by_name.get(labels, [])
             types = {each.type for each in records}
-            name = write_name(labels)
+            name = format_name(labels)
             if "CNAME" in types and labels == self.labels:
                 yield f"RRSet of type CNAME with DNS name {name} is not permitted at apex in zone {self.name}"
             elif "CNAME" in types and len(types) > 1:
@@ -140,9 +140,9 @@ class HostedZone:
                     yield f"RRSet with DNS name {name}, type {record.type} {words} {self.name}"
 
 
-def read_record_set(wire: Wire) -> RecordSet:
+def parse_record_set(wire: Wire) -> RecordSet:
     """Return a record set that a request holds. Raises AwsError, or ValueFaultError for what is a fault of the batch."""
-    labels = read_name(wire["Name"])
+    labels = parse_name(wire["Name"])
     rdtype = wire["Type"]
     alias = wire.get("AliasTarget")
     values = [each["Value"] for each in wire.get("ResourceRecords", ())]
@@ -150,14 +150,14 @@ def read_record_set(wire: Wire) -> RecordSet:
         raise invalid_input("Invalid XML ; an alias has neither TTL nor ResourceRecords")
     if alias is None and (not values or "TTL" not in wire):
         raise invalid_input("Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords]]")
-    if any(len(value) > VALUE_LIMIT for value in values):
-        raise invalid_input(f"Value at 'value' failed to satisfy constraint: at most {VALUE_LIMIT} characters")
+    if any(len(value) > MAX_VALUE_CHARS for value in values):
+        raise invalid_input(f"Value at 'value' failed to satisfy constraint: at most {MAX_VALUE_CHARS} characters")
     ttl = int(wire["TTL"]) if "TTL" in wire else None
     if ttl is not None and not 0 <= ttl <= 2147483647:
         raise invalid_input(f"Value '{ttl}' at 'ttl' failed to satisfy constraint")
     checked = [check_value(rdtype, value) for value in values]
     if len(set(checked)) != len(checked):
-        raise ValueFaultError(f"Duplicate Resource Record: '{values[0]}'")
+        raise InvalidValueError(f"Duplicate Resource Record: '{values[0]}'")
     known = {"Name", "Type", "TTL", "ResourceRecords", "AliasTarget", "SetIdentifier"}
     return RecordSet(
         labels=labels,
@@ -177,7 +177,7 @@ def _alias(target: Wire | None) -> tuple[object, ...] | None:
     if not {"HostedZoneId", "DNSName", "EvaluateTargetHealth"} <= target.keys():
         raise invalid_input("An AliasTarget needs HostedZoneId, DNSName and EvaluateTargetHealth")
     zone_id = target["HostedZoneId"].removeprefix("/hostedzone/")
-    return zone_id, read_name(target["DNSName"]), target["EvaluateTargetHealth"]
+    return zone_id, parse_name(target["DNSName"]), target["EvaluateTargetHealth"]
 
 
 def _check_limits(changes: list[tuple[str, Wire]]) -> None:
@@ -191,22 +191,22 @@ def _check_limits(changes: list[tuple[str, Wire]]) -> None:
         raise invalid_input(
             "1 validation error detected: Value '[]' at 'changeBatch.changes' failed to satisfy constraint"
         )
-    if values > VALUES_LIMIT:
-        raise invalid_batch([f"Number of records limit of {VALUES_LIMIT} exceeded."])
-    if characters > CHARACTERS_LIMIT:
-        raise invalid_batch([f"Number of characters limit of {CHARACTERS_LIMIT} exceeded."])
+    if values > MAX_BATCH_VALUES:
+        raise invalid_batch([f"Number of records limit of {MAX_BATCH_VALUES} exceeded."])
+    if characters > MAX_BATCH_CHARS:
+        raise invalid_batch([f"Number of characters limit of {MAX_BATCH_CHARS} exceeded."])
 
 
 def _keys(changes: list[tuple[str, Wire]]) -> Iterator[tuple[str, Labels]]:
     for action, wire in changes:
         try:
-            yield action, read_name(wire["Name"])
+            yield action, parse_name(wire["Name"])
         except AwsError:
             continue
 
 
 def _apex(labels: Labels) -> Iterator[Wire]:
-    name = write_name(labels)
+    name = format_name(labels)
     servers = [{"Value": f"{server}."} for server in NAME_SERVERS]
     yield {"Name": name, "Type": "NS", "TTL": "172800", "ResourceRecords": servers}
     soa = f"{NAME_SERVERS[0]}. awsdns-hostmaster.amazon.com. 1 7200 900 1209600 86400"

@@ -1,1 +1,0 @@
-"""Questions to name servers, and master files before they are served."""

@@ -1,0 +1,245 @@
+"""Questions as people write them: `www.example.com MX @192.0.2.1`, in any order, as other DNS tools take them.
+
+Owns the reading of words and of files of questions. Never sends anything.
+
+One question sent to a name server, and what came back.
+
+Owns transports and time. Never interprets a reply.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import socket
+import ssl
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from pathlib import Path
+
+import dns.edns
+import dns.exception
+import dns.flags
+import dns.message
+import dns.name
+import dns.query
+import dns.rdataclass
+import dns.rdatatype
+import dns.reversename
+
+from kube.tls import client_context
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """A name, a type and a class."""
+
+    name: dns.name.Name
+    rdtype: dns.rdatatype.RdataType = dns.rdatatype.A
+    rdclass: dns.rdataclass.RdataClass = dns.rdataclass.IN
+
+    def __str__(self) -> str:
+        kind = dns.rdatatype.to_text(self.rdtype)
+        return f"{self.name} {kind}" if self.rdclass == dns.rdataclass.IN else f"{self.name} {self._class} {kind}"
+
+    @property
+    def _class(self) -> str:
+        return dns.rdataclass.to_text(self.rdclass)
+
+
+class QuestionError(ValueError):
+    """Words that are no question; the message says which and what is allowed."""
+
+
+def parse_question(args: Sequence[str]) -> tuple[Question, str | None]:
+    """Return the question that words make, and the server behind an @; raises QuestionError."""
+    server = None
+    names: list[str] = []
+    rdtype: dns.rdatatype.RdataType | None = None
+    rdclass: dns.rdataclass.RdataClass | None = None
+    for arg in args:
+        if arg.startswith("@"):
+            server = arg[1:]
+        elif names and rdclass is None and (found_class := _parse_class(arg)) is not None:
+            rdclass = found_class
+        elif names and rdtype is None:
+            rdtype = _parse_type(arg)
+        else:
+            names.append(arg)
+    if len(names) != 1:
+        raise QuestionError(f"found {' '.join(args)!r}, allowed is NAME [CLASS] [TYPE] [@SERVER]")
+    name, default = _parse_name(names[0])
+    return Question(name, rdtype or default, rdclass or dns.rdataclass.IN), server
+
+
+def read_questions(path: Path) -> list[Question]:
+    """Return the questions of a file, one a line, NAME [CLASS] [TYPE]; raises QuestionError, which names the line, and OSError."""
+    questions = []
+    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+        args = line.partition(";")[0].partition("#")[0].split()
+        if not args:
+            continue
+        try:
+            questions.append(parse_question(args)[0])
+        except QuestionError as error:
+            raise QuestionError(f"{path}:{number}: {error}") from error
+    return questions
+
+
+def _parse_name(arg: str) -> tuple[dns.name.Name, dns.rdatatype.RdataType]:
+    """Return a name with the type that is asked for when none is given; an address stands for its name in the reverse tree."""
+    try:
+        ipaddress.ip_address(arg)
+    except ValueError:
+        pass
+    else:
+        return dns.reversename.from_address(arg), dns.rdatatype.PTR
+    try:
+        return dns.name.from_text(arg), dns.rdatatype.A
+    except dns.exception.DNSException as error:
+        raise QuestionError(f"found the name {arg!r} ({error}), allowed is a domain name or an address") from error
+
+
+def _parse_type(arg: str) -> dns.rdatatype.RdataType:
+    try:
+        return dns.rdatatype.from_text(arg)
+    except (dns.rdatatype.UnknownRdatatype, ValueError) as error:
+        raise QuestionError(f"found the type {arg!r}, allowed are names such as MX and TYPE65280") from error
+
+
+def _parse_class(arg: str) -> dns.rdataclass.RdataClass | None:
+    """Return a class, None for other words: ANY is a type here."""
+    return {"IN": dns.rdataclass.IN, "CH": dns.rdataclass.CH, "CHAOS": dns.rdataclass.CH}.get(arg.upper())
+
+
+_PORTS = {"tls": 853}
+_DEFAULT_PORT = 53
+
+
+class Transport(StrEnum):
+    """How a question travels."""
+
+    UDP = "udp"
+    TCP = "tcp"
+    TLS = "tls"
+
+
+class QueryError(Exception):
+    """No reply; the message says whom was asked, how, and why there is none."""
+
+
+@dataclass(frozen=True, slots=True)
+class Server:
+    """A name server; `text` is how the person wrote it."""
+
+    host: str
+    port: int
+    text: str
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True, slots=True)
+class QueryOptions:
+    """How to ask. Over UDP a reply that is cut short is asked for again over TCP, unless told otherwise."""
+
+    transport: Transport = Transport.UDP
+    timeout_s: float = 5.0
+    tries: int = 2
+    edns: bool = True
+    payload_bytes: int = 1232
+    dnssec: bool = False
+    recursion: bool = False
+    keep_truncated: bool = False
+    ca_file: Path | None = None
+    options: tuple[dns.edns.Option, ...] = field(default=())
+
+
+@dataclass(frozen=True, slots=True)
+class QueryResult:
+    """A reply, how it came and how long that took."""
+
+    reply: dns.message.Message
+    server: Server
+    transport: Transport
+    duration_s: float
+
+
+def resolve_server(text: str, transport: Transport) -> Server:
+    """Return the server of HOST, HOST:PORT or [HOST]:PORT, a host name resolved; raises ExchangeError."""
+    host, port = _split_host_port(text, _PORTS.get(transport, _DEFAULT_PORT))
+    try:
+        family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)[0]
+    except (socket.gaierror, UnicodeError) as error:
+        raise QueryError(f"cannot find the server {text}: {error}") from error
+    if family not in {socket.AF_INET, socket.AF_INET6}:
+        raise QueryError(f"cannot ask the server {text}: it has no internet address")
+    return Server(str(address[0]), port, text)
+
+
+def send_query(server: Server, question: Question, options: QueryOptions) -> QueryResult:
+    """Ask, again when nothing comes back, and return the reply; raises ExchangeError."""
+    query = _build_query(question, options)
+    failure: Exception | None = None
+    for _ in range(options.tries):
+        try:
+            reply, transport = _send(query, server, options)
+        except dns.exception.Timeout as error:
+            failure = error
+            continue
+        except (OSError, EOFError, dns.exception.DNSException) as error:
+            reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
+            raise QueryError(f"no reply from {server} over {options.transport.upper()}: {reason}") from error
+        return QueryResult(reply, server, transport, reply.time)
+    waited = f"{options.tries} times {options.timeout_s:g} s"
+    raise QueryError(f"no reply from {server} over {options.transport.upper()} in {waited}") from failure
+
+
+def _build_query(question: Question, options: QueryOptions) -> dns.message.Message:
+    return dns.message.make_query(
+        question.name,
+        question.rdtype,
+        question.rdclass,
+        use_edns=0 if options.edns else -1,
+        want_dnssec=options.dnssec,
+        payload=options.payload_bytes,
+        options=list(options.options) if options.edns else None,
+        flags=dns.flags.RD if options.recursion else 0,
+    )
+
+
+def _send(query: dns.message.Message, server: Server, options: QueryOptions) -> tuple[dns.message.Message, Transport]:
+    host, timeout_s, port = server.host, options.timeout_s, server.port
+    if options.transport is Transport.TLS:
+        return dns.query.tls(
+            query, host, timeout_s, port, ssl_context=_build_ssl_context(options.ca_file)
+        ), Transport.TLS
+    if options.transport is Transport.UDP:
+        reply = dns.query.udp(query, host, timeout_s, port)
+        if options.keep_truncated or not reply.flags & dns.flags.TC:
+            return reply, Transport.UDP
+    return dns.query.tcp(query, host, timeout_s, port), Transport.TCP
+
+
+def _build_ssl_context(ca_file: Path | None) -> ssl.SSLContext:
+    """Return a client's context; without certificates to trust any is taken, as for a look from this side only."""
+    context = client_context(cafile=ca_file)
+    context.check_hostname = False
+    context.set_alpn_protocols(["dot"])
+    if ca_file is None:
+        context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+def _split_host_port(text: str, default: int) -> tuple[str, int]:
+    if text.startswith("["):
+        host, _, rest = text[1:].partition("]")
+        port = rest.removeprefix(":")
+    elif text.count(":") == 1:
+        host, _, port = text.partition(":")
+    else:
+        host, port = text, ""
+    if port and not (port.isascii() and port.isdigit() and 0 < int(port) < 65536):
+        raise QueryError(f"found the server {text!r}, allowed is HOST[:PORT], such as 127.0.0.1:5353 or [::1]:5353")
+    return host, int(port) if port else default

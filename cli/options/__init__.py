@@ -1,1 +1,0 @@
-"""Options as people spell them."""

@@ -1,0 +1,315 @@
+"""What an API holds against an object that is to be written: its metadata, its content under the schema, and admission.
+
+Owns how these are told together, as `field: what is wrong`. Never merges and never stores.
+
+What an API would make of manifests, without asking it to: `dns-api apply` on a copy of what the API holds.
+
+Owns the order of judgement: field ownership, schema, admission, as in the API. Never writes to an API; what admission looks up is what
+has been taken so far.
+"""
+
+from __future__ import annotations
+
+import copy
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from cli.api.connection import format_api_error
+from cli.objects.apply import FIELD_MANAGER, ApplyOptions, format_object_name
+from cli.objects.documents import Document, DocumentError
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.provider import Provider, parse_provider
+from controllers.api.record_set import parse_record_set
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWAL_WAIVERS,
+    RECORD_WITHDRAWALS,
+    parse_record_withdrawal,
+    parse_record_withdrawal_waiver,
+)
+from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone_class import parse_zone_class
+from controllers.api.zone_unit import parse_zone_unit
+from controllers.core.webhook.handler import API_VERSION, KIND, AdmissionHandlers, AdmissionHook, Operation
+from controllers.core.zoneunit.dry_run import ClusterState, FieldChange, diff_fields
+from controllers.manifests import definitions
+from kube.errors import Conflict, StatusCause
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from standalone.apiserver.metadata.object_meta import update_generation
+from standalone.apiserver.metadata.validation import validate_object_meta, validate_object_meta_update
+from standalone.apiserver.request import RequestTarget
+from standalone.fields.apply import ApplyConflictError, ApplyError, server_side_apply, validate_types
+from standalone.fields.merge_schema import get_merge_schema
+from standalone.resource import Resource
+from standalone.schema.structural import StructuralSchema
+
+Manifest = dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class ObjectValidator:
+    """What an API holds against the objects of a kind before it asks admission; without `schema` any content will do."""
+
+    target: RequestTarget
+    schema: StructuralSchema | None
+
+    @classmethod
+    def for_resource(cls, ref: ResourceRef) -> ObjectValidator:
+        """Return the judge of a kind, with the schema of its definition if it is one of ours."""
+        name = f"{ref.plural}.{ref.group}"
+        schemas = [
+            StructuralSchema.parse(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+            for each in definitions()
+            if each["metadata"]["name"] == name
+        ]
+        resource = Resource(
+            ref.group, ref.version, ref.plural, ref.kind.lower(), ref.kind, f"{ref.kind}List", ref.namespaced
+        )
+        return cls(RequestTarget(resource), schemas[0] if schemas else None)
+
+    def check_types(self, applied: Manifest) -> list[str]:
+        """Return what the schema does not have, or has with another type."""
+        return [error.removeprefix(".") for error in validate_types(get_merge_schema(self.schema, applied), applied)]
+
+    def prune_and_default(self, obj: Manifest, live: Manifest | None) -> list[str]:
+        """Bring an object into shape; return the fields that the schema does not have."""
+        if self.schema is None:
+            return []
+        unknown = self.schema.prune(obj, live)
+        self.schema.default(obj, live)
+        return [f"{path}: unknown field" for path in unknown]
+
+    def validate(self, obj: Manifest, live: Manifest | None) -> list[str]:
+        """Return what is wrong with an object's metadata and with its content under the schema."""
+        metadata = obj["metadata"]
+        target = self.target
+        found = (
+            validate_object_meta(target, metadata)
+            if live is None
+            else validate_object_meta_update(target, metadata, live["metadata"])
+        )
+        found += self.schema.validate(obj, live) if self.schema is not None else []
+        return [error.message for error in found]
+
+
+async def run_admission(hook: AdmissionHook | None, obj: Manifest, live: Manifest | None) -> list[str]:
+    """Return the faults that admission finds; without a hook there are none."""
+    if hook is None:
+        return []
+    operation = Operation.CREATE if live is None else Operation.UPDATE
+    metadata, ref = obj["metadata"], hook.resource
+    request = {
+        "uid": str(uuid.uuid4()),
+        "kind": {"group": ref.group, "version": ref.version, "kind": ref.kind},
+        "operation": operation.value,
+        "namespace": metadata.get("namespace", ""),
+        "name": metadata["name"],
+        "object": obj,
+        "oldObject": live,
+        "dryRun": True,
+    }
+    response = (await hook.handler({"apiVersion": API_VERSION, "kind": KIND, "request": request}))["response"]
+    if response["allowed"]:
+        return []
+    causes = response["status"].get("details", {}).get("causes", ())
+    return [f"{cause['field']}: {cause['message']}" for cause in causes] or [response["status"]["message"]]
+
+
+def merge_errors(first: Iterable[str], second: Iterable[str]) -> list[str]:
+    """Return faults of two judges; a field that the first one tells about is not told again."""
+    errors = list(dict.fromkeys(first))
+    fields = {error.partition(": ")[0] for error in errors}
+    return errors + [error for error in dict.fromkeys(second) if error.partition(": ")[0] not in fields]
+
+
+Objects = dict[ResourceRef, dict[ObjectKey, Manifest]]
+
+PARSERS: Final[Mapping[ResourceRef, Callable[[Mapping[str, Any]], Any]]] = {
+    NAMESPACES: ObjectMeta.parse,
+    PROVIDERS: parse_provider,
+    ZONE_CLASSES: parse_zone_class,
+    ZONES: parse_zone,
+    RECORD_SETS: parse_record_set,
+    RECORD_WITHDRAWALS: parse_record_withdrawal,
+    RECORD_WITHDRAWAL_WAIVERS: parse_record_withdrawal_waiver,
+    ZONE_UNITS: parse_zone_unit,
+}
+"""The kinds that a plan knows, in the order in which they are applied."""
+
+_REFS: Final = {(ref.api_version.rpartition("/")[0], ref.kind): ref for ref in PARSERS}
+
+
+@dataclass(frozen=True, slots=True)
+class AdmittedManifest:
+    """A manifest that the API would take; `changes` are empty when the object is like that already."""
+
+    document: Document
+    ref: ResourceRef
+    key: ObjectKey
+    created: bool
+    changes: tuple[FieldChange, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class IgnoredManifest:
+    """A manifest of a kind that has no part in zones."""
+
+    document: Document
+
+
+@dataclass(slots=True)
+class _ParsedObjects:
+    """Objects of the kinds that a plan knows, parsed."""
+
+    by_resource: dict[ResourceRef, dict[ObjectKey, Any]] = field(default_factory=lambda: {ref: {} for ref in PARSERS})
+
+    def snapshot(self) -> ClusterState:
+        objects = self.by_resource
+        return ClusterState(
+            providers=dict(objects[PROVIDERS]),
+            zone_classes=dict(objects[ZONE_CLASSES]),
+            zones=dict(objects[ZONES]),
+            record_sets=dict(objects[RECORD_SETS]),
+            zone_units=dict(objects[ZONE_UNITS]),
+            namespaces=dict(objects[NAMESPACES]),
+            withdrawals=dict(objects[RECORD_WITHDRAWALS]),
+            waivers=dict(objects[RECORD_WITHDRAWAL_WAIVERS]),
+        )
+
+
+class DryRun:
+    """One run of manifests over the objects of an API; `before` and `after` are the worlds on both sides of it.
+
+    `unreadable` tells of the objects, by kind, that are in the API and cannot be parsed: for controllers, too, they are not there.
+    """
+
+    def __init__(self, objects: Objects, settings: ApplyOptions, now: str) -> None:
+        """Take the objects as the API lists them; `now` (RFC 3339) is when new ones are created."""
+        self._objects = {ref: dict(objects.get(ref, {})) for ref in PARSERS}
+        self._settings = settings
+        self._now = now
+        self._parsed = _ParsedObjects()
+        self.unreadable: list[tuple[ResourceRef, str]] = []
+        for ref, found in self._objects.items():
+            for key, obj in found.items():
+                self._parse(ref, key, obj)
+        self.before = self._parsed.snapshot()
+        self._validators = {ref: ObjectValidator.for_resource(ref) for ref in PARSERS}
+        self._hooks = {hook.resource: hook for hook in AdmissionHandlers(self).hooks() if hook.subresource is None}
+        self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
+
+    @property
+    def after(self) -> ClusterState:
+        """The world with everything that has been taken."""
+        return self._parsed.snapshot()
+
+    async def run(self, documents: Sequence[Document]) -> list[AdmittedManifest | IgnoredManifest | DocumentError]:
+        """Return what becomes of each manifest, in the order of application."""
+        return [await self._admit(document) for document in sorted(documents, key=lambda each: each.stage)]
+
+    async def provider(self, name: str) -> Provider | None:
+        """Look a Provider up, as admission does."""
+        found: Provider | None = self._parsed.by_resource[PROVIDERS].get(ObjectKey("", name))
+        return found
+
+    async def zone(self, key: ObjectKey) -> Zone | None:
+        """Look a Zone up, as admission does."""
+        found: Zone | None = self._parsed.by_resource[ZONES].get(key)
+        return found
+
+    async def _admit(self, document: Document) -> AdmittedManifest | IgnoredManifest | DocumentError:
+        ref = _REFS.get((document.api_version.rpartition("/")[0], document.kind))
+        if ref is None:
+            return IgnoredManifest(document)
+        content = copy.deepcopy(document.content)
+        name = format_object_name(ref, content["metadata"]["name"])
+        errors = self._resolve_namespace(ref, content["metadata"])
+        if errors:
+            return DocumentError(document.location, tuple(errors), name)
+        key = ObjectKey.parse(content)
+        first = self._locations.setdefault((ref, key), document.location)
+        if first != document.location:
+            return DocumentError(document.location, (f"describes the same object as {first}: keep one of them",), name)
+        live = self._objects[ref].get(key)
+        errors, obj = await self._validate(ref, content, live)
+        if errors or obj is None:
+            return DocumentError(document.location, tuple(errors), name)
+        changes = tuple(_diff(live or {}, obj))
+        if changes or live is None:
+            self._objects[ref][key] = obj
+            if not self._parse(ref, key, obj):
+                return DocumentError(document.location, (self.unreadable.pop()[1],), name)
+        return AdmittedManifest(document, ref, key, live is None, changes)
+
+    def _resolve_namespace(self, ref: ResourceRef, metadata: Manifest) -> list[str]:
+        """Settle the namespace of a manifest; return what stands against it."""
+        if not ref.namespaced:
+            found = metadata.pop("namespace", None)
+            return [f"metadata.namespace: {ref.kind} has no namespace, leave it out"] if found else []
+        settings = self._settings
+        namespace = metadata["namespace"] = metadata.get("namespace") or settings.namespace
+        if settings.enforce_namespace and namespace != settings.namespace:
+            return [f"metadata.namespace: found {namespace!r}, --namespace allows {settings.namespace!r} only"]
+        meta: ObjectMeta | None = self._parsed.by_resource[NAMESPACES].get(ObjectKey("", namespace))
+        if meta is None:
+            return [f"metadata.namespace: found {namespace!r}, which does not exist"]
+        if meta.deleting and ObjectKey(namespace, metadata["name"]) not in self._objects[ref]:
+            return [f"metadata.namespace: found {namespace!r}, which is being deleted"]
+        return []
+
+    async def _validate(
+        self, ref: ResourceRef, content: Manifest, live: Manifest | None
+    ) -> tuple[list[str], Manifest | None]:
+        """Return every objection to a manifest, and the object that it would make."""
+        validator, hook = self._validators[ref], self._hooks.get(ref)
+        try:
+            obj = self._apply(ref, content, live, validator.schema)
+        except ApplyConflictError as conflict:
+            causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
+            return list(format_api_error(Conflict(conflict.message, causes=causes))), None
+        except ApplyError as error:
+            # The API goes no further than this; the values are worth a word all the same.
+            undeclared = validator.check_types(content) or [error.message]
+            return merge_errors(undeclared, await run_admission(hook, content, live)), None
+        found = merge_errors(validator.prune_and_default(obj, live), validator.validate(obj, live))
+        return merge_errors(found, await run_admission(hook, obj, live)), obj
+
+    def _apply(
+        self, ref: ResourceRef, content: Manifest, live: Manifest | None, schema: StructuralSchema | None
+    ) -> Manifest:
+        obj = copy.deepcopy(
+            server_side_apply(
+                live,
+                content,
+                manager=FIELD_MANAGER,
+                force=self._settings.force,
+                schema=schema,
+                api_version=ref.api_version,
+                kind=ref.kind,
+                subresource="",
+                now=self._now,
+            )
+        )
+        obj.pop("status", None)
+        if live is None:
+            obj["metadata"] |= {"creationTimestamp": self._now, "generation": 1}
+        else:
+            update_generation(live, obj, has_status=True)
+            obj |= {"status": live["status"]} if "status" in live else {}
+        return obj
+
+    def _parse(self, ref: ResourceRef, key: ObjectKey, obj: Manifest) -> bool:
+        try:
+            self._parsed.by_resource[ref][key] = PARSERS[ref](obj)
+        except ValueError as error:
+            self.unreadable.append((ref, f"{ref.kind} {key} cannot be read: {' '.join(str(error).split())}"))
+            return False
+        return True
+
+
+def _diff(live: Manifest, obj: Manifest) -> Iterator[FieldChange]:
+    yield from diff_fields(live.get("spec"), obj.get("spec"), "spec")
+    for name in ("labels", "annotations"):
+        before, after = (each.get("metadata", {}).get(name) for each in (live, obj))
+        yield from diff_fields(before, after, f"metadata.{name}")

@@ -1,0 +1,179 @@
+"""Options that choose and bind providers, made from their registrations: every provider has the same ones.
+
+`dns-api manager` has, for a provider `x`: `--x-controller-enabled`, `--x-controller-name`, `--x-provider-name`, `--x-provider-version`,
+`--x-endpoint-conversion-enabled` and the provider's own settings, each with its environment variable. `dns-api up` has the switch
+`--x`, the conversion's and the settings. An explicit option wins over its environment variable.
+
+Options of the apps that publish endpoints: the same ones for `dns-api manager` and `dns-api up`.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Callable, Iterator, Mapping
+from operator import getitem
+from typing import Annotated, Any, Final
+
+import typer
+
+from controllers.apps.registry import AppsConfig
+from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.registration import (
+    EnabledProvider,
+    FlagError,
+    MissingLibraryError,
+    ProviderFlag,
+    ProviderOptions,
+    ProviderRegistration,
+)
+from controllers.registry import REGISTRATIONS
+
+PARAMETER: Final = "providers"
+CONVERSION: Final = "endpoint_conversion_enabled"
+UP_DEFAULT_PROVIDERS: Final = frozenset({"hosted"})
+"""What `dns-api up` runs unless told otherwise: that process has a name server, and no account anywhere."""
+
+ProviderFactory = Callable[[str], tuple[EnabledProvider, ...]]
+"""Gives the chosen providers to a manager in the namespace; ends the command with a message when one of them cannot be had."""
+OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
+
+
+def with_manager_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Return the command with the options of `dns-api manager` in place of its parameter `providers: Providers`."""
+    return _with_options(command, _manager_options)
+
+
+def with_up_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Return the command with the options of `dns-api up` in place of its parameter `providers: Providers`."""
+    return _with_options(command, _up_options)
+
+
+def _with_options(command: Callable[..., None], build_options: OptionFactory) -> Callable[..., None]:
+    own = inspect.signature(command, eval_str=True).parameters
+    options = [option for each in REGISTRATIONS for option in build_options(each)]
+    others = [each.replace(kind=inspect.Parameter.KEYWORD_ONLY) for name, each in own.items() if name != PARAMETER]
+
+    @functools.wraps(command)
+    def with_providers(**kwargs: Any) -> None:
+        values = {each.name: kwargs.pop(each.name) for each in options}
+        command(**kwargs, **{PARAMETER: functools.partial(_enable_providers, values)})
+
+    parameters = [*others, *options]
+    with_providers.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # what typer looks at
+    with_providers.__annotations__ = {each.name: each.annotation for each in parameters}
+    return with_providers
+
+
+def _enable_providers(values: Mapping[str, Any], namespace: str) -> tuple[EnabledProvider, ...]:
+    enabled = []
+    for registration in REGISTRATIONS:
+        if not values[f"{registration.name}_controller_enabled"]:
+            continue
+        binding = ProviderBinding(
+            controller_name=values.get(f"{registration.name}_controller_name", registration.binding.controller_name),
+            provider_name=values.get(f"{registration.name}_provider_name", registration.binding.provider_name),
+            provider_version=values.get(f"{registration.name}_provider_version", registration.binding.provider_version),
+        )
+        settings = {one.name: values.get(f"{registration.name}_{one.name}", one.default) for one in registration.flags}
+        try:
+            enabled.append(
+                registration.enable(
+                    ProviderOptions(namespace, binding, settings, _is_conversion_enabled(registration, values))
+                )
+            )
+        except MissingLibraryError as error:
+            typer.echo(f"error: {error}", err=True)
+            raise typer.Exit(1) from error
+        except FlagError as error:
+            raise typer.BadParameter(str(error), param_hint=_flag(f"{registration.name}_{error.flag}")) from error
+    return tuple(enabled)
+
+
+def _is_conversion_enabled(registration: ProviderRegistration, values: Mapping[str, Any]) -> bool:
+    return bool(values.get(f"{registration.name}_{CONVERSION}", True))
+
+
+def _conversion_options(registration: ProviderRegistration) -> Iterator[inspect.Parameter]:
+    if registration.endpoint is not None:
+        text = f"Serve the conversion of endpoints for {registration.title}; only while the provider runs."
+        yield _option(f"{registration.name}_{CONVERSION}", True, text)
+
+
+def _manager_options(registration: ProviderRegistration) -> Iterator[inspect.Parameter]:
+    name, title, binding = registration.name, registration.title, registration.binding
+    yield _option(f"{name}_controller_enabled", registration.enabled, f"Run the {title} provider.")
+    yield _option(
+        f"{name}_controller_name", binding.controller_name, f"Controller name of the ZoneClasses that {title} serves."
+    )
+    yield _option(f"{name}_provider_name", binding.provider_name, f"Provider that the {title} controller is bound to.")
+    yield _option(
+        f"{name}_provider_version",
+        binding.provider_version,
+        f"Storage version that the {title} controller is bound to.",
+    )
+    yield from _conversion_options(registration)
+    yield from (_setting_option(registration, setting) for setting in registration.flags)
+
+
+def _up_options(registration: ProviderRegistration) -> Iterator[inspect.Parameter]:
+    name = registration.name
+    switch = typer.Option(f"--{name}/--no-{name}", help=f"Run the {registration.title} provider.")
+    yield _parameter(f"{name}_controller_enabled", name in UP_DEFAULT_PROVIDERS, switch)
+    yield from _conversion_options(registration)
+    yield from (_setting_option(registration, setting) for setting in registration.flags if not setting.manager_only)
+
+
+def _setting_option(registration: ProviderRegistration, setting: ProviderFlag) -> inspect.Parameter:
+    return _option(f"{registration.name}_{setting.name}", setting.default, setting.help)
+
+
+def _option(name: str, default: Any, text: str) -> inspect.Parameter:
+    flag = _flag(name)
+    flags = f"{flag}/--no-{flag.removeprefix('--')}" if isinstance(default, bool) else flag
+    return _parameter(name, default, typer.Option(flags, envvar=name.upper(), help=text))
+
+
+def _parameter(name: str, default: Any, option: Any) -> inspect.Parameter:
+    annotation = getitem(Annotated, (type(default), option))
+    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=annotation)
+
+
+def _flag(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
+_PANEL: Final = "Endpoints"
+
+RecordSetNamespaceOption = Annotated[
+    str | None,
+    typer.Option(
+        "--endpoint-recordset-namespace",
+        envvar="ENDPOINT_RECORDSET_NAMESPACE",
+        help="Namespace of all RecordSets that endpoints become, by default each endpoint's own.",
+        rich_help_panel=_PANEL,
+    ),
+]
+ServiceSourceOption = Annotated[
+    bool,
+    typer.Option(
+        "--service-source-enabled/--no-service-source-enabled",
+        envvar="SERVICE_SOURCE_ENABLED",
+        help="Publish Services of type LoadBalancer that name hostnames.",
+        rich_help_panel=_PANEL,
+    ),
+]
+GatewaySourceOption = Annotated[
+    bool,
+    typer.Option(
+        "--gateway-source-enabled/--no-gateway-source-enabled",
+        envvar="GATEWAY_SOURCE_ENABLED",
+        help="Publish Gateways with the hostnames of their HTTPRoutes; needs the Gateway API's definitions.",
+        rich_help_panel=_PANEL,
+    ),
+]
+
+
+def build_apps_config(record_set_namespace: str | None, service: bool, gateway: bool) -> AppsConfig:
+    """Return the options as one value; an empty namespace is none."""
+    return AppsConfig(record_set_namespace=record_set_namespace or None, service=service, gateway=gateway)

@@ -1,0 +1,358 @@
+"""The name servers of the cluster, which every hosted zone is asked for.
+
+Owns where they are found: the EndpointSlices of their Service. Asks the API only, never a name server.
+
+What was wanted and what was got, server by server: as a table and as a JSON document.
+
+Owns words and counts. Never asks anybody.
+
+`dns-api verify`: whether the servers of a zone answer with what its claims say, asked now, whoever provides the zone.
+
+Owns what is asked, and of whom. Never writes anything, neither DNS nor an object.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Annotated, Any, Final
+
+import dns.rdatatype
+import orjson
+import typer
+
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.flags import OutputFormat, OutputFormatOption
+from cli.table import TableWriter
+from controllers.api.condition import ConditionResult
+from controllers.api.group import ENDPOINT_SLICES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone_class import parse_zone_class
+from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
+from controllers.core.zoneunit.parts import build_item
+from controllers.probe.address import Address, ServerName, parse_server
+from controllers.probe.answer import Answer, AnswerKind, ProbeRecord, build_question
+from controllers.probe.client import NetworkDnsClient
+from controllers.probe.prober import ProbePlan, Prober
+from controllers.probe.round import ProbeRound, Server
+from controllers.providers.external.comparison import (
+    DesiredRecordSet,
+    build_desired,
+    compare_records,
+    format_answer,
+    format_values,
+)
+from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
+from controllers.providers.external.config import ExternalConfig
+from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
+from controllers.providers.hosted.servers import SERVICE_LABEL, live_endpoints, parse_server_slice
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.text import pluralize
+from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import Fqdn
+from zonemodel.record import RecordBodies
+
+SERVER_SERVICE: Final = "dns-api-server"
+SERVER_SELECTOR: Final = f"{SERVICE_LABEL}={SERVER_SERVICE}"
+
+SystemNamespaceOption = Annotated[
+    str, typer.Option(envvar="POD_NAMESPACE", metavar="NAME", help="Namespace of manager and name servers.")
+]
+
+
+async def list_ready_servers(client: Client, namespace: str) -> tuple[Server, ...]:
+    """Return the name servers that are ready, with their addresses. Raises KubeError."""
+    slices = await client.list(ENDPOINT_SLICES, namespace=namespace, label_selector=SERVER_SELECTOR)
+    return live_endpoints(parse_server_slice(item) for item in slices.items)
+
+
+HEADER: Final = ("SERVER", "NAME", "TYPE", "RESULT", "WANT", "GOT")
+RESULTS: Final = {
+    "Programmed": "ok",
+    "ExternalResourceMismatch": "differs",
+    "ExternalResourceNotFound": "missing",
+    "ProviderConflict": "lame",
+    "ProviderUnavailable": "no answer",
+}
+MAX_CELL_CHARS: Final = 60
+
+
+@dataclass(frozen=True, slots=True)
+class ComparisonRow:
+    """One server's word on one record set."""
+
+    server: str
+    desired: DesiredRecordSet
+    condition: ConditionResult
+    answer: Answer
+
+    @property
+    def matches(self) -> bool:
+        return self.condition.accepted
+
+    @property
+    def result(self) -> str:
+        return RESULTS.get(self.condition.reason, self.condition.reason.value)
+
+    def cells(self) -> tuple[str, ...]:
+        """Return the row of the table."""
+        desired = self.desired
+        observed = format_answer(self.answer)
+        if self.answer.outcome is AnswerKind.DATA and desired.ttl_s not in (None, self.answer.ttl_s):
+            observed += f" (TTL {self.answer.ttl_s})"
+        return (
+            self.server,
+            desired.owner,
+            desired.type.value,
+            self.result,
+            _truncate(format_values(desired.values)),
+            _truncate(observed),
+        )
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the row as JSON; `got` has the records, `answer` says in words what came."""
+        desired, answer = self.desired, self.answer
+        is_data = answer.outcome is AnswerKind.DATA
+        return {
+            "server": self.server,
+            "name": desired.owner,
+            "type": desired.type.value,
+            "result": self.result,
+            "want": {"values": sorted(desired.values), "ttl": desired.ttl_s},
+            "got": {
+                "values": sorted(answer.values if is_data else answer.glue),
+                "ttl": answer.ttl_s if is_data else None,
+            },
+            "answer": format_answer(answer),
+        }
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """Every server's word on every record set of a zone; `warnings` are about the way to the servers."""
+
+    round: ProbeRound
+    rows: Sequence[ComparisonRow]
+    warnings: Sequence[str] = ()
+
+    @property
+    def mismatches(self) -> list[ComparisonRow]:
+        return [row for row in self.rows if not row.matches]
+
+    @property
+    def exit_code(self) -> int:
+        """0 when every server has answered with everything, else 1."""
+        return int(bool(self.mismatches) or not all(server.addresses for server in self.round.servers))
+
+    def format_lines(self, *, differences: bool) -> Iterator[str]:
+        """Yield the table, or only its rows that are not as wanted, and its sum."""
+        displayed = self.mismatches if differences else self.rows
+        if displayed:
+            yield from TableWriter().format_rows([HEADER, *(row.cells() for row in displayed)])
+        bad = len(self.mismatches)
+        count = f"{pluralize(len(self.rows), 'answer')} of {pluralize(len(self.round.servers), 'server')}"
+        yield f"{count}: {len(self.rows) - bad:,} as wanted, {bad:,} not"
+
+    def to_json(self, *, differences: bool) -> dict[str, Any]:
+        """Return the same as JSON."""
+        servers = [
+            {"name": server.name, "addresses": [str(address) for address in server.addresses]}
+            for server in self.round.servers
+        ]
+        return {
+            "zone": self.round.zone,
+            "servers": servers,
+            "answers": [row.to_json() for row in (self.mismatches if differences else self.rows)],
+            "warnings": list(self.warnings),
+            "summary": {
+                "answers": len(self.rows),
+                "asWanted": len(self.rows) - len(self.mismatches),
+                "not": len(self.mismatches),
+            },
+        }
+
+
+def compare(
+    probe_round: ProbeRound, claims: Sequence[RecordSet], desired: Sequence[DesiredRecordSet]
+) -> Iterator[ComparisonRow]:
+    """Yield a row for each record set and server."""
+    for claim, each in zip(claims, desired, strict=True):
+        question = build_question(claim.spec.name, claim.spec.type.code, Fqdn(probe_round.zone), probe_round.label)
+        for server, answer in probe_round.answers_for(question):
+            yield ComparisonRow(
+                server, each, compare_records(each, [(server, answer)], require_all=True).programmed, answer
+            )
+
+
+def _truncate(text: str) -> str:
+    return text if len(text) <= MAX_CELL_CHARS else f"{text[: MAX_CELL_CHARS - 1]}…"
+
+
+MAX_LISTED_SERVERS: Final = 16
+
+
+@dataclass(frozen=True, slots=True)
+class VerifyRequest:
+    """Which Zone, and whom to ask about it."""
+
+    zone: str
+    namespace: str
+    servers: tuple[Address | ServerName, ...]
+    resolvers: tuple[Address, ...]
+    timeout_s: int
+    system_namespace: str
+
+
+def register(app: typer.Typer) -> None:
+    """Add the command."""
+    app.command("verify")(verify_command)
+
+
+def verify_command(
+    zone: Annotated[str, typer.Argument(metavar="ZONE", help="Name of the Zone.", show_default=False)],
+    server: Annotated[
+        list[str] | None,
+        typer.Option("--server", "-s", metavar="HOST[:PORT]", help="Server to ask; may be given several times."),
+    ] = None,
+    resolver: Annotated[
+        list[str] | None,
+        typer.Option("--resolver", metavar="ADDRESS[:PORT]", help="Resolver to find the servers with."),
+    ] = None,
+    timeout: Annotated[int, typer.Option(min=1, max=30, help="Seconds that a server has for one answer.")] = 5,
+    differences: Annotated[bool, typer.Option("--differences", "-d", help="Show only what is not as wanted.")] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
+    namespace: NamespaceOption = None,
+    system_namespace: SystemNamespaceOption = "dns-api-system",
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Ask every server of a zone about every record set that is claimed in it, and show want and got side by side.
+
+    Servers come from --server, else from an external ZoneClass; a hosted Zone's are those of the cluster where you may see them, unless
+    --resolver is given; else the delegation leads to them. Exit status 0 when every server answers with every record set, 1 when not,
+    2 when the command line is wrong.
+    """
+    servers = tuple(_parse_server_option(each, "--server") for each in server or ())
+    resolvers = [_parse_server_option(each, "--resolver") for each in resolver or ()]
+    if names := [str(each) for each in resolvers if isinstance(each, ServerName)]:
+        raise typer.BadParameter(f"found {names[0]!r}, allowed: an address", param_hint="--resolver")
+    connection = connect(kubeconfig, context)
+    addresses = tuple(each for each in resolvers if isinstance(each, Address))
+    request = VerifyRequest(zone, namespace or connection.namespace, servers, addresses, timeout, system_namespace)
+
+    async def work(client: Client) -> int:
+        comparison = await _verify(client, request)
+        for warning in comparison.warnings:
+            typer.echo(f"warning: {warning}", err=True)
+        if output is OutputFormat.JSON:
+            document = comparison.to_json(differences=differences)
+            typer.echo(orjson.dumps(document, option=orjson.OPT_INDENT_2).decode())
+        else:
+            for line in comparison.format_lines(differences=differences):
+                typer.echo(line)
+        return comparison.exit_code
+
+    run_with_client(connection, work)
+
+
+def _parse_server_option(text: str, option: str) -> Address | ServerName:
+    try:
+        return parse_server(text)
+    except ValueError as error:
+        raise typer.BadParameter(str(error), param_hint=option) from error
+
+
+async def _verify(client: Client, request: VerifyRequest) -> Comparison:
+    zone = await _get_zone(client, request)
+    all_claims = await _list_record_sets(client, zone)
+    claims = [claim for claim in all_claims if _has_body(claim)]
+    skip_reason = "its provider makes its records of spec.options, and what they are is not known"
+    warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not _has_body(claim)]
+    desired = [_desired_record_set(claim, zone) for claim in claims]
+    plan = await _build_probe_plan(client, zone, claims, request)
+    found = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
+    warnings += found.errors
+    if skipped := found.unqueried_servers():
+        more = f" and {len(skipped) - MAX_LISTED_SERVERS} more" if len(skipped) > MAX_LISTED_SERVERS else ""
+        warnings.append(f"the apex names {', '.join(skipped[:MAX_LISTED_SERVERS])}{more}, which nobody asked")
+    if not found.servers:
+        message = f"found no server of {zone.spec.domain_name}; name one with --server"
+        raise CommandError("\n  ".join([message, *found.errors]))
+    if plan.servers and not any(answer.outcome.is_answer for _, answer in found.apex(dns.rdatatype.SOA)):
+        warnings.append(
+            "none of the cluster's name servers answers here: ask from within the cluster, or name some with --server"
+        )
+    return Comparison(found, list(compare(found, claims, desired)), warnings)
+
+
+async def _get_zone(client: Client, request: VerifyRequest) -> Zone:
+    try:
+        return parse_zone(await client.get(ZONES, name=request.zone, namespace=request.namespace))
+    except NotFound as error:
+        raise CommandError(f"Zone {request.namespace}/{request.zone} does not exist") from error
+
+
+async def _list_record_sets(client: Client, zone: Zone) -> list[RecordSet]:
+    """Return the record sets of a zone that are not refused and not on their way out, in the order of their names."""
+    found = [parse_record_set(item) for item in (await client.list(RECORD_SETS)).items]
+    ours = [
+        claim for claim in found if zone_key_of(claim) == zone.key and not claim.deleting and not _is_rejected(claim)
+    ]
+    return sorted(ours, key=lambda claim: (claim.spec.name, claim.spec.type))
+
+
+def _is_rejected(claim: RecordSet) -> bool:
+    return any(condition.type == "Accepted" and condition.status == "False" for condition in claim.status.conditions)
+
+
+async def _build_probe_plan(
+    client: Client, zone: Zone, claims: Sequence[RecordSet], request: VerifyRequest
+) -> ProbePlan:
+    """Return whom to ask what."""
+    provider = zone.spec.provider.name
+    settings = await _get_class_settings(client, zone) if provider == EXTERNAL else ProbeSettings()
+    name_servers, resolvers = request.servers or settings.name_servers, request.resolvers or settings.resolvers
+    use_cluster_servers = provider == HOSTED and not name_servers and not resolvers
+    return ProbePlan(
+        Fqdn(zone.spec.domain_name),
+        tuple(ProbeRecord(claim.spec.name, claim.spec.type.code) for claim in claims),
+        servers=await _list_cluster_servers(client, request.system_namespace) if use_cluster_servers else (),
+        name_servers=name_servers,
+        resolvers=resolvers,
+        timeout_s=request.timeout_s,
+    )
+
+
+async def _list_cluster_servers(client: Client, namespace: str) -> tuple[Server, ...]:
+    """Return the name servers of hosted zones; to who may not see them the delegation is left."""
+    try:
+        return await list_ready_servers(client, namespace)
+    except Forbidden:
+        return ()
+
+
+async def _get_class_settings(client: Client, zone: Zone) -> ProbeSettings:
+    """Return what the class of an external Zone says of its servers."""
+    key = class_key_of(zone)
+    try:
+        found = await client.get(ZONE_CLASSES, name=key.name, namespace=key.namespace)
+    except NotFound as error:
+        raise CommandError(f"ZoneClass {key} does not exist") from error
+    settings = evaluate_parameters(parse_zone_class(found))
+    if isinstance(settings, ConditionResult):
+        raise CommandError(f"ZoneClass {key}: {settings.message}")
+    return settings
+
+
+def _has_body(claim: RecordSet) -> bool:
+    """An alias of a provider has none: it stands for whatever addresses its target has at the moment."""
+    return any(getattr(claim.spec, name) is not None for name in RecordBodies.model_fields)
+
+
+def _desired_record_set(claim: RecordSet, zone: Zone) -> DesiredRecordSet:
+    try:
+        return build_desired(build_item(claim), Fqdn(zone.spec.domain_name))
+    except ValueError as error:
+        raise CommandError(f"RecordSet {claim.key}: {error}") from error

@@ -1,0 +1,219 @@
+"""A Zone and its RecordSets as a master file: the way back from manifests, and out of the product.
+
+Pure: manifests in, a zone and reports out. Never guesses: a claim that no server would serve is named, and claims that
+contradict one another are refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from cli.zone.builder import ApexError, head_from_parameters, head_from_server_names
+from controllers.api.group import GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.core.providercontract.field import Field, FieldError, require_integer, require_string
+from controllers.core.webhook.records import CoreValidation, ToggleState, validate_body, validate_owner_field
+from controllers.providers.hosted.config import CONTROLLER_NAME
+from controllers.providers.hosted.parameters import ZoneHeader
+from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
+from zonemodel.name import Fqdn, OwnerName, to_wire, validate_domain_name, validate_name_length
+from zonemodel.record import MAX_TTL_S, RecordType
+from zonemodel.rrset import ZoneData
+from zonemodel.snapshot import Snapshot, rrsets
+
+Manifest = Mapping[str, Any]
+
+_KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOSTED_ZONES.kind})
+
+
+class ZoneExportError(ValueError):
+    """Manifests that make no zone; each line of the message names one fault."""
+
+
+@dataclass(frozen=True, slots=True)
+class ExportOptions:
+    """Which Zone to export and what to take instead of what the manifests say."""
+
+    zone_name: str | None = None
+    namespace: str | None = None
+    server_names: tuple[str, ...] = ()
+    serial: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneExport:
+    """A zone, and a line for each object that is not in it."""
+
+    zone: ZoneData
+    record_sets: int
+    skipped: tuple[str, ...]
+
+
+def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: int) -> ZoneExport:
+    """Return the zone of the chosen Zone, or of the only one.
+
+    The apex comes from the choice, else from the HostedZone, the ZoneClass's parameters or the Zone's status; the serial
+    from the choice, else from the HostedZone, else it is the time. Raises ExportRefusedError.
+    """
+    zone = _select_zone(manifests, options)
+    domain = Fqdn(_text(zone, "spec.domainName"))
+    if problem := validate_domain_name(domain):
+        raise ZoneExportError(f"{_label(zone)}: spec.domainName {domain!r} {problem}")
+    head = _find_head(manifests, zone, domain, options)
+    skipped = [line for manifest in manifests if (line := _skip_reason(manifest, zone)) is not None]
+    members = [
+        manifest for manifest in manifests if _belongs_to_zone(manifest, zone) and _skip_reason(manifest, zone) is None
+    ]
+    record_sets = _record_sets(members, domain)
+    snapshot = Snapshot(
+        domain,
+        _serial(manifests, zone, options, now_s),
+        head.soa,
+        head.name_servers,
+        head.transfer,
+        "",
+        {"": record_sets},
+    )
+    return ZoneExport(ZoneData(to_wire(domain), tuple(rrsets(snapshot))), len(record_sets), tuple(skipped))
+
+
+def _select_zone(manifests: Sequence[Manifest], options: ExportOptions) -> Manifest:
+    zones = [each for each in manifests if _is_kind(each, ZONES.kind)]
+    found = [
+        each
+        for each in zones
+        if options.zone_name in {None, _text(each, "metadata.name")}
+        and options.namespace in {None, _text(each, "metadata.namespace")}
+    ]
+    if len(found) == 1:
+        return found[0]
+    names = ", ".join(sorted(_label(each) for each in zones)) or "none"
+    wanted = "one Zone" if options.zone_name is None else f"the Zone {options.zone_name}"
+    raise ZoneExportError(f"wanted {wanted}, the manifests hold: {names}; choose one with --zone and --namespace")
+
+
+def _find_head(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, options: ExportOptions) -> ZoneHeader:
+    try:
+        if options.server_names:
+            return head_from_server_names(options.server_names, domain)
+        hosted = _find_hosted_zone(manifests, zone)
+        if hosted is not None and hosted.soa is not None and hosted.name_servers:
+            return ZoneHeader(domain, hosted.soa, hosted.name_servers, hosted.transfer or Transfer())
+        zone_class = _find(manifests, ZONE_CLASSES.kind, _class_key(zone)) or {}
+        if _text(zone_class, "spec.controllerName") == CONTROLLER_NAME:
+            return head_from_parameters(zone_class["spec"].get("parameters") or {}, domain)
+        names = [str(each.value) for each in Field("", zone).at("status.nameServers").items()]
+        if names:
+            return head_from_server_names(names, domain)
+    except ApexError as error:
+        raise ZoneExportError(f"{_label(zone)}: {error}") from error
+    raise ZoneExportError(
+        f"{_label(zone)}: nothing names its servers; add its ZoneClass to the manifests or give --name-server"
+    )
+
+
+def _find_hosted_zone(manifests: Sequence[Manifest], zone: Manifest) -> HostedZoneSpec | None:
+    found = _find(manifests, HOSTED_ZONES.kind, _key(zone))
+    return None if found is None else HostedZoneSpec.model_validate(found["spec"])
+
+
+def _serial(manifests: Sequence[Manifest], zone: Manifest, options: ExportOptions, now_s: int) -> int:
+    if options.serial is not None:
+        return options.serial
+    hosted = _find_hosted_zone(manifests, zone)
+    return now_s % 2**32 if hosted is None or hosted.serial is None else hosted.serial
+
+
+def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecordSet, ...]:
+    """Return the record sets of claims; raises ExportRefusedError with every fault of every claim."""
+    errors = [
+        f"{_label(member)}: {field_error}"
+        for member in members
+        for field_error in _validate_spec(Field("", member).child("spec"), domain)
+    ]
+    if errors:
+        raise ZoneExportError("\n".join(errors))
+    by_name: dict[str, list[Manifest]] = {}
+    for member in members:
+        siblings = by_name.setdefault(_text(member, "spec.name"), [])
+        if (other := next((claim for claim in siblings if _conflicts(claim, member)), None)) is not None:
+            what = f"{_text(other, 'spec.type')} and {_text(member, 'spec.type')} at {_text(member, 'spec.name')}"
+            raise ZoneExportError(f"{_label(other)} and {_label(member)} contradict one another: {what}")
+        siblings.append(member)
+    return tuple(HostedRecordSet.model_validate(member["spec"]) for member in members)
+
+
+def _conflicts(one: Manifest, other: Manifest) -> bool:
+    """Say whether two claims to one name cannot both be served: one type twice, or a CNAME beside other data."""
+    types = _text(one, "spec.type"), _text(other, "spec.type")
+    return types[0] == types[1] or RecordType.CNAME in types
+
+
+def _validate_spec(spec: Field, domain: Fqdn) -> Iterator[FieldError]:
+    """Judge as admission does, but for characters in TXT values, which some Providers allow."""
+    name, kind = spec.child("name"), spec.child("type")
+    yield from require_string(name, "a name relative to the zone")
+    yield from validate_owner_field(name, kind.text)
+    if kind.text not in set(RecordType):
+        yield kind.error(f"one of {', '.join(RecordType)}")
+    yield from require_integer(spec.child("ttl"), 1, MAX_TTL_S)
+    yield from validate_body(spec, _validation_toggle)
+    if name.text and (problem := validate_name_length(OwnerName(name.text), domain)):
+        yield name.error(f"a name that fits in the zone; {problem}")
+
+
+def _validation_toggle(validation: CoreValidation) -> ToggleState:
+    return ToggleState.OFF if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII else ToggleState.ON
+
+
+def _skip_reason(manifest: Manifest, zone: Manifest) -> str | None:
+    """Say why an object is no part of the export though somebody might look for it there, or None."""
+    kind = str(manifest.get("kind"))
+    if kind not in _KINDS:
+        return f"{_label(manifest)}: no kind that a master file holds"
+    if kind != RECORD_SETS.kind:
+        return None
+    if not _belongs_to_zone(manifest, zone):
+        return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
+    if _text(manifest, "metadata.deletionTimestamp"):
+        return f"{_label(manifest)}: is being deleted"
+    for each in Field("", manifest).at("status.conditions").items():
+        if each.child("type").text == "Accepted" and each.child("status").text == "False":
+            return f"{_label(manifest)}: not accepted, {each.child('reason').text}"
+    return None
+
+
+def _belongs_to_zone(manifest: Manifest, zone: Manifest) -> bool:
+    if not _is_kind(manifest, RECORD_SETS.kind):
+        return False
+    namespace = _text(manifest, "spec.zoneRef.namespace") or _text(manifest, "metadata.namespace")
+    return (namespace, _text(manifest, "spec.zoneRef.name")) == _key(zone)
+
+
+def _find(manifests: Iterable[Manifest], kind: str, key: tuple[str, str]) -> Manifest | None:
+    return next((manifest for manifest in manifests if _is_kind(manifest, kind) and _key(manifest) == key), None)
+
+
+def _is_kind(manifest: Manifest, kind: str) -> bool:
+    group = str(manifest.get("apiVersion")).partition("/")[0]
+    return manifest.get("kind") == kind and (group == GROUP or group.endswith(f".{GROUP}"))
+
+
+def _class_key(zone: Manifest) -> tuple[str, str]:
+    namespace = _text(zone, "spec.zoneClassRef.namespace") or _text(zone, "metadata.namespace")
+    return namespace, _text(zone, "spec.zoneClassRef.name")
+
+
+def _key(manifest: Manifest) -> tuple[str, str]:
+    return _text(manifest, "metadata.namespace"), _text(manifest, "metadata.name")
+
+
+def _label(manifest: Manifest) -> str:
+    namespace, name = _key(manifest)
+    return f"{manifest.get('kind')} {namespace}/{name}" if namespace else f"{manifest.get('kind')} {name}"
+
+
+def _text(manifest: Manifest, path: str) -> str:
+    """Return the text at a dotted path, empty when there is none."""
+    return Field("", manifest).at(path).text or ""

@@ -1,0 +1,279 @@
+"""Which records of a zone no query reaches: what lies below a zone cut or a DNAME (RFC 1034 section 4.2.1, RFC 6672).
+
+Addresses of name servers below a cut are no shadowed data but the glue that referrals need. Judges visibility only.
+
+A master file as one Zone and its RecordSets, with a reason for everything that RecordSets cannot hold.
+
+Pure: a zone in, manifests and reports out. The rules for records are those of admission. Never drops a record without a word.
+
+What an import tells people: the lines for the terminal and the comment on top of the manifests.
+
+Owns words only.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, Final
+
+import dns.name
+import dns.rdatatype
+import yaml
+
+from cli.zone.body import NotTextError, decode_body, name_text
+from cli.zone.builder import (
+    Apex,
+    ImportedRecordSet,
+    ImportTarget,
+    Manifest,
+    ZoneImportError,
+    build_record_set,
+    build_zone_manifests,
+    read_apex,
+)
+from controllers.api.meta import NamespacedRef
+from controllers.core.providercontract.field import Field, FieldError
+from controllers.core.webhook.records import ToggleState, validate_body, validate_owner_field
+from kube.text import pluralize
+from zonemodel.name import APEX, Fqdn, OwnerName, WireName, validate_domain_name
+from zonemodel.record import RecordType
+from zonemodel.rrset import RRset, ZoneData
+
+_DNAME: Final = 39
+_DS: Final = 43
+_ADDRESS_TYPES: Final = frozenset({RecordType.A.code, RecordType.AAAA.code})
+_PARENT_SIDE_TYPES: Final = frozenset({RecordType.NS.code, _DS})
+
+
+class OcclusionIndex:
+    """The cuts and DNAMEs of a zone."""
+
+    def __init__(self, zone: ZoneData) -> None:
+        delegations = [each for each in zone.rrsets if each.rdtype == RecordType.NS.code]
+        self._apex = zone.origin
+        self._cuts = {each.owner for each in delegations} - {zone.origin}
+        self._dnames = {each.owner for each in zone.rrsets if each.rdtype == _DNAME}
+        self._servers = {rdata.lower() for each in delegations for rdata in each.rdatas}
+
+    def find_occlusion(self, rrset: RRset) -> str | None:
+        """Return what hides a set from queries, such as `below the delegation of sub.example.com`, or None."""
+        glue = rrset.rdtype in _ADDRESS_TYPES and rrset.owner in self._servers
+        for ancestor in _ancestors(rrset.owner, self._apex):
+            if ancestor in self._dnames:
+                return f"below the DNAME of {name_text(ancestor)}"
+            if ancestor in self._cuts and not glue:
+                return f"below the delegation of {name_text(ancestor)}"
+        if rrset.owner in self._cuts and rrset.rdtype not in _PARENT_SIDE_TYPES and not glue:
+            return f"at the delegation of {name_text(rrset.owner)}"
+        return None
+
+
+def _ancestors(owner: WireName, apex: WireName) -> list[WireName]:
+    """Return the names above `owner` up to the apex, the nearest first."""
+    names = []
+    name = owner
+    while name != apex:
+        name = WireName(name[1 + name[0] :])
+        names.append(name)
+    return names
+
+
+_SOA: Final = 6
+_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
+
+
+class SkipReason(StrEnum):
+    """Why a record set is left out."""
+
+    TYPE = "type that a RecordSet has no body for"
+    OCCLUDED = "data below a delegation or DNAME, which no query reaches"
+    NAME = "name that a RecordSet cannot have"
+    WILDCARD_DELEGATION = "NS at a wildcard"
+    APEX_CNAME = "CNAME at the apex"
+    CNAME_COEXISTENCE = "CNAME beside other data"
+    TTL = "TTL of 0"
+    TEXT = "TXT that is not 1 to 4000 octets of printable ASCII"
+    VALUE = "value that a RecordSet cannot hold"
+
+
+@dataclass(frozen=True, slots=True)
+class SkippedRecordSet:
+    """A record set that has no manifest."""
+
+    name: str
+    type: str
+    records: int
+    reason: SkipReason
+    detail: str
+
+
+@dataclass(frozen=True, slots=True)
+class ResplitTxt:
+    """A TXT set whose strings a name server will split elsewhere than the file does; what they spell together is the same."""
+
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneImport:
+    """The manifests of a zone, and everything that is not in them. `over_limit` counts sets that only the limit kept out."""
+
+    domain: Fqdn
+    zone_manifests: tuple[Manifest, ...]
+    record_sets: tuple[Manifest, ...]
+    apex: Apex
+    skipped: tuple[SkippedRecordSet, ...]
+    resplit: tuple[ResplitTxt, ...]
+    over_limit: int
+
+    @property
+    def manifests(self) -> tuple[Manifest, ...]:
+        """The ZoneClass when it was asked for, the Zone, the RecordSets."""
+        return self.zone_manifests + self.record_sets
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether every record of the file that the limit allows is held as it is."""
+        return not (self.skipped or self.resplit)
+
+
+def zone_domain(zone: ZoneData) -> Fqdn:
+    """Return a zone's domain name; raises ImportRefusedError when no Zone can have it."""
+    domain = name_text(zone.origin)
+    if problem := validate_domain_name(domain):
+        raise ZoneImportError(f"the zone {domain} {problem}; a Zone cannot have this spec.domainName")
+    return Fqdn(domain)
+
+
+def import_zone(zone: ZoneData, target: ImportTarget, limit: int | None = None) -> ZoneImport:
+    """Return the manifests for a zone, record sets in the order of the file and at most `limit` of them.
+
+    Raises ImportRefusedError when the zone's name is none for a Zone, or a ZoneClass is asked for that cannot be made.
+    """
+    domain = zone_domain(zone)
+    apex = read_apex(zone)
+    converted = list(_convert_rrsets(zone))
+    checked = list(_skip_conflicting_cnames([each for each in converted if isinstance(each, ImportedRecordSet)]))
+    importable = [each for each in checked if isinstance(each, ImportedRecordSet)]
+    imported = importable if limit is None else importable[:limit]
+    return ZoneImport(
+        domain,
+        tuple(build_zone_manifests(domain, apex, target)),
+        tuple(build_record_set(each, target) for each in imported),
+        apex,
+        tuple(each for each in (*converted, *checked) if isinstance(each, SkippedRecordSet)),
+        tuple(ResplitTxt(each.owner) for each in imported if each.resplit),
+        len(importable) - len(imported),
+    )
+
+
+def _convert_rrsets(zone: ZoneData) -> Iterator[ImportedRecordSet | SkippedRecordSet]:
+    apex = dns.name.from_wire(zone.origin, 0)[0]
+    occlusions = OcclusionIndex(zone)
+    for rrset in zone.rrsets:
+        if rrset.owner == zone.origin and rrset.rdtype in {_SOA, RecordType.NS.code}:
+            continue
+        yield _convert_rrset(rrset, _owner_text(rrset.owner, apex), occlusions)
+
+
+def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -> ImportedRecordSet | SkippedRecordSet:
+    kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rrset.rdtype))
+
+    def skipped(reason: SkipReason, detail: str) -> SkippedRecordSet:
+        return SkippedRecordSet(owner, kind, len(rrset.rdatas), reason, detail)
+
+    record_type = _TYPES.get(rrset.rdtype)
+    if record_type is None:
+        return skipped(SkipReason.TYPE, f"found {kind}, allowed are {', '.join(RecordType)}")
+    if (occlusion := occlusions.find_occlusion(rrset)) is not None:
+        return skipped(SkipReason.OCCLUDED, occlusion)
+    if rrset.ttl_s == 0:
+        return skipped(SkipReason.TTL, "found 0, allowed are 1 to 2147483647 seconds")
+    try:
+        body = decode_body(record_type, rrset.rdatas)
+    except NotTextError as error:
+        return skipped(SkipReason.TEXT if record_type is RecordType.TXT else SkipReason.VALUE, str(error))
+    field_error = next(_validate_record_set(owner, record_type, body.fields), None)
+    if field_error is not None:
+        return skipped(_skip_reason(field_error, owner, record_type), str(field_error))
+    return ImportedRecordSet(owner, record_type, rrset.ttl_s, body.fields, len(rrset.rdatas), body.resplit)
+
+
+def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> Iterator[FieldError]:
+    """Judge as admission does, with every core validation switched on."""
+    spec = Field("spec", {"type": record_type.value, "name": owner, record_type.field: fields})
+    yield from validate_owner_field(spec.child("name"), record_type)
+    yield from validate_body(spec, lambda validation: ToggleState.ON)
+
+
+def _skip_reason(field_error: FieldError, owner: OwnerName, record_type: RecordType) -> SkipReason:
+    if field_error.field != "spec.name":
+        return SkipReason.TEXT if record_type is RecordType.TXT else SkipReason.VALUE
+    if record_type is RecordType.CNAME and owner == APEX:
+        return SkipReason.APEX_CNAME
+    if record_type is RecordType.NS and (owner == "*" or owner.startswith("*.")):
+        return SkipReason.WILDCARD_DELEGATION
+    return SkipReason.NAME
+
+
+def _skip_conflicting_cnames(importable: Sequence[ImportedRecordSet]) -> Iterator[ImportedRecordSet | SkippedRecordSet]:
+    """Leave out each CNAME that would not stand alone (RFC 1034 section 3.6.2): the other data stay what they are."""
+    others: dict[OwnerName, list[str]] = {}
+    for each in importable:
+        if each.type is not RecordType.CNAME:
+            others.setdefault(each.owner, []).append(each.type)
+    for each in importable:
+        if each.type is RecordType.CNAME and (other_types := others.get(each.owner)):
+            detail = f"beside {', '.join(other_types)}, allowed is a CNAME alone at its name"
+            yield SkippedRecordSet(each.owner, each.type, each.record_count, SkipReason.CNAME_COEXISTENCE, detail)
+        else:
+            yield each
+
+
+def _owner_text(owner: WireName, apex: dns.name.Name) -> OwnerName:
+    return OwnerName(dns.name.from_wire(owner, 0)[0].relativize(apex).to_text())
+
+
+def format_report(result: ZoneImport) -> Iterator[str]:
+    """Yield one line for each record set that is left out or changed, then counts for each reason."""
+    for each in result.skipped:
+        yield f"left out: {each.name} {each.type} ({pluralize(each.records, 'record')}): {each.reason}; {each.detail}"
+    for changed in result.resplit:
+        yield f"changed: {changed.name} TXT: its strings will be split every 255 octets; together they spell the same"
+    yield from format_summary(result)
+
+
+def format_summary(result: ZoneImport) -> Iterator[str]:
+    """Yield what became of the zone in counts."""
+    yield f"{result.domain}: {pluralize(len(result.record_sets), 'record set')} imported"
+    if result.skipped:
+        yield f"left out: {pluralize(len(result.skipped), 'record set')}"
+        for reason, count in sorted(Counter(each.reason for each in result.skipped).items()):
+            yield f"  {count:>7,}  {reason}"
+    if result.resplit:
+        yield f"changed: {pluralize(len(result.resplit), 'TXT set')}, split into strings anew"
+    if result.over_limit:
+        yield f"not taken because of --limit: {pluralize(result.over_limit, 'record set')}"
+
+
+def format_apex(result: ZoneImport, zone_class: NamespacedRef) -> Iterator[str]:
+    """Yield where the SOA and the apex NS set went: to the class, which serves them for all of its zones."""
+    yield f"SOA and NS of {result.domain} (serial {result.apex.serial}) belong to the ZoneClass {zone_class.name}."
+    yield "For the hosted provider its parameters would be:"
+    text = yaml.safe_dump({"parameters": dict(result.apex.parameters)}, sort_keys=False)
+    yield from (f"  {line}" for line in text.splitlines())
+
+
+def format_header_comment(result: ZoneImport, source: str, zone_class: NamespacedRef) -> str:
+    """Return the head of a YAML file of manifests."""
+    lines = [
+        f"Zone {result.domain}, imported from {source}.",
+        "",
+        *format_summary(result),
+        "",
+        *format_apex(result, zone_class),
+    ]
+    return "".join(f"# {line}".rstrip() + "\n" for line in lines)

@@ -1,0 +1,235 @@
+"""What the answer to a question is worth: an API that converts is not trusted further than it can be checked. Pure.
+
+Has endpoints converted: posts questions to the API that a capability names, and remembers answers for a while.
+
+An API that cannot be reached is left alone for a moment, so that a thousand endpoints do not wait for it one after the other. Owns
+that memory. Never decides what becomes of records.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import uuid
+from collections import OrderedDict
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+import structlog
+from pydantic import ValidationError
+
+from controllers.api.endpoint import (
+    CONVERSION_KIND,
+    CONVERTED_TYPES,
+    MAX_FRAGMENTS,
+    ConversionInput,
+    ConversionResponse,
+    ConversionSpec,
+    ConversionStatus,
+    EndpointReason,
+    Fragment,
+)
+from kube.client import Client
+from kube.errors import (
+    BadRequest,
+    Forbidden,
+    Invalid,
+    KubeError,
+    NotFound,
+    ResourceNotServed,
+    RetryableError,
+    Unauthorized,
+)
+from kube.objects import ResourceRef
+from kube.ratelimit import Backoff
+from zonemodel.record import RecordType
+
+MAX_MESSAGE_CHARS: Final = 512
+MAX_REPORTED_ERRORS: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class EndpointFailure:
+    """Why there are no fragments."""
+
+    reason: EndpointReason
+    message: str
+
+
+EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure
+
+
+def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointConversionResult:
+    """Return the fragments of an answered question, or what is wrong with the answer."""
+    try:
+        response = ConversionResponse.model_validate(obj.get("status"))
+    except ValidationError as error:
+        errors = [f"status.{_path(each['loc'])}: {each['msg']}" for each in error.errors(include_url=False)]
+        return _invalid_response("; ".join(errors[:MAX_REPORTED_ERRORS]))
+    if response.uid != request.uid:
+        return _invalid_response("status.uid is not the one of the question.")
+    if response.result.status is ConversionStatus.FAILURE:
+        message = response.result.message or "The conversion API gave no message."
+        detail = f"{response.result.reason}: {message}" if response.result.reason else message
+        return EndpointFailure(EndpointReason.CONVERSION_FAILED, _truncate(detail))
+    fragments = response.output.fragments if response.output is not None else ()
+    problem = _validate_fragments(fragments, request.input.name)
+    return _invalid_response(problem) if problem else fragments
+
+
+def _validate_fragments(fragments: tuple[Fragment, ...], name: str) -> str | None:
+    if not fragments:
+        return "status.output.fragments is empty beside the result Success."
+    if len(fragments) > MAX_FRAGMENTS:
+        return f"status.output.fragments has {len(fragments)} items, allowed are {MAX_FRAGMENTS}."
+    seen: set[RecordType] = set()
+    for index, fragment in enumerate(fragments):
+        field = f"status.output.fragments[{index}]"
+        if fragment.name != name:
+            return f"{field}.name is {fragment.name!r}, the question has {name!r}."
+        if fragment.type not in CONVERTED_TYPES:
+            return f"{field}.type is {fragment.type}, allowed are {', '.join(CONVERTED_TYPES)}."
+        if fragment.type in seen:
+            return f"{field}.type is {fragment.type} once more, allowed is each type once."
+        seen.add(fragment.type)
+        if problem := _validate_fragment_body(fragment):
+            return f"{field}{problem}"
+    return None
+
+
+def _validate_fragment_body(fragment: Fragment) -> str | None:
+    """A body of another type cannot be meant; no body at all may be, when the provider's options say it all."""
+    own = fragment.type.field
+    others = [each.field for each in CONVERTED_TYPES if each.field != own and getattr(fragment, each.field) is not None]
+    if others:
+        return f".{others[0]} stands beside the type {fragment.type}."
+    if getattr(fragment, own) is None and not fragment.options:
+        return f".{own} is missing, and there are no options in its place."
+    return None
+
+
+def _invalid_response(message: str) -> EndpointFailure:
+    return EndpointFailure(
+        EndpointReason.CONVERSION_INVALID, _truncate(f"The conversion API answered wrongly: {message}")
+    )
+
+
+def _path(parts: tuple[int | str, ...]) -> str:
+    return ".".join(map(str, parts))
+
+
+def _truncate(text: str) -> str:
+    return text if len(text) <= MAX_MESSAGE_CHARS else f"{text[:MAX_MESSAGE_CHARS]}..."
+
+
+_log = structlog.get_logger(__name__)
+
+CONVERSION_TIMEOUT_S: Final = 5.0
+MAX_CONCURRENT_REQUESTS: Final = 16
+MAX_CACHE_ENTRIES: Final = 20_000
+CACHE_TTL_S: Final = 600.0
+BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=30.0)
+
+
+@dataclass(frozen=True, slots=True)
+class _CacheEntry:
+    result: EndpointConversionResult
+    until: float
+
+
+@dataclass(slots=True)
+class _Outage:
+    failures: int
+    since: float
+    until: float
+    result: EndpointFailure
+
+
+class EndpointConversionClient:
+    """Asks for conversions; use one for each leadership."""
+
+    def __init__(self, client: Client, clock: Callable[[], float], *, timeout_s: float = CONVERSION_TIMEOUT_S) -> None:
+        self._client = client
+        self._clock = clock
+        self._timeout_s = timeout_s
+        self._cache: OrderedDict[tuple[ResourceRef, ConversionInput], _CacheEntry] = OrderedDict()
+        self._outages: dict[ResourceRef, _Outage] = {}
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
+
+    async def convert(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
+        """Return the fragments of an endpoint, or why there are none. Never raises a KubeError."""
+        cached = self._cache.get((api, conversion_input))
+        if cached is not None and cached.until > self._clock():
+            return cached.result
+        async with self._semaphore:
+            outage = self._outages.get(api)
+            if outage is not None and outage.until > self._clock():
+                return outage.result
+            started = self._clock()
+            result = await self._post(api, conversion_input)
+        self._record_result(api, conversion_input, result, started)
+        return result
+
+    def retry_after_s(self, api: ResourceRef) -> float:
+        """Return the seconds until an API that could not be reached is asked again."""
+        outage = self._outages.get(api)
+        return max(0.1, outage.until - self._clock()) if outage is not None else BACKOFF.first_s
+
+    async def _post(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
+        spec = ConversionSpec(uid=str(uuid.uuid4()), input=conversion_input)
+        request = {"apiVersion": api.api_version, "kind": CONVERSION_KIND, "metadata": {}, "spec": spec.dump()}
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                return parse_response(spec, await self._client.create(api, request))
+        except TimeoutError:
+            return _unavailable(api, f"it gave no answer within {self._timeout_s:g} s")
+        except KubeError as error:
+            return _classify_error(api, error)
+
+    def _record_result(
+        self, api: ResourceRef, conversion_input: ConversionInput, result: EndpointConversionResult, started: float
+    ) -> None:
+        if isinstance(result, EndpointFailure) and result.reason is EndpointReason.CONVERSION_UNAVAILABLE:
+            self._record_outage(api, result, started)
+            return
+        self._outages.pop(api, None)
+        if not isinstance(result, EndpointFailure):
+            self._cache[api, conversion_input] = _CacheEntry(result, self._clock() + CACHE_TTL_S)
+            self._cache.move_to_end((api, conversion_input))
+            if len(self._cache) > MAX_CACHE_ENTRIES:
+                self._cache.popitem(last=False)
+
+    def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
+        """Questions that were under way together fail together, and count as one failure."""
+        before, now = self._outages.get(api), self._clock()
+        if before is not None and started < before.since:
+            return
+        failures = before.failures + 1 if before is not None else 0
+        self._outages[api] = _Outage(failures, now, now + BACKOFF.delay_s(failures), result)
+        _log.warning("conversion api is unavailable", group=api.group, failures=failures + 1)
+
+
+def _classify_error(api: ResourceRef, error: KubeError) -> EndpointFailure:
+    match error:
+        case Forbidden() | Unauthorized():
+            return EndpointFailure(
+                EndpointReason.CONVERSION_DENIED, f"The API server lets nobody of ours ask {api.group}."
+            )
+        case BadRequest() | Invalid():
+            return EndpointFailure(
+                EndpointReason.CONVERSION_INVALID, f"{api.group} refused the question as malformed (HTTP {error.code})."
+            )
+        case ResourceNotServed() | NotFound():
+            return _unavailable(api, f"the API server does not serve {api.plural} of version {api.version}")
+        case RetryableError():
+            return _unavailable(api, f"HTTP {error.code}" if error.code else "the connection failed")
+        case _:
+            return EndpointFailure(
+                EndpointReason.CONVERSION_INVALID, f"{api.group} answered in an unexpected way (HTTP {error.code})."
+            )
+
+
+def _unavailable(api: ResourceRef, detail: str) -> EndpointFailure:
+    return EndpointFailure(
+        EndpointReason.CONVERSION_UNAVAILABLE, f"{api.group} cannot be asked at the moment: {detail}."
+    )

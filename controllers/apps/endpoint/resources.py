@@ -1,0 +1,243 @@
+"""The endpoint kinds as an installation has them: definitions, and what admission says beyond their schema.
+
+What a cluster needs to find the conversion APIs: one APIService each, in front of the managers' webhook Service.
+
+Never talks to an API.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from ipaddress import ip_address
+from typing import Any, Final
+
+from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus
+from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
+from controllers.api.endpoint import (
+    CONVERSION_PLURAL,
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ENDPOINT_RECORD_SETS,
+    MAX_HOSTNAMES,
+    MAX_LABEL_CHARS,
+    MAX_TARGETS,
+    RESOLVED,
+    UNKNOWN_REASONS,
+    EndpointConversion,
+    EndpointProviderCapabilitySpec,
+    EndpointReason,
+    EndpointRecordSetSpec,
+    EndpointRecordSetStatus,
+    TargetType,
+)
+from controllers.apps.shared.hostnames import validate_hostname
+from controllers.core.providercontract.extension_kind import ExtensionKind
+from controllers.core.providercontract.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    require_integer,
+    require_list,
+    require_object,
+    require_object_name,
+    require_string,
+    validate_enum,
+    validate_unique,
+)
+from zonemodel.name import validate_target_name
+
+Manifest = Mapping[str, Any]
+
+EXPECTED_HOSTNAME: Final = "an absolute name: lowercase, no trailing dot, xn-- for IDN; the first label may be *"
+EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a zone"
+EXPECTED_TARGET_NAME: Final = "an absolute name: lowercase, no trailing dot"
+EXPECTED_NAME: Final = (
+    f"a name of at most {MAX_LABEL_CHARS} characters, since it stands in a label of what is made for it"
+)
+
+ENDPOINT_KIND: Final = KindDefinition(
+    ENDPOINT_RECORD_SETS,
+    "Hostnames to publish with what they point at; the zones are found by the hostnames.",
+    EndpointRecordSetSpec,
+    EndpointRecordSetStatus,
+    (
+        PrinterColumn("Hostnames", ".status.hostnameCount", "integer"),
+        condition_column(RESOLVED),
+        *STATUS_COLUMNS,
+    ),
+    short_names=("ers",),
+    strict=False,
+)
+CAPABILITY_KIND: Final = KindDefinition(
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    "Where endpoints are converted for a provider version.",
+    EndpointProviderCapabilitySpec,
+    None,
+    (
+        PrinterColumn("Provider", ".spec.provider.name"),
+        PrinterColumn("Version", ".spec.provider.version"),
+        PrinterColumn("Group", ".spec.conversion.group"),
+        AGE,
+    ),
+)
+
+
+def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
+    """Return everything that is wrong with an EndpointRecordSet."""
+    root = Field("", new)
+    spec = root.child("spec")
+    errors = list(_validate_name(root.at("metadata.name"))) if old is None else []
+    hostnames, targets = spec.child("hostnames"), spec.child("targets")
+    errors += require_list(hostnames, "1 or more hostnames", MAX_HOSTNAMES)
+    for item in hostnames.items():
+        errors += _validate_hostname_field(item)
+    errors += validate_unique(list(hostnames.items()), lambda item: item.text, "hostname")
+    errors += require_list(targets, "1 or more targets", MAX_TARGETS)
+    for item in targets.items():
+        errors += _validate_target(item)
+    errors += validate_unique(list(targets.items()), _target_identity, "target")
+    return errors
+
+
+def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
+    """Return everything that is wrong with the status of an EndpointRecordSet; `old` makes no difference."""
+    root = Field("", new)
+    status, generation = root.child("status"), root.at("metadata.generation").integer or 0
+    errors: list[FieldError] = []
+    if status.child("observedGeneration").present:
+        errors += require_integer(status.child("observedGeneration"), 0, generation)
+    parents = [status, *status.child("hostnames").items()]
+    errors += validate_unique(parents[1:], lambda item: item.child("hostname").text, "hostname")
+    for parent in parents:
+        conditions = list(parent.child("conditions").items())
+        for condition in conditions:
+            errors += _validate_condition(condition, generation)
+        errors += validate_unique(conditions, lambda item: item.child("type").text, "condition type")
+    return errors
+
+
+def validate_capability(new: Manifest, old: Manifest | None) -> list[FieldError]:
+    """Return everything that is wrong with an EndpointProviderCapability; that it is the only one is found out later."""
+    spec = Field("", new).child("spec")
+    errors = list(require_object(spec.child("provider"), "name and version of a Provider"))
+    errors += require_object_name(spec.at("provider.name"))
+    errors += require_string(spec.at("provider.version"), "a version of the Provider")
+    errors += require_object_name(spec.at("conversion.group"))
+    errors += require_string(spec.at("conversion.resource"), "the plural name of a resource")
+    return errors
+
+
+KINDS: Final = (
+    ExtensionKind(ENDPOINT_KIND, validate_endpoint, validate_endpoint_status),
+    ExtensionKind(CAPABILITY_KIND, validate_capability),
+)
+
+
+def _validate_name(name: Field) -> Iterator[FieldError]:
+    if name.text is not None and len(name.text) > MAX_LABEL_CHARS:
+        yield name.error(EXPECTED_NAME, FieldErrorType.TOO_LONG)
+
+
+def _validate_hostname_field(hostname: Field) -> Iterator[FieldError]:
+    if hostname.text is None:
+        yield hostname.error(EXPECTED_HOSTNAME, FieldErrorType.TYPE_INVALID)
+    elif error := validate_hostname(hostname.text):
+        yield hostname.error(f"{EXPECTED_HOSTNAME}; it {error}")
+
+
+def _validate_target(target: Field) -> Iterator[FieldError]:
+    absent = list(require_object(target, "type and value"))
+    if absent:
+        yield from absent
+        return
+    kind, value = target.child("type"), target.child("value")
+    yield from require_string(kind, f"one of {', '.join(TargetType)}")
+    yield from validate_enum(kind, [each.value for each in TargetType])
+    yield from require_string(value, EXPECTED_ADDRESS if kind.text == TargetType.IP_ADDRESS else EXPECTED_TARGET_NAME)
+    if not value.text:
+        return
+    if kind.text == TargetType.IP_ADDRESS and not _is_canonical(value.text):
+        yield value.error(EXPECTED_ADDRESS)
+    if kind.text == TargetType.HOSTNAME and (error := _validate_target_name(value.text)):
+        yield value.error(f"{EXPECTED_TARGET_NAME}; it {error}")
+
+
+def _target_identity(target: Field) -> tuple[str | None, str | None]:
+    return target.child("type").text, target.child("value").text
+
+
+def _validate_target_name(text: str) -> str | None:
+    try:
+        ip_address(text)
+    except ValueError:
+        return validate_target_name(text)
+    return "is an address, whose type is IPAddress"
+
+
+def _is_canonical(text: str) -> bool:
+    try:
+        return "%" not in text and str(ip_address(text)) == text
+    except ValueError:
+        return False
+
+
+def _validate_condition(condition: Field, generation: int) -> Iterator[FieldError]:
+    kind, status, reason = (condition.child(name) for name in ("type", "status", "reason"))
+    if kind.text != RESOLVED:
+        yield kind.error(RESOLVED, FieldErrorType.NOT_SUPPORTED)
+        return
+    allowed = _allowed_reasons(status.text)
+    if not allowed:
+        yield status.error("True, False or Unknown", FieldErrorType.NOT_SUPPORTED)
+    elif reason.text not in allowed:
+        expected = f"with {RESOLVED}={status.text} one of {', '.join(sorted(allowed))}"
+        yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
+    if condition.child("observedGeneration").present:
+        yield from require_integer(condition.child("observedGeneration"), 0, generation)
+    message = condition.child("message")
+    if message.text is not None and len(message.text) > MAX_MESSAGE_CHARS:
+        yield message.error(f"at most {MAX_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)
+
+
+def _allowed_reasons(status: str | None) -> frozenset[str]:
+    match status:
+        case ConditionStatus.TRUE:
+            return frozenset({EndpointReason.RESOLVED})
+        case ConditionStatus.UNKNOWN:
+            return frozenset(UNKNOWN_REASONS)
+        case ConditionStatus.FALSE:
+            return frozenset(EndpointReason) - UNKNOWN_REASONS - {EndpointReason.RESOLVED}
+        case _:
+            return frozenset()
+
+
+NAMESPACE: Final = "dns-api-system"
+SERVICE: Final = "dns-api-webhook-service"
+SERVICE_PORT: Final = 443
+CERTIFICATE: Final = "dns-api-webhook"
+GROUP_PRIORITY: Final = 1000
+VERSION_PRIORITY: Final = 15
+
+
+def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE) -> dict[str, Any]:
+    """Return the APIService (apiregistration.k8s.io/v1); cert-manager fills in the authority, as the annotation asks."""
+    ref = conversion.resource
+    return {
+        "apiVersion": "apiregistration.k8s.io/v1",
+        "kind": "APIService",
+        "metadata": {
+            "name": f"{ref.version}.{ref.group}",
+            "annotations": {"cert-manager.io/inject-ca-from": f"{namespace}/{CERTIFICATE}"},
+        },
+        "spec": {
+            "group": ref.group,
+            "version": ref.version,
+            "groupPriorityMinimum": GROUP_PRIORITY,
+            "versionPriority": VERSION_PRIORITY,
+            "service": {"namespace": namespace, "name": SERVICE, "port": SERVICE_PORT},
+        },
+    }
+
+
+def conversion_rule(conversion: EndpointConversion) -> dict[str, Any]:
+    """Return the RBAC rule that lets the manager ask the API."""
+    return {"apiGroups": [conversion.resource.group], "resources": [CONVERSION_PLURAL], "verbs": ["create"]}

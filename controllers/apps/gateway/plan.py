@@ -1,0 +1,424 @@
+"""Gateways and HTTPRoutes (gateway.networking.k8s.io/v1) as far as they count here. Owns parsing only.
+
+Which hostnames a route and a listener have in common (Gateway API, "Hostname matching"). Pure.
+
+Whether a route is accepted by everything that it attaches to, and what that means for its hostnames. Pure.
+
+A route that loses its acceptance is in doubt for a while: controllers restart, and status lags behind spec. What it published stays
+until a controller has said no, about the route as it is now, for a time of grace.
+
+What a Gateway publishes with its routes. Pure: objects in, hostnames and targets out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from enum import Enum
+from typing import Any, Final
+
+from controllers.api.endpoint import ENDPOINT_GROUP, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION, EndpointReason
+from controllers.api.meta import LabelSelector, selector_matches
+from controllers.apps.endpoint.plan import hashed_name
+from controllers.apps.shared.endpoint import DesiredEndpoint, Targets, parse_targets
+from controllers.apps.shared.hostnames import (
+    MAX_SKIPPED_HOSTNAMES,
+    Hostnames,
+    SkippedHostname,
+    partition_hostnames,
+    round_robin,
+)
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+
+GATEWAY_API_GROUP: Final = "gateway.networking.k8s.io"
+GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
+HTTP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "httproutes", "HTTPRoute")
+HTTP_PROTOCOLS: Final = frozenset({"HTTP", "HTTPS"})
+
+
+@dataclass(frozen=True, slots=True)
+class Listener:
+    """One listener; `namespaces` is Same, All, Selector or None of allowedRoutes, `kinds` the allowed ones, empty for the usual."""
+
+    name: str
+    hostname: str
+    port: int
+    protocol: str
+    namespaces: str
+    selector: LabelSelector | None
+    kinds: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Gateway:
+    """One Gateway."""
+
+    meta: ObjectMeta
+    listeners: tuple[Listener, ...]
+    addresses: Targets
+
+
+@dataclass(frozen=True, slots=True)
+class ParentRef:
+    """What a route attaches to, with its defaults filled in."""
+
+    group: str
+    kind: str
+    key: ObjectKey
+    section: str
+    port: int | None
+
+    @property
+    def is_gateway(self) -> bool:
+        return self.group == GATEWAY_API_GROUP and self.kind == "Gateway"
+
+
+@dataclass(frozen=True, slots=True)
+class RouteParentStatus:
+    """What a controller says of a route at a parent; `since` is when it last changed its mind (RFC 3339)."""
+
+    ref: ParentRef
+    status: str
+    reason: str
+    observed_generation: int | None
+    last_transition_time: str
+
+
+@dataclass(frozen=True, slots=True)
+class HttpRoute:
+    """One HTTPRoute."""
+
+    meta: ObjectMeta
+    hostnames: tuple[str, ...]
+    parents: tuple[ParentRef, ...]
+    parent_statuses: tuple[RouteParentStatus, ...]
+
+
+def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
+    """Parse API JSON. Raises ValueError, KeyError for what is no Gateway."""
+    listeners = (obj.get("spec") or {}).get("listeners") or ()
+    addresses = (obj.get("status") or {}).get("addresses") or ()
+    return Gateway(ObjectMeta.parse(obj), tuple(map(_parse_listener, listeners)), _parse_addresses(addresses))
+
+
+def parse_http_route(obj: Mapping[str, Any]) -> HttpRoute:
+    """Parse API JSON. Raises ValueError, KeyError for what is no HTTPRoute."""
+    meta = ObjectMeta.parse(obj)
+    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    return HttpRoute(
+        meta,
+        tuple(spec.get("hostnames") or ()),
+        tuple(_parse_parent_ref(each, meta.namespace) for each in spec.get("parentRefs") or ()),
+        tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
+    )
+
+
+def _parse_listener(listener: Mapping[str, Any]) -> Listener:
+    allowed = listener.get("allowedRoutes") or {}
+    namespaces = allowed.get("namespaces") or {}
+    selector = namespaces.get("selector")
+    return Listener(
+        name=listener["name"],
+        hostname=listener.get("hostname") or "",
+        port=int(listener["port"]),
+        protocol=listener.get("protocol") or "",
+        namespaces=namespaces.get("from") or "Same",
+        selector=LabelSelector.model_validate(selector) if selector is not None else None,
+        kinds=tuple(each["kind"] for each in allowed.get("kinds") or ()),
+    )
+
+
+def _parse_parent_ref(ref: Mapping[str, Any], namespace: str) -> ParentRef:
+    port = ref.get("port")
+    return ParentRef(
+        group=ref.get("group", GATEWAY_API_GROUP),
+        kind=ref.get("kind", "Gateway"),
+        key=ObjectKey(ref.get("namespace") or namespace, ref["name"]),
+        section=ref.get("sectionName") or "",
+        port=int(port) if port is not None else None,
+    )
+
+
+def _parse_parent_statuses(parent: Mapping[str, Any], namespace: str) -> Iterator[RouteParentStatus]:
+    ref = _parse_parent_ref(parent["parentRef"], namespace)
+    for each in parent.get("conditions") or ():
+        if each.get("type") == "Accepted":
+            yield RouteParentStatus(
+                ref,
+                str(each.get("status", "")),
+                str(each.get("reason", "")),
+                each.get("observedGeneration"),
+                str(each.get("lastTransitionTime", "")),
+            )
+
+
+def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
+    found = [(address.get("type") or "IPAddress", str(address["value"])) for address in addresses]
+    return parse_targets(
+        (value for kind, value in found if kind == "IPAddress"), (value for kind, value in found if kind == "Hostname")
+    )
+
+
+def intersect_hostnames(routes: Iterable[str], listener: str) -> set[str]:
+    """Return the names that both have; a side that names none stands for all names, and both together for nothing."""
+    listed = set(routes)
+    if not listed:
+        return {listener} if listener else set()
+    if not listener:
+        return listed
+    return {found for each in listed if (found := _more_specific(each, listener)) is not None}
+
+
+def _more_specific(one: str, other: str) -> str | None:
+    """Return the more specific of two names where one covers the other."""
+    if one == other or _covers(other, one):
+        return one
+    return other if _covers(one, other) else None
+
+
+def _covers(wildcard: str, name: str) -> bool:
+    """A wildcard stands for one label or more, and covers wildcards below it."""
+    return wildcard.startswith("*.") and name != wildcard and name.removeprefix("*").endswith(wildcard[1:])
+
+
+ACCEPTANCE_GRACE_S: Final = 300.0
+
+
+class RouteAcceptance(Enum):
+    """What may be done with the hostnames of a route."""
+
+    ACCEPTED = "publish"
+    UNKNOWN = "keep what is published"
+    REJECTED = "withdraw"
+
+
+@dataclass(frozen=True, slots=True)
+class RouteEvaluation:
+    """The standing of a route; `again_s` says in how many seconds it changes by itself."""
+
+    acceptance: RouteAcceptance
+    message: str = ""
+    requeue_after_s: float | None = None
+
+
+ACCEPTED: Final = RouteEvaluation(RouteAcceptance.ACCEPTED)
+
+
+def evaluate_route(route: HttpRoute, now: datetime, grace_s: float = ACCEPTANCE_GRACE_S) -> RouteEvaluation:
+    """Return the standing of a route: accepted when every one of its parents accepts it."""
+    evaluations = [_evaluate_parent(route, parent, now, grace_s) for parent in route.parents]
+    rejected = [each for each in evaluations if each.acceptance is RouteAcceptance.REJECTED]
+    unknown = [each for each in evaluations if each.acceptance is RouteAcceptance.UNKNOWN]
+    if rejected:
+        return rejected[0]
+    if unknown:
+        delays_s = [each.requeue_after_s for each in unknown if each.requeue_after_s is not None]
+        return RouteEvaluation(RouteAcceptance.UNKNOWN, unknown[0].message, min(delays_s) if delays_s else None)
+    return ACCEPTED
+
+
+def _evaluate_parent(route: HttpRoute, parent: ParentRef, now: datetime, grace_s: float) -> RouteEvaluation:
+    statuses = [each for each in route.parent_statuses if each.ref == parent]
+    current = [each for each in statuses if (each.observed_generation or 0) >= route.meta.generation]
+    label = f"HTTPRoute {route.meta.key} at {parent.kind} {parent.key}"
+    if any(each.status == "True" for each in current):
+        return ACCEPTED
+    rejections = [each for each in current if each.status == "False"]
+    if not rejections:
+        return RouteEvaluation(RouteAcceptance.UNKNOWN, f"{label} has not been judged yet as it is now.")
+    message = f"{label} is not accepted: {rejections[0].reason}."
+    remaining_s = max(_remaining_grace_s(each, now, grace_s) for each in rejections)
+    if remaining_s > 0:
+        return RouteEvaluation(RouteAcceptance.UNKNOWN, message, remaining_s)
+    return RouteEvaluation(RouteAcceptance.REJECTED, message)
+
+
+def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: float) -> float:
+    """A refusal whose time cannot be read never becomes old enough."""
+    try:
+        since = datetime.fromisoformat(rejection.last_transition_time)
+    except ValueError:
+        return grace_s
+    if since.tzinfo is None:
+        since = since.replace(tzinfo=UTC)
+    return grace_s - (now - since).total_seconds()
+
+
+GATEWAY_MANAGER: Final = "dns-api-gateway"
+GATEWAY_NAMESPACE_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-namespace"
+GATEWAY_ANNOTATION: Final = f"gateway.{ENDPOINT_GROUP}/gateway"
+"""Namespace and name of the Gateway in full: a label's value is too short for some names."""
+GATEWAY_NAME_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-name"
+
+NamespaceLabels = Mapping[str, Mapping[str, str]]
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayPlan:
+    """The endpoint of a Gateway; `again_s` says in how many seconds it changes by itself."""
+
+    endpoint: DesiredEndpoint
+    requeue_after_s: float | None
+
+
+def plan_endpoint(
+    gateway: Gateway,
+    routes: Iterable[HttpRoute],
+    labels: NamespaceLabels,
+    published: frozenset[str],
+    now: datetime,
+    grace_s: float = ACCEPTANCE_GRACE_S,
+    *,
+    routes_incomplete: bool = False,
+) -> GatewayPlan:
+    """Return what a Gateway publishes.
+
+    `published` are the hostnames that it publishes now: those of routes in doubt stay, and all of them while there are routes that
+    cannot be read (`blind`). `labels` are those of namespaces.
+    """
+    accepted: set[str] = set(published) if routes_incomplete else set()
+    skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
+    delays_s = []
+    for route in sorted((each for each in routes if not each.meta.deleting), key=lambda each: each.meta.key):
+        evaluation = evaluate_route(route, now, grace_s)
+        if evaluation.requeue_after_s is not None:
+            delays_s.append(evaluation.requeue_after_s)
+        matched = route_hostnames(gateway, route, labels.get(route.meta.namespace))
+        # Anybody may name a Gateway in a route: whom no listener lets in is told what there is room for beside the others.
+        bucket = skipped if is_route_allowed(gateway, route, labels.get(route.meta.namespace)) else disallowed
+        bucket.add(route, _skip_unmatched(gateway, route, matched))
+        if evaluation.acceptance is RouteAcceptance.ACCEPTED:
+            accepted |= matched
+            continue
+        if evaluation.acceptance is RouteAcceptance.UNKNOWN:
+            accepted |= matched & published
+        skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
+    hostnames = partition_hostnames(accepted, skipped.select(accepted, MAX_SKIPPED_HOSTNAMES), published)
+    others = {
+        each.hostname: each for each in disallowed.select(accepted, MAX_SKIPPED_HOSTNAMES - len(hostnames.skipped))
+    }
+    hostnames = replace(hostnames, skipped=(*hostnames.skipped, *_without(others, hostnames.skipped)))
+    live = not gateway.meta.deleting
+    retirement = gateway.meta.annotations.get(RETIREMENT_ANNOTATION)
+    endpoint = DesiredEndpoint(
+        key=endpoint_key(gateway.meta.key),
+        labels=owner_labels(gateway.meta.key),
+        hostnames=hostnames if live else Hostnames(()),
+        targets=gateway.addresses if live else Targets(),
+        annotations={
+            GATEWAY_ANNOTATION: str(gateway.meta.key),
+            **({RETIREMENT_ANNOTATION: retirement} if retirement is not None else {}),
+        },
+    )
+    return GatewayPlan(endpoint, min(delays_s) if delays_s and live else None)
+
+
+class _SkippedHostnames:
+    """What is left out of routes, by the namespace that they are of; of several objections to one hostname there the last one counts."""
+
+    def __init__(self) -> None:
+        self._by_namespace: dict[str, dict[str, SkippedHostname]] = {}
+
+    def add(self, route: HttpRoute, found: Iterable[SkippedHostname]) -> None:
+        self._by_namespace.setdefault(route.meta.namespace, {}).update((each.hostname, each) for each in found)
+
+    def select(self, accepted: Container[str], limit: int) -> list[SkippedHostname]:
+        """Return as many as there is room for, of hostnames that are not published."""
+        by_namespace = {
+            namespace: [each for each in found.values() if each.hostname not in accepted]
+            for namespace, found in self._by_namespace.items()
+        }
+        return round_robin(by_namespace, max(limit, 0))
+
+
+def _without(found: Mapping[str, SkippedHostname], known: Iterable[SkippedHostname]) -> Iterator[SkippedHostname]:
+    names = {each.hostname for each in known}
+    yield from (found[name] for name in sorted(found.keys() - names))
+
+
+def is_route_allowed(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
+    """Say whether any listener that a route names takes it, whatever its hostnames are."""
+    return any(True for _ in _attached_listeners(gateway, route, labels))
+
+
+def route_hostnames(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> set[str]:
+    """Return the hostnames under which the Gateway's listeners serve a route, accepted or not."""
+    found: set[str] = set()
+    for listener in _attached_listeners(gateway, route, labels):
+        found |= intersect_hostnames(route.hostnames, listener.hostname)
+    return found
+
+
+def _attached_listeners(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> Iterator[Listener]:
+    """Yield the listeners that take a route."""
+    for parent in route.parents:
+        if not parent.is_gateway or parent.key != gateway.meta.key:
+            continue
+        for listener in gateway.listeners:
+            if _matches_listener(parent, listener) and _allows_route(listener, gateway, route, labels):
+                yield listener
+
+
+def endpoint_key(gateway: ObjectKey) -> ObjectKey:
+    """Return the key of a Gateway's EndpointRecordSet."""
+    return ObjectKey(gateway.namespace, hashed_name(f"{gateway.namespace}-{gateway.name}", tuple(gateway)))
+
+
+def owner_labels(gateway: ObjectKey) -> dict[str, str]:
+    """Return the labels that say whose EndpointRecordSet it is; a longer name than a label's value has is cut."""
+    return {
+        MANAGED_BY_LABEL: GATEWAY_MANAGER,
+        GATEWAY_NAMESPACE_LABEL: gateway.namespace,
+        GATEWAY_NAME_LABEL: _label_value(gateway.name),
+    }
+
+
+def owning_gateway(meta: ObjectMeta) -> ObjectKey | None:
+    """Return the Gateway that an EndpointRecordSet was made for, None when it was made by somebody else."""
+    namespace, _, name = meta.annotations.get(GATEWAY_ANNOTATION, "").partition("/")
+    key = ObjectKey(namespace, name)
+    return key if name and is_owned_by(meta.labels, key) else None
+
+
+def is_owned_by(labels: Mapping[str, str], gateway: ObjectKey) -> bool:
+    """Say whether an EndpointRecordSet with these labels was made for a Gateway."""
+    return all(labels.get(name) == value for name, value in owner_labels(gateway).items())
+
+
+def _label_value(name: str) -> str:
+    return name if len(name) <= 63 else hashed_name(name, (name,))
+
+
+def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
+    if parent.section and parent.section != listener.name:
+        return False
+    return parent.port is None or parent.port == listener.port
+
+
+def _allows_route(listener: Listener, gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
+    if listener.protocol not in HTTP_PROTOCOLS or (listener.kinds and "HTTPRoute" not in listener.kinds):
+        return False
+    match listener.namespaces:
+        case "All":
+            return True
+        case "Selector":
+            return labels is not None and listener.selector is not None and selector_matches(listener.selector, labels)
+        case "Same":
+            return route.meta.namespace == gateway.meta.namespace
+        case _:
+            return False
+
+
+def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostname:
+    return SkippedHostname(hostname=hostname, reason=EndpointReason.ROUTE_NOT_ACCEPTED, message=evaluation.message)
+
+
+def _skip_unmatched(gateway: Gateway, route: HttpRoute, matched: set[str]) -> list[SkippedHostname]:
+    """Return the hostnames of a route that none of the listeners which take the route has, nor any name below them."""
+    message = f"No listener of Gateway {gateway.meta.key} that takes HTTPRoute {route.meta.key} has the hostname."
+    return [
+        SkippedHostname(hostname=each, reason=EndpointReason.NO_MATCHING_LISTENER, message=message)
+        for each in route.hostnames
+        if each and not any(intersect_hostnames([each], found) for found in matched)
+    ]

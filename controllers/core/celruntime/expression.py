@@ -1,0 +1,313 @@
+"""Functions that expressions have beside CEL's own: what rules about DNS need, and `matches` with patterns that are kept.
+
+Pure functions over texts; a text that is not what a function asks about is an answer of false, never an error.
+
+Message types for the type checker: shapes as protobuf descriptors.
+
+The types serve the checker only; values never become messages, so a field that is absent is an error and not a default.
+
+Compiling and evaluating expressions: the one module that touches `cel_expr_python`.
+
+An expression is checked in a typed environment and then compiled a second time in an untyped one, in which it is evaluated on
+plain JSON values; so a field that is absent is an error, as in Kubernetes, and not a default. What goes wrong is a value.
+The engine compiles the pattern of `matches` at each call, which takes a hundred times as long as the rest of a rule; what is evaluated
+calls a function of our own in its place, which keeps compiled patterns.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from functools import lru_cache
+from ipaddress import AddressValueError, IPv4Address, IPv6Address
+from typing import Any, Final
+
+import cel_expr_python.cel as engine
+from cel_expr_python.ext import ext_optional, ext_strings
+from google.protobuf import (  # type: ignore[import-untyped] # no stubs are installed for protobuf
+    descriptor_pb2,
+    descriptor_pool,
+    struct_pb2,
+    wrappers_pb2,
+)
+
+from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, parse_checked, rename_calls
+from controllers.core.celruntime.shape import InputError, Shape, ShapeKind, bound_from_shape, convert_input
+from controllers.core.pattern import Pattern
+from zonemodel.name import validate_target_name
+
+PATTERN_CACHE_SIZE: Final = 256
+
+
+def is_ipv4(text: str) -> bool:
+    """Say whether a text is an IPv4 address in dotted decimal form."""
+    try:
+        IPv4Address(text)
+    except AddressValueError:
+        return False
+    return True
+
+
+def is_ipv6(text: str) -> bool:
+    """Say whether a text is an IPv6 address without a zone."""
+    try:
+        return IPv6Address(text).scope_id is None
+    except AddressValueError:
+        return False
+
+
+def is_ip(text: str) -> bool:
+    """Say whether a text is an IPv4 or IPv6 address."""
+    return is_ipv4(text) or is_ipv6(text)
+
+
+def is_dns_name(text: str) -> bool:
+    """Say whether a text is a lowercase ASCII DNS name without a trailing dot; labels may begin with an underscore."""
+    return validate_target_name(text) is None and not is_ip(text)
+
+
+def matches(text: str, pattern: str) -> bool:
+    """Say whether a pattern matches somewhere in a text. Raises PatternError, which no pattern in an admitted expression causes."""
+    return _compile_pattern(pattern).search(text)
+
+
+@lru_cache(maxsize=PATTERN_CACHE_SIZE)
+def _compile_pattern(pattern: str) -> Pattern:
+    return Pattern(pattern)
+
+
+TEXT_PREDICATES: Final[Mapping[str, Callable[[str], bool]]] = {
+    "isIP": is_ip,
+    "isIPv4": is_ipv4,
+    "isIPv6": is_ipv6,
+    "isDNSName": is_dns_name,
+}
+
+
+_Field: Final[Any] = descriptor_pb2.FieldDescriptorProto
+_PROTO_SCALARS: Final = {
+    ShapeKind.TEXT: (_Field.TYPE_STRING, ".google.protobuf.StringValue"),
+    ShapeKind.INTEGER: (_Field.TYPE_INT64, ".google.protobuf.Int64Value"),
+    ShapeKind.NUMBER: (_Field.TYPE_DOUBLE, ".google.protobuf.DoubleValue"),
+    ShapeKind.BOOLEAN: (_Field.TYPE_BOOL, ".google.protobuf.BoolValue"),
+}
+_PROTO_VALUE: Final = ".google.protobuf.Value"
+
+
+class DescriptorBuilder:
+    """The message types of one environment; `pool` is what the checker looks them up in."""
+
+    def __init__(self) -> None:
+        self._file: Any = descriptor_pb2.FileDescriptorProto(name="shapes.proto", syntax="proto2")
+        self._file.dependency.extend([struct_pb2.DESCRIPTOR.name, wrappers_pb2.DESCRIPTOR.name])
+
+    def add(self, name: str, shape: Shape) -> str:
+        """Add an OBJECT shape and everything below it; return the name of its message type."""
+        message = self._file.message_type.add(name=name)
+        for number, (field_name, field_shape) in enumerate(shape.fields.items(), start=1):
+            field = message.field.add(name=field_name, number=number)
+            self._describe(field, field_shape, message, f"{name}_{field_name}")
+        return name
+
+    def pool(self) -> Any:
+        """Return a descriptor pool that holds the types."""
+        pool = descriptor_pool.DescriptorPool()
+        for dependency in (struct_pb2, wrappers_pb2):
+            pool.AddSerializedFile(dependency.DESCRIPTOR.serialized_pb)
+        pool.AddSerializedFile(self._file.SerializeToString())
+        return pool
+
+    def _describe(self, field: Any, shape: Shape, parent: Any, name: str) -> None:
+        field.label = _Field.LABEL_OPTIONAL
+        element = shape.element
+        if shape.kind is ShapeKind.LIST and element is not None:
+            field.label = _Field.LABEL_REPEATED
+            self._describe_value(field, element, name)
+        elif shape.kind is ShapeKind.MAP and element is not None:
+            field.label = _Field.LABEL_REPEATED
+            self._describe_map(field, element, parent, name)
+        else:
+            self._describe_value(field, shape, name)
+
+    def _describe_map(self, field: Any, element: Shape, parent: Any, name: str) -> None:
+        """A map is a list of entries, each a nested message whose name protobuf derives from that of the field."""
+        parts = [word for word in field.name.split("_") if word]
+        entry = parent.nested_type.add(name="".join(word[:1].upper() + word[1:] for word in parts) + "Entry")
+        entry.options.map_entry = True
+        entry.field.add(name="key", number=1, type=_Field.TYPE_STRING, label=_Field.LABEL_OPTIONAL)
+        value = entry.field.add(name="value", number=2, label=_Field.LABEL_OPTIONAL)
+        self._describe_value(value, element, name)
+        field.type = _Field.TYPE_MESSAGE
+        field.type_name = f".{parent.name}.{entry.name}"
+
+    def _describe_value(self, field: Any, shape: Shape, name: str) -> None:
+        """One value that is no list or map of its own; protobuf nests neither in the other, so such elements stay open."""
+        if shape.kind in _PROTO_SCALARS:
+            scalar, wrapper = _PROTO_SCALARS[shape.kind]
+            if not shape.nullable:
+                field.type = scalar
+                return
+            field.type_name = wrapper
+        elif shape.kind is ShapeKind.OBJECT:
+            field.type_name = f".{self.add(name, shape)}"
+        else:
+            field.type_name = _PROTO_VALUE
+        field.type = _Field.TYPE_MESSAGE
+
+
+MAX_EXPRESSION_CHARS: Final = 4096
+
+_MATCHES: Final = "matches"
+_CACHED_MATCHES: Final = "_matches"
+_DYNAMIC: Final = engine.Type.DYN
+_SCALARS: Final[Mapping[ShapeKind, Any]] = {
+    ShapeKind.TEXT: engine.Type.STRING,
+    ShapeKind.INTEGER: engine.Type.INT,
+    ShapeKind.NUMBER: engine.Type.DOUBLE,
+    ShapeKind.BOOLEAN: engine.Type.BOOL,
+}
+
+
+class ResultType(Enum):
+    """The static type that an expression has to have."""
+
+    BOOL = "bool"
+    OBJECT = "object"
+
+
+@dataclass(frozen=True, slots=True)
+class CelFailure:
+    """Why an expression cannot be compiled or evaluated, in one line."""
+
+    reason: str
+
+
+class Expression:
+    """One compiled expression; `steps` is its estimated cost."""
+
+    __slots__ = ("_compiled", "steps", "text")
+
+    def __init__(self, text: str, steps: int, compiled: Any) -> None:
+        self.text = text
+        self.steps = steps
+        self._compiled = compiled
+
+    def evaluate(self, values: Bindings) -> Any | CelFailure:
+        """Return what the expression gives on values that its environment admitted: plain JSON, or why there is none."""
+        try:
+            result = self._compiled.eval(values.activation)
+            if result.type() == engine.Type.ERROR:
+                return CelFailure(
+                    _format_engine_error(str(result.value())).replace(f"{_CACHED_MATCHES}(", f"{_MATCHES}(")
+                )
+            return result.plain_value()
+        except (RuntimeError, TypeError) as error:  # the engine's own errors, and results that have no Python form
+            return CelFailure(_format_engine_error(str(error)))
+
+
+@dataclass(frozen=True, slots=True)
+class Bindings:
+    """Values of an environment's variables, admitted once and read by any number of its expressions."""
+
+    activation: Any
+
+
+class Environment:
+    """The variables that a family of expressions reads, by name and shape."""
+
+    def __init__(self, variables: Mapping[str, Shape]) -> None:
+        self._shapes = dict(variables)
+        messages = DescriptorBuilder()
+        types = {name: _cel_type(messages, name, shape) for name, shape in variables.items()}
+        self._typed = _build_environment(types, messages.pool(), _declare_predicates())
+        untyped = dict.fromkeys(variables, _DYNAMIC)
+        self._untyped = _build_environment(untyped, None, [*_declare_predicates(), _declare_cached_matches()])
+        self._bounds = {name: bound_from_shape(shape) for name, shape in variables.items()}
+
+    def compile(self, text: str, result_type: ResultType) -> Expression | CelFailure:
+        """Return an expression that type-checks, has the static type asked for and an acceptable cost; or why it is refused."""
+        if len(text) > MAX_EXPRESSION_CHARS:
+            return CelFailure(f"it has {len(text)} characters, allowed are {MAX_EXPRESSION_CHARS}")
+        if _INVALID_CHARS.search(text):
+            return CelFailure("it holds a NUL character or half of a surrogate pair")
+        try:
+            checked = self._typed.compile(text)
+            compiled = self._untyped.compile(text)
+            if _MATCHES in text:
+                compiled = self._untyped.deserialize(rename_calls(compiled.serialize(), {_MATCHES: _CACHED_MATCHES}))
+        except RuntimeError as error:
+            return CelFailure(_format_engine_error(str(error)))
+        if not _has_type(checked.return_type(), result_type):
+            return CelFailure(
+                f"its static type is {checked.return_type().name()}, required is {_TYPE_DESCRIPTIONS[result_type]}"
+            )
+        try:
+            steps = estimate_cost(parse_checked(checked.serialize()), self._bounds).steps
+        except CostError as error:
+            return CelFailure(str(error))
+        if steps > MAX_COST:
+            return CelFailure(
+                f"it may take {steps} steps, allowed are {MAX_COST}; bound what it reads with maxLength or maxItems"
+            )
+        return Expression(text, steps, compiled)
+
+    def bind(self, values: Mapping[str, object]) -> Bindings | CelFailure:
+        """Return the values of the variables, by name, as expressions read them; or why they cannot be read."""
+        try:
+            data = {name: convert_input(values.get(name), shape, name) for name, shape in self._shapes.items()}
+        except InputError as error:
+            return CelFailure(str(error))
+        return Bindings(self._untyped.Activation(data))
+
+
+def _cel_type(messages: DescriptorBuilder, name: str, shape: Shape) -> Any:
+    if shape.kind is ShapeKind.OBJECT:
+        return engine.Type(messages.add(name, shape))
+    return _SCALARS.get(shape.kind, _DYNAMIC)
+
+
+def _build_environment(variables: Mapping[str, Any], pool: Any, functions: list[Any]) -> Any:
+    extensions = [ext_strings.ExtStrings(), ext_optional.ExtOptional()]
+    return engine.NewEnv(descriptor_pool=pool, variables=dict(variables), extensions=extensions, functions=functions)
+
+
+def _declare_predicates() -> list[Any]:
+    return [
+        engine.FunctionDecl(
+            name,
+            [engine.Overload(f"{name}_string", engine.Type.BOOL, [engine.Type.STRING], impl=predicate)],
+        )
+        for name, predicate in TEXT_PREDICATES.items()
+    ]
+
+
+def _declare_cached_matches() -> Any:
+    texts = [engine.Type.STRING, engine.Type.STRING]
+    overloads = [
+        engine.Overload(f"{_CACHED_MATCHES}_{member}", engine.Type.BOOL, texts, is_member=member, impl=matches)
+        for member in (True, False)
+    ]
+    return engine.FunctionDecl(_CACHED_MATCHES, overloads)
+
+
+_TYPE_DESCRIPTIONS: Final = {
+    ResultType.BOOL: "bool",
+    ResultType.OBJECT: "a map with text keys, such as {'options': self.options}",
+}
+_INVALID_CHARS: Final = re.compile("[\0\ud800-\udfff]")
+_NOISE: Final = re.compile(r"\s*\[INVALID_ARGUMENT\]|^[A-Z_]+: |ERROR: <input>:")
+
+
+def _has_type(actual: Any, result_type: ResultType) -> bool:
+    """Only exactly the type counts: DYN is a type that the checker knows nothing of."""
+    if result_type is ResultType.BOOL:
+        return bool(actual == engine.Type.BOOL)
+    return bool(actual.name().startswith("MAP<STRING,"))
+
+
+def _format_engine_error(message: str) -> str:
+    """Return the engine's words without its codes and the drawing of where they point; its positions stay as line:column."""
+    lines = [line for line in message.splitlines() if not line.lstrip().startswith("|")]
+    return "; ".join(cleaned for line in lines if (cleaned := _NOISE.sub("", line).strip()))

@@ -1,0 +1,317 @@
+"""`Shape`: what a value may look like to an expression, made from its OpenAPI v3 schema.
+
+Both the static types and the cost of an expression follow from it. Never validates a value.
+
+`Bound`: how large a value can be at most, as an expression meets it.
+
+Pure arithmetic over upper bounds. Knows neither syntax nor what anything costs.
+
+Input of expressions: JSON values brought into the sizes and types that their shapes promise.
+
+Owns the run-time half of the bounds that the estimate of an expression's cost rests on. Never changes what it is given.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Any, Final
+
+MAX_INPUT_BYTES: Final = 512 * 1024
+"""Weight of everything that one evaluation reads."""
+MAX_TEXT_BYTES: Final = 4096
+MAX_ITEMS: Final = 1024
+"""Items of a list or a map whose schema allows more or does not say."""
+MAX_DEPTH: Final = 32
+
+_FIELD_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
+_KEYWORDS: Final = frozenset({"in", "true", "false", "null"})
+
+
+class ShapeKind(Enum):
+    """What kind of value a shape stands for; ANY is a value that no schema describes."""
+
+    TEXT = "string"
+    INTEGER = "integer"
+    NUMBER = "number"
+    BOOLEAN = "boolean"
+    OBJECT = "object"
+    MAP = "map"
+    LIST = "list"
+    ANY = "any"
+
+
+@dataclass(frozen=True, slots=True)
+class Shape:
+    """One value: the fields of an OBJECT, the element of a MAP or LIST, and how large it may be."""
+
+    kind: ShapeKind
+    fields: Mapping[str, Shape] = field(default_factory=dict)
+    element: Shape | None = None
+    max_items: int = MAX_ITEMS
+    max_bytes: int = MAX_TEXT_BYTES
+    nullable: bool = False
+
+
+ANY: Final = Shape(ShapeKind.ANY)
+TEXT: Final = Shape(ShapeKind.TEXT)
+
+
+def shape_from_schema(schema: Mapping[str, Any], depth: int = 0) -> Shape:
+    """Return the shape that a schema describes; what it leaves open becomes ANY."""
+    if depth > MAX_DEPTH:
+        return ANY
+    nullable = schema.get("nullable") is True
+    match schema.get("type"):
+        case "string":
+            return Shape(ShapeKind.TEXT, max_bytes=_max_string_bytes(schema), nullable=nullable)
+        case "integer":
+            return Shape(ShapeKind.INTEGER, nullable=nullable)
+        case "number":
+            return Shape(ShapeKind.NUMBER, nullable=nullable)
+        case "boolean":
+            return Shape(ShapeKind.BOOLEAN, nullable=nullable)
+        case "array":
+            items = schema.get("items")
+            element = shape_from_schema(items, depth + 1) if isinstance(items, Mapping) else ANY
+            return Shape(ShapeKind.LIST, element=element, max_items=_get_limit(schema, "maxItems", MAX_ITEMS))
+        case "object":
+            return _object_shape(schema, depth)
+        case _:
+            return ANY
+
+
+def _object_shape(schema: Mapping[str, Any], depth: int) -> Shape:
+    properties = schema.get("properties")
+    if isinstance(properties, Mapping) and all(_is_identifier(name) for name in properties):
+        fields = {
+            name: shape_from_schema(value, depth + 1)
+            for name, value in properties.items()
+            if isinstance(value, Mapping)
+        }
+        return Shape(ShapeKind.OBJECT, fields=fields)
+    values = schema.get("additionalProperties")
+    if isinstance(values, Mapping) and not properties:
+        max_items = _get_limit(schema, "maxProperties", MAX_ITEMS)
+        return Shape(ShapeKind.MAP, element=shape_from_schema(values, depth + 1), max_items=max_items)
+    return Shape(ShapeKind.MAP, element=ANY)
+
+
+def _is_identifier(name: object) -> bool:
+    """Say whether `value.name` can be written; objects with other names are maps, read as `value['other-name']`."""
+    return isinstance(name, str) and _FIELD_NAME.match(name) is not None and name not in _KEYWORDS
+
+
+def _max_string_bytes(schema: Mapping[str, Any]) -> int:
+    """Octets that a text may take: four for each character in UTF-8, and the longest choice of an enum."""
+    choices = schema.get("enum")
+    if isinstance(choices, list) and all(isinstance(choice, str) for choice in choices):
+        return max((len(choice.encode("utf-8", "replace")) for choice in choices), default=0)
+    return min(_get_limit(schema, "maxLength", MAX_TEXT_BYTES) * 4, MAX_TEXT_BYTES)
+
+
+def _get_limit(schema: Mapping[str, Any], keyword: str, maximum: int) -> int:
+    value = schema.get(keyword)
+    return min(value, maximum) if isinstance(value, int) and not isinstance(value, bool) and value >= 0 else maximum
+
+
+VALUE_OVERHEAD_BYTES: Final = 16
+"""Weight of any value beside the octets of its text."""
+
+
+@dataclass(frozen=True, slots=True)
+class SizeBound:
+    """Upper bounds of a value: octets if it is a text, items if it is a list or map, and the weight of it with all it holds.
+
+    `element` bounds each item of a list and each value of a map, `fields` those of an object; where neither says anything the
+    value may be anything that input can hold. `keyed` is true for what a loop visits by its keys.
+    """
+
+    octets: int = 0
+    items: int = 0
+    weight: int = VALUE_OVERHEAD_BYTES
+    element: SizeBound | None = None
+    fields: Mapping[str, SizeBound] = field(default_factory=dict)
+    is_map: bool = False
+
+    def select(self, name: str) -> SizeBound:
+        """Bound of the field of that name."""
+        return self.fields.get(name) or self.item
+
+    @property
+    def item(self) -> SizeBound:
+        """Bound of what an index gives."""
+        return self.element or (DYNAMIC_BOUND if self.items else SCALAR_BOUND)
+
+    @property
+    def loop_variable(self) -> SizeBound:
+        """Bound of what a loop variable holds."""
+        return KEY_BOUND if self.is_map else self.item
+
+    @property
+    def min_full_bytes(self) -> int:
+        """Octets that a value of texts takes at least when one of its texts is as long as it may be; 0 when that is unknown."""
+        inner = list(self.fields.values())
+        if self.items or any(item.items or item.fields for item in inner):
+            return 0
+        return min((octets for octets in (self.octets, *(item.octets for item in inner)) if octets), default=0)
+
+    def as_empty(self) -> SizeBound:
+        """The same value with every text and list in it empty."""
+        return SizeBound(fields={name: value.as_empty() for name, value in self.fields.items()}, is_map=self.is_map)
+
+
+def bound_from_shape(shape: Shape) -> SizeBound:
+    """Return the bound of any input that has a shape."""
+    match shape.kind:
+        case ShapeKind.TEXT:
+            return text_bound(shape.max_bytes)
+        case ShapeKind.LIST | ShapeKind.MAP if shape.element is not None:
+            element = bound_from_shape(shape.element)
+            value = element.weight + (KEY_BOUND.weight if shape.kind is ShapeKind.MAP else 0)
+            weight = _clamp_weight(VALUE_OVERHEAD_BYTES + shape.max_items * value)
+            return SizeBound(0, shape.max_items, weight, element, is_map=shape.kind is ShapeKind.MAP)
+        case ShapeKind.OBJECT:
+            fields = {name: bound_from_shape(value) for name, value in shape.fields.items()}
+            return SizeBound(
+                weight=_clamp_weight(VALUE_OVERHEAD_BYTES + sum(value.weight for value in fields.values())),
+                fields=fields,
+            )
+        case ShapeKind.ANY:
+            return DYNAMIC_BOUND
+        case _:
+            return SCALAR_BOUND
+
+
+def text_bound(octets: int) -> SizeBound:
+    """Return the bound of a text of so many octets."""
+    return SizeBound(octets, 0, VALUE_OVERHEAD_BYTES + octets)
+
+
+def union_bound(first: SizeBound, second: SizeBound) -> SizeBound:
+    """Return what bounds a value that is one of the two."""
+    if first is second:
+        return first
+    fields = {
+        name: union_bound(item, second.fields[name]) if name in second.fields else item
+        for name, item in first.fields.items()
+    } | {name: item for name, item in second.fields.items() if name not in first.fields}
+    elements = [item for item in (first.element, second.element) if item is not None]
+    element = union_bound(elements[0], elements[-1]) if elements else None
+    open_ended = any(item.items and item.element is None for item in (first, second))
+    return SizeBound(
+        max(first.octets, second.octets),
+        max(first.items, second.items),
+        max(first.weight, second.weight),
+        None if open_ended else element,
+        fields,
+        first.is_map or second.is_map,
+    )
+
+
+def concat_bound(first: SizeBound, second: SizeBound) -> SizeBound:
+    """Return the bound of two texts or lists put together."""
+    widest = union_bound(first, second)
+    return SizeBound(
+        first.octets + second.octets,
+        first.items + second.items,
+        first.weight + second.weight,
+        widest.element,
+        is_map=widest.is_map,
+    )
+
+
+def _clamp_weight(weight: int) -> int:
+    return min(weight, MAX_INPUT_BYTES)
+
+
+SCALAR_BOUND: Final = SizeBound()
+KEY_BOUND: Final = text_bound(MAX_TEXT_BYTES)
+DYNAMIC_BOUND: Final = SizeBound(MAX_TEXT_BYTES, MAX_ITEMS, MAX_INPUT_BYTES)
+
+
+_INTEGER_BITS: Final = 63
+
+
+class InputError(ValueError):
+    """A value that expressions cannot read: too large, too deep or no JSON; the text names the place and the limit."""
+
+
+def convert_input(value: object, shape: Shape, name: str) -> Any:
+    """Return a value as expressions read it: absent and unknown fields left out, numbers in the type of their schema.
+
+    `name` is the variable's, for messages. Raises InputError.
+    """
+    return _InputConverter().read(value, shape, name, 0)
+
+
+class _InputConverter:
+    """One pass over a value that keeps account of its weight."""
+
+    def __init__(self) -> None:
+        self._weight = 0
+
+    def read(self, value: object, shape: Shape, path: str, depth: int) -> Any:
+        self._add_weight(VALUE_OVERHEAD_BYTES, path)
+        if depth > MAX_DEPTH:
+            raise InputError(f"{path} is nested more than {MAX_DEPTH} deep")
+        match value:
+            case str():
+                return self._read_string(value, shape, path)
+            case Mapping():
+                return self._read_object(value, shape, path, depth)
+            case list() | tuple():
+                self._check_item_count(len(value), shape, path)
+                element = (shape.element if shape.kind is ShapeKind.LIST else None) or ANY
+                return [self.read(item, element, f"{path}[{index}]", depth + 1) for index, item in enumerate(value)]
+            case None | bool():
+                return value
+            case int() | float():
+                return _convert_number(value, shape, path)
+            case _:
+                raise InputError(f"{path} is no JSON value")
+
+    def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: str, depth: int) -> dict[str, Any]:
+        if shape.kind is ShapeKind.OBJECT:
+            declared = {key: item for key, item in value.items() if key in shape.fields and item is not None}
+            return {
+                key: self.read(item, shape.fields[key], f"{path}.{key}", depth + 1) for key, item in declared.items()
+            }
+        self._check_item_count(len(value), shape, path)
+        element = (shape.element if shape.kind is ShapeKind.MAP else None) or ANY
+        for key in value:
+            self._read_string(str(key), TEXT, path)
+        return {str(key): self.read(item, element, f"{path}.{key}", depth + 1) for key, item in value.items()}
+
+    def _read_string(self, value: str, shape: Shape, path: str) -> str:
+        if "\0" in value:  # the engine would read only what stands before it
+            raise InputError(f"{path} holds a NUL character")
+        max_bytes = shape.max_bytes if shape.kind is ShapeKind.TEXT else MAX_TEXT_BYTES
+        try:
+            octets = len(value) if value.isascii() else len(value.encode())
+        except UnicodeEncodeError:
+            raise InputError(f"{path} holds half of a surrogate pair") from None
+        if octets > max_bytes:
+            raise InputError(f"{path} takes {octets} octets, allowed are {max_bytes}")
+        self._add_weight(octets, path)
+        return value
+
+    def _check_item_count(self, items: int, shape: Shape, path: str) -> None:
+        if items > shape.max_items:
+            raise InputError(f"{path} has {items} items, allowed are {shape.max_items}")
+
+    def _add_weight(self, octets: int, path: str) -> None:
+        self._weight += octets
+        if self._weight > MAX_INPUT_BYTES:
+            raise InputError(f"everything up to {path} takes more than {MAX_INPUT_BYTES} octets")
+
+
+def _convert_number(value: float, shape: Shape, path: str) -> float:
+    if isinstance(value, int) and value.bit_length() > _INTEGER_BITS:
+        raise InputError(f"{path} does not fit in 64 bits")
+    if not math.isfinite(value):
+        raise InputError(f"{path} is no finite number")
+    return float(value) if shape.kind is ShapeKind.NUMBER else value

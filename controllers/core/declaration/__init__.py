@@ -1,0 +1,1 @@
+"""Acceptance rules for Zones and RecordSets."""

@@ -1,0 +1,249 @@
+"""The authority rule: which namespace may run a zone for a domain, whatever the provider or ZoneClass.
+
+A Zone holds its domain from the moment its ZoneUnit exists. The ZoneUnit records the enclosing Zones of that moment, and only those
+can revoke consent. The outcome therefore survives restarts and restores, and neither a later parent nor an old Zone that becomes valid
+can displace a holder. See "Who owns a domain" in docs/concepts.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from controllers.api.condition import (
+    ACCEPTED,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    condition_unknown,
+    find_condition,
+)
+from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.meta import FullRef
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.name import APEX, ancestors, is_at_or_below
+from zonemodel.record import RecordType
+
+_STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_UNAVAILABLE})
+
+
+@dataclass(frozen=True, slots=True)
+class AuthorityResult:
+    """Result of the authority rule for one Zone.
+
+    `parent_refs` is stored in the ZoneUnit. `children` maps the relative name of each direct child zone to its namespace.
+    """
+
+    result: ConditionResult = ACCEPTED
+    parent_refs: tuple[FullRef, ...] = ()
+    children: Mapping[str, str] = field(default_factory=dict)
+
+
+def domain_keys(domain: str) -> list[str]:
+    """Return the index keys of an object: `example.com` finds that domain, and `.example.com` every domain below it."""
+    return [domain, *(f".{name}" for name in ancestors(domain))]
+
+
+def overlap_keys(domain: str) -> list[str]:
+    """Return the index keys that find every object at, above or below a domain."""
+    return [domain, *ancestors(domain), f".{domain}"]
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneDirectory:
+    """Cluster-wide lookups for the authority rule; `zones_at` and `units_at` are indexed by `domain_keys`."""
+
+    zones_at: Callable[[str], Sequence[Zone]]
+    units_at: Callable[[str], Sequence[ZoneUnit]]
+    zone: Callable[[ObjectKey], Zone | None]
+    zone_class: Callable[[ObjectKey], ZoneClass | None]
+    record_set: Callable[[ObjectKey], RecordSet | None]
+    namespace: Callable[[ObjectKey], ObjectMeta | None]
+
+    def evaluate(self, zone: Zone | None) -> AuthorityResult:
+        """Evaluate the authority rule for a Zone."""
+        if zone is None:
+            return AuthorityResult()
+        domain = zone.spec.domain_name
+        unit = self.unit_of(zone)
+        refs = (unit.spec.zone.parent_refs or ()) if unit is not None else self._ancestor_refs(domain)
+        denials = self._missing_consent(zone, refs) if unit is not None else self._admission_errors(zone, refs)
+        return AuthorityResult(next(denials, ACCEPTED), refs, self._children(domain))
+
+    def is_denied(self, zone: Zone) -> bool:
+        """Return whether a Zone cannot acquire its domain, even if its status does not report that yet."""
+        return self.unit_of(zone) is None and self.evaluate(zone).result.status is ConditionStatus.FALSE
+
+    def unit_of(self, zone: Zone) -> ZoneUnit | None:
+        """Return the first ZoneUnit of a Zone, or None if the Zone does not hold its domain."""
+        return self._units(zone.spec.domain_name).get(zone.key)
+
+    def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
+        domain, namespace = zone.spec.domain_name, zone.meta.namespace
+        holders = self._holders(domain)
+        for holder in holders:
+            if holder.meta.namespace != namespace:
+                yield _denied(f"Zone {_zone_key(holder)} already holds {domain}. Ask its owner for a grant instead.")
+        yield from self._missing_consent(zone, refs)
+        for parent in self._parents(domain, refs):
+            for item in self._conflicting_items(zone, parent):
+                yield _denied(
+                    f"{domain} overlaps RecordSet {item.key} ({item.type} at {item.name}) in Zone {_zone_key(parent)}. "
+                    "Ask its owner to delete that RecordSet, or use another domain."
+                )
+        for key in overlap_keys(domain):
+            for other in self.zones_at(key):
+                earlier = other.meta.namespace != namespace and admission_order(other) < admission_order(zone)
+                if earlier and self._is_pending(other):
+                    yield condition_unknown(
+                        Reason.RECONCILING, f"Waiting for the older Zone {other.key}, which overlaps it."
+                    )
+
+    def _missing_consent(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
+        """Check every link between a Zone and its topmost recorded ancestor."""
+        links, seen = [(zone, refs)], set()
+        while links:
+            child, child_refs = links.pop()
+            for parent in self._parents(child.spec.domain_name, child_refs):
+                if not (result := self._consent(child, parent)).accepted:
+                    yield result
+                if parent.key not in seen and (claim := self.zone(_zone_key(parent))) is not None:
+                    seen.add(parent.key)
+                    links.append((claim, parent.spec.zone.parent_refs or ()))
+
+    def _consent(self, child: Zone, parent: ZoneUnit) -> ConditionResult:
+        namespace, name = child.meta.namespace, _relative(child.spec.domain_name, parent.spec.zone.domain_name)
+        if namespace == parent.meta.namespace:
+            return ACCEPTED
+        if self._grants(self.zone(_zone_key(parent)), namespace, name, RecordType.NS):
+            return ACCEPTED
+        # A delegation to somebody else's servers is not consent: our servers would answer from the child instead of referring.
+        servers = _name_servers(self.unit_of(child))
+        if child.spec.provider.name == parent.spec.provider.name:
+            servers |= _name_servers(parent)
+        delegation = self._delegation(parent, name)
+        if delegation is not None and delegation.ns is not None and servers.issuperset(delegation.ns.name_servers):
+            return ACCEPTED
+        if self._labels(namespace) is None:
+            return condition_unknown(
+                Reason.RECONCILING, f"Waiting until the labels of namespace {namespace} are known."
+            )
+        return _denied(
+            f"Zone {_zone_key(parent)} does not consent to the child zone {child.spec.domain_name}. Ask its owner to grant "
+            f"type NS for {name} to namespace {namespace} in spec.allowedRecordSets."
+        )
+
+    def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
+        """Yield other namespaces' records that the child would hide, and their delegations that it would bypass."""
+        name = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
+        delegated = self._delegation(parent, name) is not None
+        same_owner = child.meta.namespace == parent.meta.namespace
+        for item in self._items(parent):
+            if item.record_set_namespace == child.meta.namespace or (same_owner and not item.allowed):
+                continue
+            if is_at_or_below(item.name, name):
+                if not delegated and not (same_owner and self._will_move(item, child, name)):
+                    yield item
+            elif item.type is RecordType.NS and is_at_or_below(name, item.name):
+                yield item
+
+    def _will_move(self, item: UnitRecordSet, child: Zone, cut: str) -> bool:
+        """Return whether the endpoint controller will recreate a record in the child zone."""
+        claim = self.record_set(item.key)
+        generated = claim is not None and claim.meta.labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+        return generated and self._grants(child, item.record_set_namespace, _relative(item.name, cut), item.type)
+
+    def _is_pending(self, zone: Zone) -> bool:
+        """Return whether a Zone is about to acquire its domain. One that cannot be accepted reserves nothing."""
+        zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        if zone.deleting or zone_class is None or self.unit_of(zone) is not None:
+            return False
+        accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+        if accepted is not None and (accepted.status is ConditionStatus.FALSE or accepted.reason in _STALLED):
+            return False
+        ready = find_condition(zone_class.status.conditions, ConditionType.ACCEPTED)
+        allowed = evaluate_zone_grant(zone, zone_class, self._labels(zone.meta.namespace))
+        return ready is not None and ready.status is ConditionStatus.TRUE and allowed.accepted
+
+    def _ancestor_refs(self, domain: str) -> tuple[FullRef, ...]:
+        """Return the ancestors of a new Zone: the nearest holders and the ancestors that those recorded."""
+        nearest = next(filter(None, map(self._holders, (domain, *ancestors(domain)))), [])
+        refs = [unit.spec.zone.ref for unit in nearest if unit.spec.zone.domain_name != domain]
+        refs += [ref for unit in nearest for ref in unit.spec.zone.parent_refs or ()]
+        return tuple({ref.key: ref for ref in refs}.values())
+
+    def _parents(self, domain: str, refs: Sequence[FullRef]) -> list[ZoneUnit]:
+        """Return the nearest recorded ancestors that still exist."""
+        for ancestor in ancestors(domain):
+            units = self._units(ancestor)
+            if matches := [units[ref.key] for ref in refs if ref.key in units]:
+                return matches
+        return []
+
+    def _children(self, domain: str) -> dict[str, str]:
+        below = {unit.spec.zone.domain_name for unit in self.units_at(f".{domain}")}
+        direct = (name for name in below if below.isdisjoint(ancestors(name)))
+        return {_relative(name, domain): self._holders(name)[0].meta.namespace for name in direct}
+
+    def _holders(self, domain: str) -> list[ZoneUnit]:
+        """Return the Zones that hold a domain. Earlier releases admitted several namespaces; the first one counts."""
+        units = sorted(self._units(domain).values(), key=lambda unit: (unit.meta.creation_timestamp, unit.key))
+        return [unit for unit in units if unit.meta.namespace == units[0].meta.namespace]
+
+    def _units(self, domain: str) -> dict[ObjectKey, ZoneUnit]:
+        return {_zone_key(unit): unit for unit in sorted(self.units_at(domain), key=lambda unit: -unit.spec.part)}
+
+    def _items(self, unit: ZoneUnit) -> Iterator[UnitRecordSet]:
+        for part in self.units_at(unit.spec.zone.domain_name):
+            if _zone_key(part) == _zone_key(unit):
+                yield from part.spec.record_sets
+
+    def _delegation(self, parent: ZoneUnit, name: str) -> UnitRecordSet | None:
+        """Return the NS record set that the parent's own namespace has at a name."""
+        matches = (item for item in self._items(parent) if item.name == name and item.type is RecordType.NS)
+        owner = parent.meta.namespace
+        return next(
+            (item for item in matches if item.record_set_namespace == owner and not item.deletion_requested), None
+        )
+
+    def _grants(self, zone: Zone | None, namespace: str, name: str, record_type: RecordType) -> bool:
+        labels = self._labels(namespace)
+        return zone is not None and labels is not None and evaluate_grants(zone, labels, name, record_type).accepted
+
+    def _labels(self, namespace: str) -> Mapping[str, str] | None:
+        meta = self.namespace(ObjectKey("", namespace))
+        return meta.labels if meta is not None else None
+
+
+def admission_order(zone: Zone) -> tuple[str, int, ObjectKey]:
+    """Return the sort key of Zones that have no ZoneUnit yet: oldest first, and parents first within one second."""
+    return zone.meta.creation_timestamp, zone.spec.domain_name.count("."), zone.key
+
+
+def consent_inputs(unit: ZoneUnit) -> tuple[set[str], list[UnitRecordSet]]:
+    """Return the content of a ZoneUnit that the consent to existing child zones depends on."""
+    return _name_servers(unit), [item for item in unit.spec.record_sets if item.type is RecordType.NS]
+
+
+def _name_servers(unit: ZoneUnit | None) -> set[str]:
+    return set(unit.status.zone.name_servers) if unit is not None and unit.status.zone is not None else set()
+
+
+def _zone_key(unit: ZoneUnit) -> ObjectKey:
+    return unit.spec.zone.ref.key
+
+
+def _relative(name: str, origin: str) -> str:
+    return APEX if name == origin else name.removesuffix(f".{origin}")
+
+
+def _denied(message: str) -> ConditionResult:
+    return condition_false(Reason.DENIED_BY_POLICY, message)

@@ -1,0 +1,257 @@
+"""The authority rule inside a zone: a new record neither hides another namespace's records nor is hidden by them.
+
+A zone cut hides everything at and below it (RFC 1034 section 4.2.1). An empty non-terminal stops a wildcard from matching
+(RFC 4592 section 2.2.2). Records that are already in the ZoneUnit are never evicted.
+
+Whether two record sets may stand at one owner name in one zone.
+
+A CNAME stands alone (RFC 1034 section 3.6.2) unless the Provider's storage version switches that off for the pair; beside that, its own
+rules over pairs hold. A pair has no order: a rule must be true both ways round, a validation is off when it is off either way round.
+Pure; who of the two has to give way is not decided here.
+
+Who owns a record: one (name, type) has one owner in a zone, and what stands at one name must go together.
+
+The ledger's owner keeps what it has; among newcomers the oldest claim wins, then namespace/name. The outcome does not depend on the
+order in which claims are looked at.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.celruntime.expression import Bindings
+from controllers.core.declaration.grant import evaluate_grants
+from controllers.core.providercontract.compiler import RuleSet
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.field import FieldError
+from controllers.core.zoneunit.inputs import ZoneInputs
+from kube.objects import ObjectKey
+from zonemodel.name import ancestors, is_at_or_below
+from zonemodel.record import RecordType
+
+
+class OcclusionIndex:
+    """The name tree of one zone, with its delegations and child zones."""
+
+    def __init__(self, zone: Zone, inputs: ZoneInputs, items: Iterable[UnitRecordSet]) -> None:
+        self._zone = zone
+        self._inputs = inputs
+        self._children = inputs.authority.children
+        self._subtrees: dict[str, list[UnitRecordSet]] = defaultdict(list)
+        self._cuts: dict[str, UnitRecordSet] = {}
+        for item in items:
+            self.add(item)
+
+    def add(self, item: UnitRecordSet) -> None:
+        """Add an admitted record set."""
+        for name in (item.name, *ancestors(item.name)):
+            self._subtrees[name].append(item)
+        if item.type is RecordType.NS:
+            self._cuts[item.name] = item
+
+    def check(self, item: UnitRecordSet) -> ConditionResult:
+        """Return RecordSetConflict if a new record set would hide, or be hidden by, another namespace's data."""
+        for conflicts in (self._cuts_above, self._data_below, self._masked_wildcards):
+            for message in conflicts(item):
+                return condition_false(Reason.RECORD_SET_CONFLICT, message)
+        return ACCEPTED
+
+    def _cuts_above(self, item: UnitRecordSet) -> Iterator[str]:
+        namespace = item.record_set_namespace
+        for name in (item.name, *ancestors(item.name)):
+            cut = self._cuts.get(name)
+            if cut is not None and self._is_glue(item, cut):
+                continue
+            if cut is not None and cut.record_set_namespace != namespace:
+                yield f"RecordSet {cut.key} delegates {name}, which would hide this record. Create it in the child zone."
+            delegates = item.type is RecordType.NS and name == item.name and namespace == self._zone.meta.namespace
+            if self._children.get(name, namespace) != namespace and not delegates:
+                yield f"A Zone in namespace {self._children[name]} holds {name}. Create the record in that Zone."
+
+    def _data_below(self, item: UnitRecordSet) -> Iterator[str]:
+        if item.type is not RecordType.NS:
+            return
+        namespace = item.record_set_namespace
+        exempt = (namespace, self._children.get(item.name))
+        for other in self._subtrees.get(item.name, ()):
+            revoked = not other.allowed and namespace == self._zone.meta.namespace
+            if other.record_set_namespace not in exempt and not revoked:
+                yield f"The delegation would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."
+        for name, holder in sorted(self._children.items()):
+            if holder != namespace and name != item.name and is_at_or_below(name, item.name):
+                yield f"The delegation would hide the Zone of namespace {holder} at {name}. Delegate another name."
+
+    def _masked_wildcards(self, item: UnitRecordSet) -> Iterator[str]:
+        namespace = item.record_set_namespace
+        created = [name for name in ancestors(item.name) if name not in self._subtrees]
+        if not created or namespace == self._zone.meta.namespace:
+            return
+        top, labels = created[-1], self._inputs.labels_of(namespace) or {}
+        for wildcard in self._subtrees.get(".".join(("*", *top.split(".")[1:])), ()):
+            if wildcard.record_set_namespace == namespace:
+                continue
+            if not evaluate_grants(self._zone, labels, top, wildcard.type).accepted:
+                yield (
+                    f"The wildcard RecordSet {wildcard.key} would no longer answer for {top}. "
+                    f"Ask the Zone's owner to create a record at {top} or to grant type {wildcard.type} for it."
+                )
+
+    def _is_glue(self, item: UnitRecordSet, cut: UnitRecordSet) -> bool:
+        servers = cut.ns.name_servers if cut.ns is not None else ()
+        return item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{self._zone.spec.domain_name}" in servers
+
+
+CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
+_COEXISTENCE: Final = "forbid-cname-coexistence"
+
+PairValidator = Callable[[UnitRecordSet, UnitRecordSet], str | None]
+"""Returns why two record sets of one owner name and different types cannot stand together, or None."""
+
+
+def validate_cname_exclusivity(first: UnitRecordSet, other: UnitRecordSet) -> str | None:
+    """Judge a pair where the Provider says nothing about pairs."""
+    return CNAME_CONFLICT if RecordType.CNAME in (first.type, other.type) else None
+
+
+@dataclass(frozen=True, slots=True)
+class PairRules:
+    """What a storage version says of pairs in one zone; call it as a PairJudge."""
+
+    rule_set: RuleSet
+    zone: Zone
+    version: str
+
+    @classmethod
+    def from_contract(cls, storage: Contract, zone: Zone) -> PairRules | None:
+        """Return the rules of a version, None when it has none."""
+        return cls(storage.pair_rules, zone, storage.version.name) if storage.pair_rules is not None else None
+
+    def __call__(self, first: UnitRecordSet, other: UnitRecordSet) -> str | None:
+        """Judge a pair."""
+        bindings = [self._bind(first, other), self._bind(other, first)]
+        values = [item for item in bindings if isinstance(item, Bindings)]
+        if len(values) < len(bindings):
+            return next(item.message for item in bindings if isinstance(item, FieldError))
+        if RecordType.CNAME in (first.type, other.type) and not any(map(self._allows_coexistence, values)):
+            return CNAME_CONFLICT
+        evaluations = [self.rule_set.evaluate(item) for item in values]
+        errors = [error for item in evaluations for error in (*item.errors, *item.failures)]
+        return errors[0].message if errors else None
+
+    def _allows_coexistence(self, values: Bindings) -> bool:
+        return any(
+            name == _COEXISTENCE and disabled is True for name, disabled in self.rule_set.evaluate_toggles(values)
+        )
+
+    def _bind(self, first: UnitRecordSet, other: UnitRecordSet) -> Bindings | FieldError:
+        meta, spec = self.zone.meta, self.zone.spec
+        return self.rule_set.bind(
+            {
+                "self": first.dump(),
+                "other": other.dump(),
+                "zone": {"namespace": meta.namespace, "name": meta.name, "domainName": spec.domain_name},
+                "provider": {"name": spec.provider.name, "version": spec.provider.version},
+                "toVersion": self.version,
+            }
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class OwnedRecord:
+    """A record set that somebody owns; `claimed` is False while the owner's claim has not come back."""
+
+    item: UnitRecordSet
+    claim_exists: bool
+
+    def __str__(self) -> str:
+        return f"RecordSet {self.item.key} owns {self.item.type} at {self.item.name}"
+
+
+@dataclass(slots=True)
+class OwnerIndex:
+    """The records that are taken, by owner name."""
+
+    validate_pair: PairValidator = validate_cname_exclusivity
+    _by_name: dict[str, list[OwnedRecord]] = field(default_factory=dict)
+
+    def add(self, item: UnitRecordSet, *, claim_exists: bool) -> None:
+        """Enter an owner that is not asked: it stands in the ledger."""
+        self._by_name.setdefault(item.name, []).append(OwnedRecord(item, claim_exists))
+
+    def admit(self, item: UnitRecordSet, occlusion: OcclusionIndex) -> ConditionResult:
+        """Enter a newcomer unless a record set that is already there stands against it."""
+        result = self._check_conflicts(item, self._by_name.get(item.name, ()))
+        if result.accepted:
+            result = occlusion.check(item)
+        if result.accepted:
+            self.add(item, claim_exists=True)
+            occlusion.add(item)
+        return result
+
+    def update(self, items: Iterable[UnitRecordSet]) -> dict[ObjectKey, ConditionResult]:
+        """Let owners' items take the place of their former ones, as far as all that stands at a name goes together; an owner that
+        is refused keeps its former item. Earlier items go before later ones. Returns the objections.
+        """
+        by_name: dict[str, list[UnitRecordSet]] = {}
+        for item in items:
+            by_name.setdefault(item.name, []).append(item)
+        errors: dict[ObjectKey, ConditionResult] = {}
+        for name, desired in by_name.items():
+            self._update_name(name, desired, errors)
+        return errors
+
+    def _update_name(self, name: str, desired: list[UnitRecordSet], errors: dict[ObjectKey, ConditionResult]) -> None:
+        """Each refusal brings a former item back, with which the others have to go: so all are looked at again after one."""
+        while True:
+            updated = {item.key for item in desired}
+            owned = [entry for entry in self._by_name[name] if entry.item.key not in updated]
+            error_count = len(errors)
+            for item in desired:
+                result = self._check_conflicts(item, owned)
+                if result.accepted:
+                    owned.append(OwnedRecord(item, claim_exists=True))
+                else:
+                    errors[item.key] = result
+            if len(errors) == error_count:
+                self._by_name[name] = owned
+                return
+            desired = [item for item in desired if item.key not in errors]
+
+    def _check_conflicts(self, item: UnitRecordSet, others: Collection[OwnedRecord]) -> ConditionResult:
+        for existing in others:
+            if existing.item.type == item.type:
+                return _conflict_result(existing, "")
+        for existing in others:
+            if (message := self.validate_pair(item, existing.item)) is not None:
+                return _conflict_result(existing, f"; {message}")
+        return ACCEPTED
+
+
+def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
+    """Return claims in the order in which they win: oldest first, then namespace and name."""
+    return sorted(claims, key=lambda claim: (claim.meta.creation_timestamp, claim.key))
+
+
+def build_owner_index(
+    items: Iterable[UnitRecordSet], claims: Collection[ObjectKey], validator: PairValidator = validate_cname_exclusivity
+) -> OwnerIndex:
+    """Return a register that holds what the ledger owns."""
+    owners = OwnerIndex(validator)
+    for item in items:
+        owners.add(item, claim_exists=item.key in claims)
+    return owners
+
+
+def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:
+    if not existing.claim_exists:
+        return condition_unknown(
+            Reason.OWNER_STATE_NOT_RESOLVED, f"{existing} in the ledger and has not come back yet."
+        )
+    return condition_false(Reason.RECORD_SET_CONFLICT, f"{existing}{message}.")

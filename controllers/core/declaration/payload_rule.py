@@ -1,0 +1,252 @@
+"""Whether a claim's opaque payloads, and the claim under the Provider's own rules, satisfy the version that it names.
+
+Admission says the same to whoever applies a claim; this holds it against what came around admission, and against a Provider that has
+changed since. Pure.
+
+The payloads of a claim in the Provider's storage version, as composition needs them.
+
+Pure: what only a webhook can tell is a question first, and an answer among the inputs later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.provider import Provider
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.providercontract.compiler import ClaimKind, claim_variables
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.conversion import (
+    ConversionFailed,
+    ConversionKey,
+    ConversionOutcome,
+    ConversionRequest,
+    ConversionUnavailable,
+    Converted,
+    get_validated_result,
+    plan_conversion,
+)
+from controllers.core.providercontract.field import Field, FieldError, FieldErrorType, describe_value, format_errors
+from controllers.core.webhook.records import CoreValidation, ToggleState, validate_body
+from controllers.core.zoneunit.inputs import ZoneInputs
+from zonemodel.name import APEX
+from zonemodel.record import RecordType, encode_bodies
+
+_BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
+    RecordType.A: "require-a-addresses",
+    RecordType.AAAA: "require-aaaa-addresses",
+    RecordType.TXT: "require-txt-values",
+}
+"""Core validations that a Provider may switch off, by the type whose body they require."""
+
+
+@dataclass(slots=True)
+class _PayloadEvaluation:
+    """What the rules of a version say of one claim; `disabled` are the core validations that they switch off."""
+
+    errors: list[FieldError] = field(default_factory=list)
+    disabled: set[str] = field(default_factory=set)
+
+
+def evaluate_zone_payload(zone: Zone, contract: Contract) -> ConditionResult:
+    """Judge a Zone's adoption and the rules over Zones."""
+    return _result_from_errors(_evaluate_payloads(ClaimKind.ZONE, zone, contract).errors)
+
+
+def evaluate_record_set_payload(claim: RecordSet, contract: Contract) -> ConditionResult:
+    """Judge a RecordSet's options, adoption and records, and the rules over RecordSets."""
+    findings = _evaluate_payloads(ClaimKind.RECORD_SET, claim, contract)
+    return _result_from_errors([*findings.errors, *_validate_records(claim, findings.disabled)])
+
+
+def payloads_of(target: ClaimKind, claim: Zone | RecordSet) -> dict[str, Any]:
+    """Return the payloads of a claim by name, absent ones as None."""
+    return {name: getattr(claim.spec, name) for name in target.payloads}
+
+
+def _evaluate_payloads(target: ClaimKind, claim: Zone | RecordSet, contract: Contract) -> _PayloadEvaluation:
+    spec = Field("spec", payloads_of(target, claim))
+    result = _PayloadEvaluation(
+        [error for name in target.payloads for error in contract.validate_payload(target, name, spec)]
+    )
+    rule_set = contract.rule_set(target)
+    if rule_set is None:
+        return result
+    meta = claim.meta
+    metadata = {"name": meta.name, "namespace": meta.namespace, "labels": dict(meta.labels)}
+    values = rule_set.bind(claim_variables({"metadata": metadata, "spec": claim.spec.dump()}))
+    if isinstance(values, FieldError):
+        result.errors.append(values)
+        return result
+    result.disabled.update(name for name, disabled in rule_set.evaluate_toggles(values) if disabled is True)
+    evaluation = rule_set.evaluate(values)
+    result.errors += evaluation.errors
+    if not result.errors:  # a rule that fails mostly does so for a fault that has been named
+        result.errors += evaluation.failures
+    return result
+
+
+def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldError]:
+    spec = claim.spec
+    body_optional = _BODY_TOGGLES.get(spec.type) in disabled
+    invalid_fields = [item for item in spec.invalid_fields if item.field != spec.type.field or not body_optional]
+    yield from (
+        FieldError(f"spec.{item.path}", describe_value(item.value), f"a value of which holds: {item.message}")
+        for item in invalid_fields
+    )
+    reported = {item.field for item in invalid_fields}
+    if spec.ttl is None and "require-ttl" not in disabled and "ttl" not in reported:
+        yield FieldError("spec.ttl", "nothing", "seconds", FieldErrorType.REQUIRED)
+    if spec.type is RecordType.CNAME and spec.name == APEX and "forbid-cname-apex" not in disabled:
+        yield FieldError("spec.name", f'"{APEX}"', "any name below the apex for a CNAME (RFC 1034 section 3.6.2)")
+    body_missing = getattr(spec, spec.type.field) is None
+    if body_missing and not body_optional:
+        if spec.type.field not in reported:
+            yield FieldError(
+                f"spec.{spec.type.field}", "nothing", f"the records of type {spec.type}", FieldErrorType.REQUIRED
+            )
+        return
+    # The ledger's own admission refuses an item with any of these faults, and with it all that is written beside it.
+    printable = not disabled & {"require-txt-values", "forbid-txt-non-printable-ascii"}
+    strict = CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII if printable else None
+    body_errors = validate_body(
+        Field("spec", _dump_records(claim)), lambda item: ToggleState.ON if item is strict else ToggleState.UNKNOWN
+    )
+    errors = list(body_errors)
+    yield from errors
+    if errors or body_missing:
+        return
+    try:
+        encode_bodies(spec)
+    except ValueError as error:
+        yield FieldError(
+            f"spec.{spec.type.field}", f"values without a wire form: {error}", f"records of type {spec.type}"
+        )
+
+
+def _dump_records(claim: RecordSet) -> dict[str, Any]:
+    """Return what a claim says of its records, as a manifest says it."""
+    bodies = {item.field: getattr(claim.spec, item.field) for item in RecordType}
+    present = {name: body.dump() for name, body in bodies.items() if body is not None}
+    return {"type": claim.spec.type.value, "name": claim.spec.name, **present}
+
+
+def _result_from_errors(errors: list[FieldError]) -> ConditionResult:
+    if not errors:
+        return ACCEPTED
+    unknown = any(error.reason is FieldErrorType.INVALID_PROVIDER for error in errors)
+    return condition_false(
+        Reason.INVALID_PROVIDER if unknown else Reason.INVALID_PROVIDER_PAYLOAD, f"{format_errors(errors)}."
+    )
+
+
+AcceptanceResult = ConditionResult | Converted | ConversionRequest
+"""What can be said before any webhook is asked: an objection, the converted payloads, or the question."""
+
+
+def convert_zone(zone: Zone, inputs: ZoneInputs, served: Contract, storage: Contract) -> AcceptanceResult:
+    """Return a Zone's payloads in the storage version, or what stands against that."""
+    context = {"zone": _zone_context(zone)}
+    return _convert(
+        ClaimKind.ZONE,
+        payloads_of(ClaimKind.ZONE, zone),
+        served,
+        storage,
+        _claim_conversion_key(zone, inputs.provider),
+        context,
+    )
+
+
+def convert_record_set(
+    claim: RecordSet, zone: Zone, inputs: ZoneInputs, served: Contract, storage: Contract
+) -> AcceptanceResult:
+    """Return a RecordSet's payloads in the storage version, or what stands against that."""
+    payloads = payloads_of(ClaimKind.RECORD_SET, claim)
+    context = _record_set_context(zone, claim.meta.namespace, claim.meta.name, claim.spec.name, claim.spec.type)
+    return _convert(
+        ClaimKind.RECORD_SET, payloads, served, storage, _claim_conversion_key(claim, inputs.provider), context
+    )
+
+
+def convert_item(
+    item: UnitRecordSet, zone: Zone, inputs: ZoneInputs, previous: Contract, storage: Contract
+) -> AcceptanceResult:
+    """Return the payloads of an item of the ledger, which is written in the version `former`, in the storage version."""
+    payloads = {"options": item.options, "adoption": item.adoption}
+    context = _record_set_context(zone, item.record_set_namespace, item.record_set_name, item.name, item.type)
+    # The claim may be gone or changed: the item is a subject of its own.
+    key = _conversion_key(f"ledger/{item.key}", item.observed_generation, inputs.provider)
+    return _convert(ClaimKind.RECORD_SET, payloads, previous, storage, key, context)
+
+
+def resolve_conversion(
+    acceptance: AcceptanceResult, conversion_results: Mapping[ConversionKey, ConversionOutcome], storage: Contract
+) -> ConditionResult | Converted:
+    """Return a ruling with the answer to its question in place."""
+    if not isinstance(acceptance, ConversionRequest):
+        return acceptance
+    outcome = get_validated_result(acceptance, conversion_results, storage)
+    versions = f"from {acceptance.from_version} to {acceptance.to_version}"
+    match outcome:
+        case None:
+            return condition_unknown(Reason.RECONCILING, f"Waiting for {acceptance.description}.")
+        case ConversionUnavailable():
+            message = f"The conversion {versions} is not available: {outcome.message}."
+            return condition_unknown(Reason.PROVIDER_CONVERSION_UNAVAILABLE, message)
+        case ConversionFailed():
+            return _conversion_failed(outcome, versions)
+    return outcome
+
+
+def _convert(
+    target: ClaimKind,
+    payloads: Mapping[str, Any],
+    served: Contract,
+    storage: Contract,
+    key: ConversionKey,
+    context: Mapping[str, Mapping[str, str]],
+) -> AcceptanceResult:
+    plan = plan_conversion(target, payloads, served, storage)
+    if isinstance(plan, Converted):
+        return plan
+    if isinstance(plan, ConversionFailed):
+        return _conversion_failed(plan, f"from {served.version.name} to {storage.version.name}")
+    return ConversionRequest(
+        key=key,
+        webhook=plan,
+        target=target,
+        provider=served.provider,
+        from_version=served.version.name,
+        to_version=storage.version.name,
+        payload={name: payload for name, payload in payloads.items() if payload is not None},
+        context=context,
+    )
+
+
+def _conversion_failed(failure: ConversionFailed, versions: str) -> ConditionResult:
+    return condition_false(Reason.PROVIDER_CONVERSION_FAILED, f"The conversion {versions} failed: {failure.message}.")
+
+
+def _claim_conversion_key(claim: Zone | RecordSet, provider: Provider | None) -> ConversionKey:
+    return _conversion_key(claim.meta.uid, claim.meta.generation, provider)
+
+
+def _conversion_key(object_id: str, generation: int, provider: Provider | None) -> ConversionKey:
+    meta = provider.meta if provider is not None else None
+    return ConversionKey(object_id, generation, meta.uid if meta else "", meta.generation if meta else 0)
+
+
+def _zone_context(zone: Zone) -> dict[str, str]:
+    return {"namespace": zone.meta.namespace, "name": zone.meta.name, "domainName": zone.spec.domain_name}
+
+
+def _record_set_context(
+    zone: Zone, namespace: str, name: str, record_name: str, record_type: str
+) -> dict[str, dict[str, str]]:
+    record_set = {"namespace": namespace, "name": name, "recordName": record_name, "type": str(record_type)}
+    return {"zone": _zone_context(zone), "recordSet": record_set}

@@ -1,0 +1,109 @@
+"""Whether a RecordSet can be composed into its zone, other claims left aside.
+
+Each rule looks at one thing and either objects or passes; the first objection is the verdict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from controllers.api.condition import (
+    ACCEPTED,
+    RECORD_SET_REASONS,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    condition_unknown,
+)
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import PART_NAME
+from controllers.core.declaration.grant import evaluate_record_set_grant
+from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
+from controllers.core.providercontract.field import Field, format_errors, require_string, validate_reference
+from controllers.core.webhook.records import EXPECTED_OWNER, validate_owner_field
+from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
+from zonemodel.name import Fqdn, OwnerName, validate_name_length
+
+Rule = Callable[[RecordSet, Zone, ZoneInputs], ConditionResult]
+_UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]
+
+
+def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
+    """Return the first rule's objection, or what is known of the payloads when none objects; the zone itself is accepted."""
+    for rule in RULES:
+        if not (result := rule(claim, zone, inputs)).accepted:
+            return result
+    return convert_record_set(claim, zone, inputs, *contracts_of(inputs))
+
+
+def evaluate_zone_ref(claim: RecordSet) -> ConditionResult:
+    """Object to a reference that no Zone can ever be meant by."""
+    ref = claim.spec.zone_ref
+    errors = list(validate_reference(Field("spec.zoneRef", ref.dump()), "the Zone of the record set"))
+    if errors:
+        return condition_false(Reason.INVALID_ZONE_REF, f"{format_errors(errors)}.")
+    if PART_NAME.fullmatch(ref.name):
+        return condition_false(
+            Reason.INVALID_ZONE_REF,
+            f'spec.zoneRef.name: found "{ref.name}", allowed: the name of a Zone, which does not end in .part-<digits>.',
+        )
+    return ACCEPTED
+
+
+def inherit_zone_result(zone_result: ConditionResult) -> ConditionResult:
+    """Return what a claim gets when its zone is refused or not decided yet."""
+    if zone_result.status is ConditionStatus.FALSE:
+        return condition_false(Reason.ZONE_NOT_ACCEPTED, f"The Zone is not accepted: {zone_result.reason}.")
+    reason = zone_result.reason if zone_result.reason in _UNKNOWN_REASONS else Reason.ZONE_NOT_RESOLVED
+    return condition_unknown(reason, f"The Zone is not decided yet: {zone_result.reason}.")
+
+
+def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    if claim.spec.provider != zone.spec.provider:
+        expected, actual = zone.spec.provider, claim.spec.provider
+        return condition_false(
+            Reason.PROVIDER_MISMATCH,
+            f"spec.provider is {actual.name}/{actual.version}, the Zone has {expected.name}/{expected.version}.",
+        )
+    return ACCEPTED
+
+
+def _check_type_supported(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    for contract in contracts_of(inputs):
+        supported = contract.version.record_set.supported_types
+        if claim.spec.type not in supported:
+            return condition_false(
+                Reason.INVALID_PROVIDER,
+                f'spec.type: found "{claim.spec.type}", allowed: a type that {contract.label} supports: {", ".join(supported)}.',
+            )
+    return ACCEPTED
+
+
+def _check_name(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """Admission refuses such names already; one that came in while nobody was asked is not published either."""
+    name = Field("spec.name", claim.spec.name)
+    if errors := [*require_string(name, EXPECTED_OWNER), *validate_owner_field(name, claim.spec.type)]:
+        return condition_false(Reason.INVALID_ZONE_REF, f"{format_errors(errors)}.")
+    error = validate_name_length(OwnerName(claim.spec.name), Fqdn(zone.spec.domain_name))
+    return ACCEPTED if error is None else condition_false(Reason.INVALID_ZONE_REF, f"In this Zone {error}.")
+
+
+def _check_grant(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    return evaluate_record_set_grant(claim, zone, inputs.labels_of(claim.meta.namespace))
+
+
+def _check_payload(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    return evaluate_record_set_payload(claim, contracts_of(inputs)[0])
+
+
+RULES: Final[tuple[Rule, ...]] = (
+    _check_provider_matches,
+    _check_type_supported,
+    _check_name,
+    _check_grant,
+    _check_payload,
+)

@@ -1,0 +1,488 @@
+"""Rules, toggles and conversions of a Provider version: compiled expressions and what their results mean for a claim.
+
+An expression that fails when it is evaluated is a refusal that names it, never a crash and never a pass.
+
+What a Provider version speaks of: the three kinds of claims, their opaque payloads and the field each stands in.
+
+Names and tables only.
+
+The variables that the expressions of a Provider version read, typed by the core kinds and the version's own schemas.
+
+A payload without a schema is no field: expressions cannot speak of what nobody described.
+
+The shape of a conversion in a Provider: exactly one of an expression or a webhook, and how the webhook is reached.
+
+Never calls a webhook.
+
+Compiling one version of a Provider: every schema checked, every expression compiled in the environment it will run in.
+
+Works on the raw version, so that a Provider with several faults has all of them named. Never evaluates an expression.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
+from functools import cache
+from typing import Any, Final
+
+from controllers.api.condition import RECORD_SET_REASONS, ZONE_REASONS
+from controllers.api.record_set import RecordSetSpec
+from controllers.api.schema import structural_schema
+from controllers.api.zone import ZoneSpec
+from controllers.api.zone_class import ZoneClassSpec
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.celruntime.cost import MAX_COST
+from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType
+from controllers.core.celruntime.shape import shape_from_schema
+from controllers.core.providercontract.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    describe_value,
+    require_integer,
+    require_list,
+    require_object,
+    require_object_name,
+    require_string,
+    validate_enum,
+)
+from controllers.core.providercontract.schema import CompiledSchema, validate_schema
+from zonemodel.model import Model
+
+
+@dataclass(frozen=True, slots=True)
+class CompiledRule:
+    """An expression that must be true; `place` is its path in the Provider."""
+
+    expression: Expression
+    message: str | None
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
+class CompiledToggle:
+    """An expression that switches the core validation `name` off where it is true."""
+
+    name: str
+    expression: Expression
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
+class RuleEvaluation:
+    """What rules say: `faults` are about the claim, `failures` are rules that could not be evaluated on it."""
+
+    errors: tuple[FieldError, ...] = ()
+    failures: tuple[FieldError, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RuleSet:
+    """The expressions over one kind of claim, in one environment."""
+
+    label: str
+    environment: Environment
+    rules: tuple[CompiledRule, ...] = ()
+    toggles: tuple[CompiledToggle, ...] = ()
+
+    def bind(self, variables: Mapping[str, object]) -> Bindings | FieldError:
+        """Return what the expressions read, or the fault that a claim is too large for them."""
+        values = self.environment.bind(variables)
+        if isinstance(values, CelFailure):
+            return FieldError(
+                "spec", f"a claim that the rules of {self.label} cannot read: {values.reason}", "a smaller one"
+            )
+        return values
+
+    def evaluate(self, values: Bindings) -> RuleEvaluation:
+        """Evaluate the rules."""
+        errors, failures = [], []
+        for rule in self.rules:
+            result = rule.expression.evaluate(values)
+            if isinstance(result, CelFailure):
+                failures.append(_evaluation_error(self.label, rule.path, rule.expression, result))
+            elif result is not True:
+                errors.append(_violation_error(self.label, rule))
+        return RuleEvaluation(tuple(errors), tuple(failures))
+
+    def evaluate_toggles(self, values: Bindings) -> Iterator[tuple[str, bool | FieldError]]:
+        """Yield each toggle's validation with whether it is off, or the fault that the toggle could not be evaluated."""
+        for toggle in self.toggles:
+            result = toggle.expression.evaluate(values)
+            if isinstance(result, CelFailure):
+                yield toggle.name, _evaluation_error(self.label, toggle.path, toggle.expression, result)
+            else:
+                yield toggle.name, result is True
+
+
+@dataclass(frozen=True, slots=True)
+class CelConversion:
+    """A conversion of a kind's payloads to the storage version by an expression."""
+
+    environment: Environment
+    expression: Expression
+
+    def convert(self, payloads: Mapping[str, Any]) -> dict[str, Any] | CelFailure:
+        """Return the payloads in the storage version, or why there are none."""
+        values = self.environment.bind({"self": payloads})
+        if isinstance(values, CelFailure):
+            return values
+        result = self.expression.evaluate(values)
+        if isinstance(result, CelFailure):
+            return result
+        return result if isinstance(result, dict) else CelFailure("the expression gave no object")
+
+
+def _violation_error(label: str, rule: CompiledRule) -> FieldError:
+    description = f"values that {label} refuses by its rule {describe_value(rule.expression.text)}"
+    return FieldError("spec", description, rule.message or "what makes the rule true")
+
+
+def _evaluation_error(label: str, path: str, expression: Expression, failure: CelFailure) -> FieldError:
+    description = f"values on which {path} of {label}, {describe_value(expression.text)}, fails: {failure.reason}"
+    return FieldError("spec", description, "values that the rule can be evaluated on")
+
+
+class ClaimKind(Enum):
+    """A kind that the version has a contract for; the value is the field of the version that holds it."""
+
+    ZONE_CLASS = "zoneClass"
+    ZONE = "zone"
+    RECORD_SET = "recordSet"
+
+    @property
+    def payloads(self) -> tuple[str, ...]:
+        """Names of the opaque fields of the kind's spec, which are also the names of their schemas."""
+        return _PAYLOADS[self]
+
+    @property
+    def kind(self) -> str:
+        """The kind as manifests spell it."""
+        return f"{self.value[0].upper()}{self.value[1:]}"
+
+    @property
+    def reasons(self) -> Mapping[Any, frozenset[Any]] | None:
+        """Core condition reasons by type and status, None when the version cannot add to them."""
+        return _REASONS.get(self)
+
+    def spec_schema(self) -> Mapping[str, Any]:
+        """Return the schema of the kind's spec with every constraint of its type."""
+        return _spec_schema(self)
+
+
+STATUS_DATA: Final = "statusProviderData"
+"""Name of the schema of `status.provider.data`."""
+
+_PAYLOADS: Final = {
+    ClaimKind.ZONE_CLASS: ("parameters",),
+    ClaimKind.ZONE: ("adoption",),
+    ClaimKind.RECORD_SET: ("options", "adoption"),
+}
+_SPECS: Final[Mapping[ClaimKind, type[Model]]] = {
+    ClaimKind.ZONE_CLASS: ZoneClassSpec,
+    ClaimKind.ZONE: ZoneSpec,
+    ClaimKind.RECORD_SET: RecordSetSpec,
+}
+_REASONS: Final = {ClaimKind.ZONE: ZONE_REASONS, ClaimKind.RECORD_SET: RECORD_SET_REASONS}
+
+
+@cache
+def _spec_schema(target: ClaimKind) -> dict[str, Any]:
+    return structural_schema(_SPECS[target], strict=True)
+
+
+@cache
+def item_schema() -> Mapping[str, Any]:
+    """Return the schema of a record set in a ledger."""
+    return structural_schema(UnitRecordSet, strict=True)
+
+
+Schemas = Mapping[str, Mapping[str, Any]]
+"""Payload schemas of one kind, by the name of the payload."""
+
+_NAME_SCHEMA: Final = {"type": "string", "maxLength": 253}
+_METADATA_SCHEMA: Final = {
+    "type": "object",
+    "properties": {
+        "name": _NAME_SCHEMA,
+        "namespace": _NAME_SCHEMA,
+        "labels": {"type": "object", "additionalProperties": {"type": "string", "maxLength": 63}},
+    },
+}
+
+
+def claim_environment(target: ClaimKind, schemas: Schemas) -> Environment:
+    """Return the environment of rules and toggles: `self` is the claim, with metadata (name, namespace, labels) and spec."""
+    spec = _with_payloads(target.spec_schema(), target.payloads, schemas)
+    return Environment({"self": shape_from_schema(_object_schema({"metadata": _METADATA_SCHEMA, "spec": spec}))})
+
+
+def pair_environment(schemas: Schemas) -> Environment:
+    """Return the environment of rules over two record sets of one owner name in a ledger: `self` and `other`.
+
+    `zone` has namespace, name and domainName, `provider` name and version; `toVersion` is the storage version's name.
+    """
+    item = shape_from_schema(_with_payloads(item_schema(), ClaimKind.RECORD_SET.payloads, schemas))
+    zone = shape_from_schema(
+        _object_schema({"namespace": _NAME_SCHEMA, "name": _NAME_SCHEMA, "domainName": _NAME_SCHEMA})
+    )
+    provider = shape_from_schema(_object_schema({"name": _NAME_SCHEMA, "version": _NAME_SCHEMA}))
+    return Environment(
+        {"self": item, "other": item, "zone": zone, "provider": provider, "toVersion": shape_from_schema(_NAME_SCHEMA)}
+    )
+
+
+def conversion_environment(target: ClaimKind, schemas: Schemas) -> Environment:
+    """Return the environment of a conversion: `self` has the payloads of the claim that are present."""
+    return Environment({"self": shape_from_schema(_with_payloads(_object_schema({}), target.payloads, schemas))})
+
+
+def claim_variables(manifest: Mapping[str, Any]) -> dict[str, object]:
+    """Return the variables of a claim's environment."""
+    metadata = manifest.get("metadata")
+    visible = (
+        {name: metadata.get(name) for name in _METADATA_SCHEMA["properties"]} if isinstance(metadata, Mapping) else {}
+    )
+    return {"self": {"metadata": visible, "spec": manifest.get("spec")}}
+
+
+def _with_payloads(schema: Mapping[str, Any], payloads: tuple[str, ...], schemas: Schemas) -> dict[str, Any]:
+    properties = {name: value for name, value in schema["properties"].items() if name not in payloads}
+    return {**schema, "properties": properties | {name: schemas[name] for name in payloads if name in schemas}}
+
+
+def _object_schema(properties: Mapping[str, Any]) -> dict[str, Any]:
+    return {"type": "object", "properties": dict(properties)}
+
+
+MAX_TIMEOUT_S: Final = 30
+EXPECTED_CA_BUNDLE: Final = "PEM certificates in base64, which the server's certificate must chain to"
+
+
+def validate_conversion(to_storage: Field) -> Iterator[FieldError]:
+    """Object to a conversion that is not exactly one of cel and webhook, or whose webhook cannot be reached safely."""
+    cel, webhook = to_storage.child("cel"), to_storage.child("webhook")
+    if cel.present == webhook.present:
+        allowed = "exactly one of cel and webhook"
+        yield to_storage.error(allowed, FieldErrorType.FORBIDDEN if cel.present else FieldErrorType.REQUIRED)
+    if webhook.present:
+        yield from _validate_webhook(webhook)
+
+
+def _validate_webhook(webhook: Field) -> Iterator[FieldError]:
+    service = webhook.at("clientConfig.service")
+    errors = list(require_object(service, "namespace and name of a Service"))
+    yield from errors
+    if not errors:
+        yield from require_object_name(service.child("namespace"))
+        yield from require_object_name(service.child("name"))
+        yield from _validate_path(service.child("path"))
+        if service.child("port").present:
+            yield from require_integer(service.child("port"), 1, 65535)
+    yield from _require_ca_bundle(webhook.at("clientConfig.caBundle"))
+    if webhook.child("timeoutSeconds").present:
+        yield from require_integer(webhook.child("timeoutSeconds"), 1, MAX_TIMEOUT_S)
+
+
+def _validate_path(path: Field) -> Iterator[FieldError]:
+    if path.present and not (path.text or "").startswith("/"):
+        yield path.error("a URL path that begins with a slash")
+
+
+def _require_ca_bundle(bundle: Field) -> Iterator[FieldError]:
+    errors = list(require_string(bundle, EXPECTED_CA_BUNDLE))
+    yield from errors
+    if errors or bundle.text is None:
+        return
+    try:
+        decoded = base64.b64decode(bundle.text, validate=True)
+    except (binascii.Error, ValueError):
+        decoded = b""
+    if b"-----BEGIN CERTIFICATE-----" not in decoded:
+        yield bundle.error(EXPECTED_CA_BUNDLE)
+
+
+MAX_EXPRESSIONS: Final = 64
+"""Expressions of one list."""
+MAX_CLAIM_COST: Final = 2 * MAX_COST
+"""Steps that all expressions of one kind may take together."""
+MAX_VERSION_CHARS: Final = 16_384
+"""Characters of all expressions of a version; what they cost to compile is bounded with them."""
+CLAIM_VALIDATIONS: Final = (
+    "require-ttl",
+    "require-a-addresses",
+    "require-aaaa-addresses",
+    "require-txt-values",
+    "forbid-cname-apex",
+    "forbid-txt-non-printable-ascii",
+)
+PAIR_VALIDATIONS: Final = ("forbid-cname-coexistence",)
+
+_OPEN_SCHEMA: Final[Mapping[str, Any]] = {}
+
+
+@dataclass(slots=True)
+class CompiledVersion:
+    """What compiling found: the compiled parts, and the faults of those that are none."""
+
+    schemas: dict[tuple[ClaimKind, str], CompiledSchema] = field(default_factory=dict)
+    rule_sets: dict[ClaimKind, RuleSet] = field(default_factory=dict)
+    pair_rules: RuleSet | None = None
+    conversions: dict[ClaimKind, CelConversion] = field(default_factory=dict)
+    withdrawal_schema: CompiledSchema | None = None
+    errors: list[FieldError] = field(default_factory=list)
+    invalid_schemas: set[tuple[ClaimKind, str]] = field(default_factory=set)
+
+
+def expression_chars(version: Field) -> int:
+    """Return how many characters the expressions of a raw version have together; lists that are too long are not read."""
+    sources = [version.child(target.value).at("conversion.toStorage.cel") for target in ClaimKind]
+    for contract in (*(version.child(target.value) for target in ClaimKind), version.child("zoneUnit")):
+        for name, key in (("validationRules", "rule"), ("disableValidations", "when")):
+            if contract.child(name).size <= MAX_EXPRESSIONS:
+                sources += [item.child(key) for item in contract.child(name).items()]
+    return sum(len(source.text or "") for source in sources)
+
+
+def compile_version(version: Field, label: str) -> CompiledVersion:
+    """Compile a raw version; `label` is how messages name it."""
+    compiled = CompiledVersion()
+    if (chars := expression_chars(version)) > MAX_VERSION_CHARS:
+        compiled.errors.append(expressions_too_long_error(version, chars, MAX_VERSION_CHARS))
+        return compiled
+    for target in ClaimKind:
+        for name in (*target.payloads, STATUS_DATA):
+            parent = version.child(target.value).at(f"schemas.{name}")
+            if schema := _compile_schema(parent, compiled.errors):
+                compiled.schemas[target, name] = schema
+            elif parent.present:
+                compiled.invalid_schemas.add((target, name))
+    compiled.withdrawal_schema = _compile_schema(version.at(f"recordWithdrawal.schemas.{STATUS_DATA}"), compiled.errors)
+    for target in ClaimKind:
+        contract = version.child(target.value)
+        if _has_expressions(contract):
+            environment = claim_environment(target, _payload_schemas(target, compiled))
+            compiled.rule_sets[target] = _compile_rule_set(
+                contract, label, environment, CLAIM_VALIDATIONS, compiled.errors
+            )
+        if conversion := _compile_conversion(contract.child("conversion"), target, compiled):
+            compiled.conversions[target] = conversion
+    if _has_expressions(version.child("zoneUnit")):
+        pairs = pair_environment(_payload_schemas(ClaimKind.RECORD_SET, compiled))
+        compiled.pair_rules = _compile_rule_set(
+            version.child("zoneUnit"), label, pairs, PAIR_VALIDATIONS, compiled.errors
+        )
+    return compiled
+
+
+def expressions_too_long_error(field: Field, chars: int, max_chars: int) -> FieldError:
+    """Return the fault that expressions have too many characters together."""
+    return FieldError(
+        field.path,
+        f"expressions of {chars} characters together",
+        f"at most {max_chars} characters of them",
+        FieldErrorType.TOO_LONG,
+    )
+
+
+def _has_expressions(contract: Field) -> bool:
+    return any(contract.child(name).value not in (None, []) for name in ("validationRules", "disableValidations"))
+
+
+def _compile_schema(parent: Field, errors: list[FieldError]) -> CompiledSchema | None:
+    if not parent.present:
+        return None
+    schema = parent.child("openAPIV3Schema")
+    field_errors = list(validate_schema(schema))
+    errors.extend(field_errors)
+    return CompiledSchema(schema.value) if not field_errors and isinstance(schema.value, Mapping) else None
+
+
+def _payload_schemas(target: ClaimKind, compiled: CompiledVersion) -> dict[str, Mapping[str, Any]]:
+    """Schemas of a kind's payloads; a faulty one says nothing, so that expressions are not blamed for its faults."""
+    unknown = {name: _OPEN_SCHEMA for name in target.payloads if (target, name) in compiled.invalid_schemas}
+    return unknown | {
+        name: compiled.schemas[target, name].schema for name in target.payloads if (target, name) in compiled.schemas
+    }
+
+
+def _compile_rule_set(
+    contract: Field, label: str, environment: Environment, validations: Sequence[str], errors: list[FieldError]
+) -> RuleSet:
+    rules, toggles = contract.child("validationRules"), contract.child("disableValidations")
+    compiled_rules = [
+        _compile_rule(item, environment, errors) for item in _list_items(rules, "rule and message", errors)
+    ]
+    compiled_toggles = [
+        _compile_toggle(item, environment, validations, errors)
+        for item in _list_items(toggles, "name and when", errors)
+    ]
+    rule_set = RuleSet(label, environment, tuple(filter(None, compiled_rules)), tuple(filter(None, compiled_toggles)))
+    steps = sum(rule.expression.steps for rule in rule_set.rules)
+    steps += sum(toggle.expression.steps for toggle in rule_set.toggles)
+    if steps > MAX_CLAIM_COST:
+        allowed = f"at most {MAX_CLAIM_COST} of them; bound what the expressions read with maxLength or maxItems"
+        errors.append(
+            FieldError(
+                contract.path, f"expressions that may take {steps} steps together", allowed, FieldErrorType.TOO_MANY
+            )
+        )
+    return rule_set
+
+
+def _list_items(field: Field, description: str, errors: list[FieldError]) -> Iterator[Field]:
+    if not field.present or field.value == []:
+        return iter(())
+    field_errors = list(require_list(field, f"a list of {description}", MAX_EXPRESSIONS))
+    errors.extend(field_errors)
+    return iter(()) if field_errors else field.items()
+
+
+def _compile_rule(item: Field, environment: Environment, errors: list[FieldError]) -> CompiledRule | None:
+    expression = _compile_expression(item.child("rule"), environment, ResultType.BOOL, errors)
+    return CompiledRule(expression, item.child("message").text, item.path) if expression else None
+
+
+def _compile_toggle(
+    item: Field, environment: Environment, validations: Sequence[str], errors: list[FieldError]
+) -> CompiledToggle | None:
+    name = item.child("name")
+    field_errors = list(require_string(name, f"one of {', '.join(validations)}")) or list(
+        validate_enum(name, validations)
+    )
+    errors.extend(field_errors)
+    expression = _compile_expression(item.child("when"), environment, ResultType.BOOL, errors)
+    return CompiledToggle(name.text, expression, item.path) if expression and name.text and not field_errors else None
+
+
+def _compile_expression(
+    source: Field, environment: Environment, result_type: ResultType, errors: list[FieldError]
+) -> Expression | None:
+    required = (
+        "a CEL expression of type bool" if result_type is ResultType.BOOL else "a CEL expression that gives an object"
+    )
+    field_errors = list(require_string(source, required))
+    errors.extend(field_errors)
+    if field_errors or source.text is None:
+        return None
+    compiled = environment.compile(source.text, result_type)
+    if isinstance(compiled, CelFailure):
+        errors.append(source.error(f"{required}; this one is refused: {compiled.reason}"))
+        return None
+    return compiled
+
+
+def _compile_conversion(conversion: Field, target: ClaimKind, compiled: CompiledVersion) -> CelConversion | None:
+    if not conversion.present:
+        return None
+    to_storage = conversion.child("toStorage")
+    compiled.errors.extend(validate_conversion(to_storage))
+    if not to_storage.child("cel").present:
+        return None
+    environment = conversion_environment(target, _payload_schemas(target, compiled))
+    expression = _compile_expression(to_storage.child("cel"), environment, ResultType.OBJECT, compiled.errors)
+    return CelConversion(environment, expression) if expression else None

@@ -1,0 +1,1 @@
+"""The RecordWithdrawalWaiver controller."""

@@ -1,0 +1,102 @@
+"""The waiver controller: keeps Accepted of every waiver, whatever has become of its claim or of the Zone.
+
+Owns the status of waivers. Whether a waiver takes effect is the composition's to say; both go by the same rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from datetime import datetime
+
+from controllers.api.condition import (
+    Condition,
+    ConditionStatus,
+    changed_conditions,
+    merge_conditions,
+    summarize_condition,
+)
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWAL_WAIVERS,
+    RecordWithdrawal,
+    RecordWithdrawalWaiver,
+    RecordWithdrawalWaiverStatus,
+    WithdrawalCondition,
+    WithdrawalReason,
+)
+from controllers.core.withdrawal.informer import CLAIM_INDEX, WithdrawalInformers, claim_key_of
+from controllers.core.withdrawal.projection import replace_status
+from controllers.core.withdrawal.waiver import waiver_mismatch
+from controllers.runtime.controller import Controller, Watches
+from controllers.runtime.recorder import EventRecorder, EventType
+from kube.client import Client
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectReference
+from kube.timestamp import format_time, utc_now
+
+
+class WaiverReconciler:
+    """Keeps the status of waivers; `controller` is what the manager runs."""
+
+    def __init__(
+        self,
+        client: Client,
+        informers: WithdrawalInformers,
+        recorder: EventRecorder,
+        wall_clock: Callable[[], datetime] = utc_now,
+    ) -> None:
+        self._client = client
+        self._informers = informers
+        self._recorder = recorder
+        self._wall_clock = wall_clock
+        self.controller: Controller[ObjectKey] = Controller("withdrawal-waiver", self.reconcile, workers=1)
+        self._watches = Watches()
+        self._watches.watch(informers.waivers, keys_for_waiver, self.controller)
+        self._watches.watch(informers.claims, self._keys_for_claim, self.controller)
+
+    def close(self) -> None:
+        """Stop following the caches."""
+        self._watches.close()
+
+    async def reconcile(self, key: ObjectKey) -> None:
+        """Bring the status of one waiver to what its claim says now."""
+        waiver = self._informers.waivers.get(key)
+        if waiver is None:
+            return
+        status = build_status(waiver, self._informers.claims.get(claim_key_of(waiver)), format_time(self._wall_clock()))
+        if status == waiver.status:
+            return
+        await replace_status(self._client, RECORD_WITHDRAWAL_WAIVERS, waiver.meta, status)
+        regarding = ObjectReference.from_meta(RECORD_WITHDRAWAL_WAIVERS, waiver.meta)
+        for item in changed_conditions(waiver.status.conditions, status.conditions):
+            kind = EventType.WARNING if item.status is ConditionStatus.FALSE else EventType.NORMAL
+            self._recorder.event(regarding, kind, item.reason, summarize_condition(item), None)
+
+    def _keys_for_claim(self, change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
+        """The waivers that name the claim; a change of its status concerns none."""
+        old, new = change.old, change.new
+        if old is not None and new is not None and (old.meta.uid, old.spec) == (new.meta.uid, new.spec):
+            return
+        yield from self._informers.waivers.keys_by_index(CLAIM_INDEX, change.key)
+
+
+def build_status(
+    waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | None, now: str
+) -> RecordWithdrawalWaiverStatus:
+    """Return the status that a waiver has to have; `claim` is the one of the name that it gives."""
+    error = waiver_mismatch(waiver, claim)
+    accepted = Condition(
+        type=WithdrawalCondition.ACCEPTED,
+        status=ConditionStatus.TRUE if error is None else ConditionStatus.FALSE,
+        observed_generation=waiver.meta.generation,
+        reason=WithdrawalReason.ACCEPTED if error is None else WithdrawalReason.INVALID_WAIVER,
+        message=error or "",
+    )
+    return RecordWithdrawalWaiverStatus(
+        observed_generation=waiver.meta.generation,
+        conditions=merge_conditions(waiver.status.conditions, [accepted], now),
+    )
+
+
+def keys_for_waiver(change: Change[RecordWithdrawalWaiver]) -> Iterator[ObjectKey]:
+    """The waiver itself."""
+    yield change.key

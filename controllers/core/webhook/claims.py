@@ -1,0 +1,600 @@
+"""What Zones, ZoneClasses and RecordSets have in common at admission: the provider reference and its resolution.
+
+Owns no kind's own rules.
+
+Label selectors in grants: their shape, as the Kubernetes API defines it (metav1.LabelSelector).
+
+An empty selector selects everything; a grant that means everything has to say so, hence empty ones are refused.
+
+Validation of ZoneClasses.
+
+Judges what the class and its declared Provider tell by themselves. Whether the identity exists and the parameters can be
+carried out is the provider controller's.
+
+Validation of `spec.allowedRecordSets`: the grants of a Zone to RecordSets of other namespaces.
+
+Patterns come from tenants: they are bounded in number and size, and only RE2 reads them.
+
+Validation of Zone claims.
+
+Judges what the claim and its declared Provider tell by themselves. Whether the class exists, has the same Provider and lets
+the Zone in is the composer's, since claims may be applied in any order.
+
+Validation of RecordSet claims.
+
+Judges what the claim and its declared Provider tell by themselves. Access, conflicts and Provider mismatch with the zone are
+the composer's, since claims may be applied in any order.
+
+Validation of RecordWithdrawals and RecordWithdrawalWaivers.
+
+Judges what the object and its declared Provider tell by themselves; who grants what, and whether a waiver fits its claim, is the
+composer's. Nothing may hold such an object up or take it along with another one: it is archived by a person, so it has neither
+finalizers nor owners.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from controllers.api.meta import ProviderRef, SelectorOperator
+from controllers.api.record_withdrawal import (
+    ADDRESS_LABEL,
+    DIGEST_PATTERN,
+    MAX_REASON_CHARS,
+    address_label,
+    is_canonical_address,
+)
+from controllers.api.zone_class import NamespacesFrom
+from controllers.api.zone_unit import PART_NAME
+from controllers.core.celruntime.expression import Bindings
+from controllers.core.pattern import Pattern, PatternError
+from controllers.core.providercontract.compiler import ClaimKind, claim_variables
+from controllers.core.providercontract.contract import Contract, UnresolvedVersion
+from controllers.core.providercontract.field import (
+    EXPECTED_NAMESPACE_NAME,
+    MAX_LABEL_CHARS,
+    MAX_NAME_CHARS,
+    Field,
+    FieldError,
+    FieldErrorType,
+    is_subdomain,
+    require_integer,
+    require_list,
+    require_object,
+    require_object_name,
+    require_string,
+    validate_enum,
+    validate_immutable,
+    validate_reference,
+    validate_unique,
+)
+from controllers.core.webhook.records import (
+    EXPECTED_HOST,
+    EXPECTED_OWNER,
+    CoreValidation,
+    ToggleLookup,
+    ToggleState,
+    require_host,
+    validate_body,
+    validate_host,
+    validate_owner_field,
+    validate_size,
+)
+from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
+from zonemodel.record import MAX_TTL_S, RecordType
+
+Manifest = Mapping[str, Any]
+Resolution = Contract | UnresolvedVersion | None
+"""The contract that a claim means, why it means none, or None when the reference itself is malformed."""
+
+
+def provider_ref(manifest: Manifest) -> ProviderRef | None:
+    """Return the well-formed `spec.provider` of a manifest, or None."""
+    provider = Field("", manifest).at("spec.provider")
+    name, version = provider.child("name").text, provider.child("version").text
+    return ProviderRef(name=name, version=version) if name and version and is_subdomain(name) else None
+
+
+def require_provider(spec: Field) -> Iterator[FieldError]:
+    """Object to a spec without a well-formed provider reference."""
+    provider = spec.child("provider")
+    errors = list(require_object(provider, "name and version of an installed Provider"))
+    yield from errors
+    if not errors:
+        yield from require_object_name(provider.child("name"))
+        yield from require_string(provider.child("version"), "a served version of the Provider, such as v1alpha1")
+
+
+def validate_resolution(spec: Field, resolution: Resolution) -> Iterator[FieldError]:
+    """Object to a reference that means no served version."""
+    if isinstance(resolution, UnresolvedVersion):
+        field = spec.child("provider").child(resolution.field)
+        yield FieldError(field.path, resolution.found, resolution.allowed, FieldErrorType.INVALID_PROVIDER)
+
+
+class ClaimRules:
+    """The expressions of a contract on one claim, which reads them once.
+
+    `failures` are expressions that could not be evaluated: most often because of a fault that has been named already, hence
+    they are to be told only when there is none.
+    """
+
+    def __init__(self, contract: Contract | None, target: ClaimKind, manifest: Manifest) -> None:
+        self.failures: list[FieldError] = []
+        self._has_contract = contract is not None
+        self._rule_set = contract.rule_set(target) if contract else None
+        self._values: Bindings | None = None
+        self._size_error: FieldError | None = None
+        if self._rule_set is None:
+            return
+        activation = self._rule_set.bind(claim_variables(manifest))
+        if isinstance(activation, FieldError):
+            self._size_error = activation
+        else:
+            self._values = activation
+
+    def evaluate_toggles(self) -> ToggleLookup:
+        """Return whether each core validation holds for the claim: all do unless the Provider says otherwise."""
+        if not self._has_contract or self._size_error is not None:
+            return lambda _: ToggleState.UNKNOWN
+        states: dict[str, ToggleState] = {}
+        for name, disabled in self._rule_set.evaluate_toggles(self._values) if self._rule_set and self._values else ():
+            if isinstance(disabled, FieldError):
+                self.failures.append(disabled)
+                states.setdefault(name, ToggleState.UNKNOWN)
+            elif disabled:
+                states[name] = ToggleState.OFF
+        return lambda validation: states.get(validation.value, ToggleState.ON)
+
+    def validate(self) -> Iterator[FieldError]:
+        """Object to a claim that breaks a rule, or that is too large for rules to read."""
+        if self._size_error is not None:
+            yield self._size_error
+        elif self._rule_set is not None and self._values is not None:
+            evaluation = self._rule_set.evaluate(self._values)
+            self.failures.extend(evaluation.failures)
+            yield from evaluation.errors
+
+
+MAX_REQUIREMENTS: Final = 64
+EXPECTED_LABEL_KEY: Final = (
+    "a label key: letters, digits, '-', '_' and '.', at most 63 characters, after an optional DNS prefix and '/'"
+)
+EXPECTED_LABEL_VALUE: Final = "a label value: letters, digits, '-', '_' and '.', at most 63 characters"
+
+_LABEL_NAME: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?\Z")
+
+
+def require_selector(selector: Field) -> Iterator[FieldError]:
+    """Object to a selector that is absent, empty or malformed."""
+    allowed = "a selector with matchLabels, matchExpressions or both"
+    errors = list(require_object(selector, allowed))
+    yield from errors
+    if errors:
+        return
+    labels, expressions = selector.child("matchLabels"), selector.child("matchExpressions")
+    if not labels.names() and not expressions.size:
+        yield selector.error(f"{allowed}; an empty one would select every namespace")
+    yield from _validate_labels(labels)
+    if expressions.size:
+        yield from _validate_requirements(expressions)
+
+
+def _validate_labels(labels: Field) -> Iterator[FieldError]:
+    if not isinstance(labels.value, Mapping):
+        return
+    if len(labels.value) > MAX_REQUIREMENTS:
+        yield labels.error(f"at most {MAX_REQUIREMENTS} labels", FieldErrorType.TOO_MANY)
+        return
+    for key in labels.value:
+        field = Field(f"{labels.path}[{key}]", labels.value[key])
+        if not _is_label_key(key):
+            yield Field(labels.path, key).error(EXPECTED_LABEL_KEY)
+        if field.text is None or not _is_label_value(field.text):
+            yield field.error(EXPECTED_LABEL_VALUE)
+
+
+def _validate_requirements(expressions: Field) -> Iterator[FieldError]:
+    errors = list(require_list(expressions, "a list of requirements", MAX_REQUIREMENTS))
+    yield from errors
+    if errors:
+        return
+    for item in expressions.items():
+        key, operator, values = item.child("key"), item.child("operator"), item.child("values")
+        yield from require_string(key, EXPECTED_LABEL_KEY)
+        if key.text and not _is_label_key(key.text):
+            yield key.error(EXPECTED_LABEL_KEY)
+        yield from require_string(operator, f"one of {', '.join(SelectorOperator)}")
+        if operator.text:
+            yield from validate_enum(operator, list(SelectorOperator))
+        yield from _validate_values(values, operator.text)
+
+
+def _validate_values(values: Field, operator: str | None) -> Iterator[FieldError]:
+    if operator in {SelectorOperator.EXISTS, SelectorOperator.DOES_NOT_EXIST}:
+        if values.size:
+            yield values.error(f"nothing with operator {operator}", FieldErrorType.FORBIDDEN)
+        return
+    errors = list(require_list(values, f"a list with at least one item, {EXPECTED_LABEL_VALUE}", MAX_REQUIREMENTS))
+    yield from errors
+    if not errors:
+        yield from (
+            value.error(EXPECTED_LABEL_VALUE)
+            for value in values.items()
+            if value.text is None or not _is_label_value(value.text)
+        )
+
+
+def _is_label_key(key: object) -> bool:
+    if not isinstance(key, str):
+        return False
+    prefix, slash, name = key.rpartition("/")
+    return (
+        (not slash or is_subdomain(prefix)) and 0 < len(name) <= MAX_LABEL_CHARS and _LABEL_NAME.match(name) is not None
+    )
+
+
+def _is_label_value(value: str) -> bool:
+    return value == "" or (len(value) <= MAX_LABEL_CHARS and _LABEL_NAME.match(value) is not None)
+
+
+ZONE_CLASS_IMMUTABLE_FIELDS: Final = ("provider", "controllerName")
+EXPECTED_CONTROLLER_NAME: Final = (
+    "a DNS subdomain, a slash and a path, such as hosted.dns.appthrust.io/controller, at most 253 characters"
+)
+
+MAX_DOMAINS: Final = 1024
+MAX_GUARD_RECORDS: Final = 2**31 - 1
+
+_PATH: Final = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+\Z")
+
+
+def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+    """Return everything that is wrong with a ZoneClass.
+
+    `old` is the stored object on an update; `resolution` what its spec.provider means.
+    """
+    spec = Field("", new).child("spec")
+    contract = resolution if isinstance(resolution, Contract) else None
+    rules = ClaimRules(contract, ClaimKind.ZONE_CLASS, new)
+    errors = list(require_provider(spec))
+    errors += _require_controller_name(spec.child("controllerName"))
+    if old is not None:
+        errors += validate_immutable(spec, Field("spec", old.get("spec")), ZONE_CLASS_IMMUTABLE_FIELDS)
+    errors += validate_resolution(spec, resolution)
+    if contract:
+        errors += _validate_identity(spec.child("identityRef"), contract)
+        errors += contract.validate_payload(ClaimKind.ZONE_CLASS, "parameters", spec, required=True)
+    errors += rules.validate()
+    errors += _validate_allowed_zones(spec.at("allowedZones.namespaces"))
+    errors += _validate_allowed_zones(spec.at("allowedZones.adoption"))
+    errors += _validate_domains(spec.at("allowedZones.domains"))
+    errors += _validate_change_guard(spec.child("changeGuard"))
+    return errors or rules.failures
+
+
+def _require_controller_name(name: Field) -> Iterator[FieldError]:
+    errors = list(require_string(name, EXPECTED_CONTROLLER_NAME))
+    yield from errors
+    if errors or name.text is None:
+        return
+    prefix, slash, path = name.text.partition("/")
+    if not slash or not is_subdomain(prefix) or not _PATH.match(path) or len(name.text) > MAX_NAME_CHARS:
+        yield name.error(EXPECTED_CONTROLLER_NAME)
+
+
+def _validate_identity(identity_ref: Field, contract: Contract) -> Iterator[FieldError]:
+    identity = contract.version.identity
+    if identity is None:
+        if identity_ref.present:
+            yield identity_ref.error(f"nothing; {contract.label} needs no identity", FieldErrorType.FORBIDDEN)
+        return
+    kind = f"{identity.resource.kind}.{identity.resource.group}"
+    if not identity_ref.present:
+        yield identity_ref.error(f"the name of a {kind} in the namespace of the class", FieldErrorType.REQUIRED)
+        return
+    yield from require_object_name(identity_ref.child("name"))
+    for key in identity_ref.names():
+        if key != "name":
+            allowed = f"only name; a {kind} is looked up in the namespace of the class"
+            yield identity_ref.child(key).error(allowed, FieldErrorType.FORBIDDEN)
+
+
+def _validate_allowed_zones(namespaces: Field) -> Iterator[FieldError]:
+    source, selector = namespaces.child("from"), namespaces.child("selector")
+    yield from validate_enum(source, list(NamespacesFrom))
+    if source.value == NamespacesFrom.SELECTOR:
+        yield from require_selector(selector)
+    elif selector.present:
+        yield selector.error("nothing unless from is Selector", FieldErrorType.FORBIDDEN)
+
+
+def _validate_domains(domains: Field) -> Iterator[FieldError]:
+    if not domains.present:
+        return
+    yield from require_list(domains, "a list with at least one item of selector and names", MAX_DOMAINS)
+    for entry in domains.items():
+        yield from require_selector(entry.child("selector"))
+        yield from require_list(entry.child("names"), "a list with at least one domain name", MAX_DOMAINS)
+        for name in entry.child("names").items():
+            yield from require_host(name)
+
+
+def _validate_change_guard(guard: Field) -> Iterator[FieldError]:
+    if not guard.present:
+        return
+    yield from require_object(guard, "an object with maxPercent and minRecords")
+    percent, records = guard.child("maxPercent"), guard.child("minRecords")
+    if percent.present:
+        yield from require_integer(percent, 1, 100)
+    if records.present:
+        yield from require_integer(records, 0, MAX_GUARD_RECORDS)
+
+
+MAX_GRANTS: Final = 64
+MAX_PATTERNS: Final = 128
+"""Patterns of one Zone: each costs up to a millisecond to compile."""
+MAX_PATTERN_INSTRUCTIONS: Final = 16_384
+"""Instructions of all patterns of one Zone: at worst, each RecordSet of another namespace runs all of them for each octet of its name."""
+
+
+def validate_grants(grants: Field) -> Iterator[FieldError]:
+    """Object to grants that are malformed, empty in some part, or too many; no grants at all are fine."""
+    if not grants.present or grants.value == []:
+        return
+    errors = list(require_list(grants, "a list of grants", MAX_GRANTS))
+    yield from errors
+    if errors:
+        return
+    patterns = sum(grant.child("records").size for grant in grants.items())
+    if patterns > MAX_PATTERNS:
+        yield FieldError(
+            grants.path,
+            f"{patterns} name patterns",
+            f"at most {MAX_PATTERNS} of them in one Zone",
+            FieldErrorType.TOO_MANY,
+        )
+        return
+    sizes: list[int] = []
+    for grant in grants.items():
+        yield from _validate_grant(grant, sizes)
+    if sum(sizes) > MAX_PATTERN_INSTRUCTIONS:
+        yield FieldError(
+            grants.path,
+            f"name patterns of {sum(sizes)} instructions together",
+            f"at most {MAX_PATTERN_INSTRUCTIONS} of them; counted repetitions such as {{0,61}} cost most",
+            FieldErrorType.TOO_MANY,
+        )
+
+
+def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
+    """Object to one grant; `sizes` gets the sizes of its patterns."""
+    namespaces, records = grant.child("namespaces"), grant.child("records")
+    errors = list(require_object(namespaces, "a selector of namespaces"))
+    yield from errors or require_selector(namespaces.child("selector"))
+    errors = list(require_list(records, "a list with at least one item of name and types", MAX_PATTERNS))
+    yield from errors
+    if errors:
+        return
+    for record in records.items():
+        yield from _validate_pattern(record.at("name.pattern"), sizes)
+        yield from _validate_types(record.child("types"))
+
+
+def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
+    allowed = "an RE2 expression that the whole relative name must match"
+    errors = list(require_string(pattern, allowed))
+    yield from errors
+    if errors or pattern.text is None:
+        return
+    try:
+        sizes.append(Pattern(pattern.text).size)
+    except PatternError as error:
+        yield pattern.error(f"{allowed}; this one is refused: {error}")
+
+
+def _validate_types(types: Field) -> Iterator[FieldError]:
+    errors = list(require_list(types, f"a list with at least one of {', '.join(RecordType)}", len(RecordType)))
+    yield from errors
+    if errors:
+        return
+    items = list(types.items())
+    for item in items:
+        yield from validate_enum(item, list(RecordType))
+    yield from validate_unique(items, lambda item: item.text, "type")
+
+
+ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider")
+
+
+def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+    """Return everything that is wrong with a Zone.
+
+    `old` is the stored object on an update; `resolution` what its spec.provider means.
+    """
+    spec = Field("", new).child("spec")
+    contract = resolution if isinstance(resolution, Contract) else None
+    rules = ClaimRules(contract, ClaimKind.ZONE, new)
+    errors = [] if old is not None else list(_validate_zone_name(Field("", new).at("metadata.name")))
+    errors += require_string(spec.child("domainName"), EXPECTED_HOST)
+    errors += validate_reference(spec.child("zoneClassRef"), "the ZoneClass of the zone")
+    errors += require_provider(spec)
+    if old is not None:
+        errors += validate_immutable(spec, Field("spec", old.get("spec")), ZONE_IMMUTABLE_FIELDS)
+    errors += validate_resolution(spec, resolution)
+    errors += contract.validate_payload(ClaimKind.ZONE, "adoption", spec) if contract else ()
+    errors += rules.validate()
+    errors += validate_host(spec.child("domainName"))
+    errors += validate_grants(spec.child("allowedRecordSets"))
+    return errors or rules.failures
+
+
+def _validate_zone_name(name: Field) -> Iterator[FieldError]:
+    """Object to a name that a further part of another zone's ledger would have."""
+    if name.text and PART_NAME.fullmatch(name.text):
+        yield name.error("a name that does not end in .part-<digits>; such names belong to the parts of ledgers")
+
+
+RECORD_SET_IMMUTABLE_FIELDS: Final = ("zoneRef", "provider", "type", "name")
+
+
+def validate_record_set(
+    new: Manifest, old: Manifest | None, resolution: Resolution, domain: str | None
+) -> list[FieldError]:
+    """Return everything that is wrong with a RecordSet.
+
+    `old` is the stored object on an update; `resolution` what its spec.provider means; `domain` the domain name of its Zone
+    when the Zone is known.
+    """
+    spec = Field("", new).child("spec")
+    contract = resolution if isinstance(resolution, Contract) else None
+    rules = ClaimRules(contract, ClaimKind.RECORD_SET, new)
+    errors = list(_require_record_identity(spec))
+    if old is not None:
+        errors += validate_immutable(spec, Field("spec", old.get("spec")), RECORD_SET_IMMUTABLE_FIELDS)
+    errors += validate_resolution(spec, resolution)
+    if contract:
+        errors += contract.validate_type(spec.child("type"))
+        errors += contract.validate_payload(ClaimKind.RECORD_SET, "options", spec)
+        errors += contract.validate_payload(ClaimKind.RECORD_SET, "adoption", spec)
+    toggles = rules.evaluate_toggles()
+    errors += validate_owner_field(spec.child("name"), spec.child("type").text)
+    errors += _validate_ttl(spec.child("ttl"), toggles(CoreValidation.REQUIRE_TTL))
+    errors += list(validate_body(spec, toggles)) or validate_size(spec)
+    errors += rules.validate()
+    errors += _validate_name_length(spec.child("name"), domain)
+    return errors or rules.failures
+
+
+def _require_record_identity(spec: Field) -> Iterator[FieldError]:
+    yield from validate_reference(spec.child("zoneRef"), "the Zone of the record set")
+    yield from require_provider(spec)
+    yield from require_string(spec.child("type"), f"one of {', '.join(RecordType)}")
+    if spec.child("type").text:
+        yield from validate_enum(spec.child("type"), list(RecordType))
+    yield from require_string(spec.child("name"), EXPECTED_OWNER)
+
+
+def _validate_ttl(ttl: Field, required: ToggleState) -> Iterator[FieldError]:
+    if ttl.present or required is ToggleState.ON:
+        yield from require_integer(ttl, 1, MAX_TTL_S)
+
+
+def _validate_name_length(name: Field, domain: str | None) -> Iterator[FieldError]:
+    """Object to a name that is well-formed but does not fit in its zone (RFC 1035 section 2.3.4)."""
+    if domain is None or not name.text or validate_owner_name(name.text, allow_underscore=True):
+        return
+    if error := validate_name_length(OwnerName(name.text), Fqdn(domain)):
+        yield name.error(f"a name that fits in the zone {domain}; {error}")
+
+
+EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a zone"
+EXPECTED_DIGEST: Final = (
+    "sha256: and 64 hex digits, the digest of the claim's spec as JSON with sorted keys and no spaces"
+)
+MAX_UID_CHARS: Final = 128
+MAX_KIND_CHARS: Final = 63
+WITHDRAWAL_FIELDS: Final = ("zoneRef", "provider", "name", "address")
+WAIVER_FIELDS: Final = ("claimRef", "specDigest", "address", "reason", "reservationRef")
+
+_DIGEST: Final = re.compile(DIGEST_PATTERN)
+_KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]*\Z")
+
+
+def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
+    """Return everything that is wrong with a RecordWithdrawal; `resolution` is None when its spec was judged before."""
+    root = Field("", new)
+    spec, metadata = root.child("spec"), root.child("metadata")
+    errors = list(_forbid_owners_and_finalizers(metadata))
+    errors += validate_reference(spec.child("zoneRef"), "the Zone that the name belongs to")
+    errors += require_provider(spec)
+    errors += require_string(spec.child("name"), EXPECTED_OWNER)
+    errors += validate_owner_field(spec.child("name"), RecordType.A)
+    errors += _require_address(spec.child("address"))
+    errors += _validate_address_label(metadata.child("labels"), spec.child("address"))
+    if old is not None:
+        errors += validate_immutable(spec, Field("spec", old.get("spec")), WITHDRAWAL_FIELDS)
+    errors += validate_resolution(spec, resolution)
+    return errors
+
+
+def validate_waiver(new: Manifest, old: Manifest | None) -> list[FieldError]:
+    """Return everything that is wrong with a RecordWithdrawalWaiver."""
+    root = Field("", new)
+    spec = root.child("spec")
+    errors = list(_forbid_owners_and_finalizers(root.child("metadata")))
+    claim = spec.child("claimRef")
+    shape_errors = list(require_object(claim, "name and uid of a RecordWithdrawal in the same namespace"))
+    errors += shape_errors
+    if not shape_errors:
+        errors += require_object_name(claim.child("name"))
+        errors += _require_bounded(claim.child("uid"), "the UID of the RecordWithdrawal", MAX_UID_CHARS)
+    errors += _require_digest(spec.child("specDigest"))
+    errors += _require_address(spec.child("address"))
+    message = f"why the address is released, 1 to {MAX_REASON_CHARS} characters"
+    errors += _require_bounded(spec.child("reason"), message, MAX_REASON_CHARS)
+    errors += require_reservation(spec.child("reservationRef"))
+    if old is not None:
+        errors += validate_immutable(spec, Field("spec", old.get("spec")), WAIVER_FIELDS)
+    return errors
+
+
+def require_reservation(ref: Field) -> Iterator[FieldError]:
+    """Object to a reference to a reservation that has not the shape of one; what it names is nobody's business here."""
+    shape_errors = list(
+        require_object(ref, "group, kind, name and uid of what holds the address, and its namespace if it has one")
+    )
+    yield from shape_errors
+    if shape_errors:
+        return
+    group, namespace, kind = ref.child("group"), ref.child("namespace"), ref.child("kind")
+    if not group.present or group.text is None:
+        reason = FieldErrorType.TYPE_INVALID if group.present else FieldErrorType.REQUIRED
+        yield group.error("an API group, empty for the core group", reason)
+    elif group.text:
+        yield from require_object_name(group)
+    yield from require_string(kind, "a kind in CamelCase")
+    if kind.text and (len(kind.text) > MAX_KIND_CHARS or not _KIND.match(kind.text)):
+        yield kind.error(f"a kind in CamelCase, at most {MAX_KIND_CHARS} characters")
+    if namespace.present and (namespace.text is None or "." in namespace.text or list(require_object_name(namespace))):
+        yield namespace.error(EXPECTED_NAMESPACE_NAME)
+    yield from require_object_name(ref.child("name"))
+    yield from _require_bounded(ref.child("uid"), "the UID of the object", MAX_UID_CHARS)
+
+
+def _forbid_owners_and_finalizers(metadata: Field) -> Iterator[FieldError]:
+    for name in ("ownerReferences", "finalizers"):
+        if metadata.child(name).size:
+            yield metadata.child(name).error(
+                "nothing; the object is kept and deleted by people alone", FieldErrorType.FORBIDDEN
+            )
+
+
+def _require_address(address: Field) -> Iterator[FieldError]:
+    yield from require_string(address, EXPECTED_ADDRESS)
+    if address.text and not is_canonical_address(address.text):
+        yield address.error(EXPECTED_ADDRESS)
+
+
+def _validate_address_label(labels: Field, address: Field) -> Iterator[FieldError]:
+    if not address.text or not is_canonical_address(address.text):
+        return
+    actual = labels.value.get(ADDRESS_LABEL) if isinstance(labels.value, dict) else None
+    label, expected = Field(f"{labels.path}[{ADDRESS_LABEL}]", actual), address_label(address.text)
+    if actual != expected:
+        reason = FieldErrorType.INVALID if label.present else FieldErrorType.REQUIRED
+        yield label.error(f'"{expected}", the hex of the packed address', reason)
+
+
+def _require_digest(digest: Field) -> Iterator[FieldError]:
+    yield from require_string(digest, EXPECTED_DIGEST)
+    if digest.text and not _DIGEST.match(digest.text):
+        yield digest.error(EXPECTED_DIGEST)
+
+
+def _require_bounded(field: Field, allowed: str, max_chars: int) -> Iterator[FieldError]:
+    yield from require_string(field, allowed)
+    if field.text and len(field.text) > max_chars:
+        yield field.error(allowed, FieldErrorType.TOO_LONG)

@@ -1,0 +1,429 @@
+"""AdmissionReview (admission.k8s.io/v1): what an API server asks and what it is answered.
+
+Owns the two shapes and the words of a refusal. Decides nothing.
+
+What admission asks about other objects: a small protocol that the manager backs by its informers.
+
+Owns no cache. An answer of None means that the object is known not to exist; whoever cannot tell raises LookupUnavailableError.
+
+Handlers of AdmissionReviews, one for each resource and subresource: gather what the object names, judge, answer.
+
+The same handlers stand behind the TLS server and in process in the embedded API. They have no side effects, so a dry run is
+like any other request.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, Final, Protocol
+
+import structlog
+
+from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.provider import Provider
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.providercontract.contract import ContractCache
+from controllers.core.providercontract.extension_kind import ExtensionKind, ObjectValidator
+from controllers.core.providercontract.field import Field, FieldError, is_subdomain
+from controllers.core.webhook.claims import (
+    Resolution,
+    provider_ref,
+    validate_record_set,
+    validate_waiver,
+    validate_withdrawal,
+    validate_zone,
+    validate_zone_class,
+)
+from controllers.core.webhook.provider import validate_provider
+from controllers.core.webhook.status import (
+    StorageResolution,
+    validate_record_set_status,
+    validate_waiver_status,
+    validate_withdrawal_status,
+    validate_zone_class_status,
+    validate_zone_status,
+)
+from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
+from kube.objects import ObjectKey, ResourceRef
+
+API_VERSION: Final = "admission.k8s.io/v1"
+KIND: Final = "AdmissionReview"
+MAX_REPORTED_ERRORS: Final = 200
+
+
+class Operation(StrEnum):
+    """What the request does to the object."""
+
+    CREATE = "CREATE"
+    UPDATE = "UPDATE"
+    DELETE = "DELETE"
+    CONNECT = "CONNECT"
+
+
+class ReviewError(ValueError):
+    """A body that is no AdmissionReview request; the text names the field, what was found and what is allowed."""
+
+
+@dataclass(frozen=True, slots=True)
+class AdmissionRequest:
+    """One question of an API server; `new` is None on a DELETE, `old` on a CREATE."""
+
+    uid: str
+    operation: Operation
+    group: str
+    kind: str
+    namespace: str
+    name: str
+    new: Mapping[str, Any] | None
+    old: Mapping[str, Any] | None
+
+    @property
+    def object(self) -> Mapping[str, Any]:
+        """The object that the request writes, an empty one when it writes none."""
+        return self.new or {}
+
+
+def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
+    """Read the request of a review. Raises ReviewError."""
+    if review.get("apiVersion") != API_VERSION or review.get("kind") != KIND:
+        result = f"{review.get('apiVersion')!r}, {review.get('kind')!r}"
+        raise ReviewError(f"apiVersion and kind: found {result}, allowed: {API_VERSION}, {KIND}")
+    request = _get_object(review, "request")
+    uid = request.get("uid")
+    if not isinstance(uid, str) or not uid:
+        raise ReviewError(f"request.uid: found {uid!r}, allowed: a text that is not empty")
+    kind = _get_object(request, "kind")
+    operation = _parse_operation(request.get("operation"))
+    new, old = request.get("object"), request.get("oldObject")
+    needed = "oldObject" if operation is Operation.DELETE else "object"
+    if not isinstance(request.get(needed), Mapping):
+        raise ReviewError(f"request.{needed}: found {type(request.get(needed)).__name__}, allowed: an object")
+    return AdmissionRequest(
+        uid=uid,
+        operation=operation,
+        group=str(kind.get("group") or ""),
+        kind=str(kind.get("kind") or ""),
+        namespace=str(request.get("namespace") or ""),
+        name=str(request.get("name") or ""),
+        new=new if isinstance(new, Mapping) else None,
+        old=old if isinstance(old, Mapping) else None,
+    )
+
+
+def allow(uid: str) -> dict[str, Any]:
+    """Return the review that lets the request pass."""
+    return _build_review({"uid": uid, "allowed": True})
+
+
+def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, Any]:
+    """Return the review that refuses the request and names its faults (code 422, reason Invalid)."""
+    reported = errors[:MAX_REPORTED_ERRORS]
+    rest = len(errors) - len(reported)
+    lines = [f"- {error}" for error in reported] + ([f"- and {rest} more"] if rest else [])
+    count = "1 fault" if len(errors) == 1 else f"{len(errors)} faults"
+    causes = [{"reason": error.reason.value, "message": error.message, "field": error.field} for error in reported]
+    details = {"name": request.name, "group": request.group, "kind": request.kind, "causes": causes}
+    message = f"{request.kind} {request.name or 'without a name'} has {count}:\n" + "\n".join(lines)
+    return _build_denial(request.uid, 422, "Invalid", message, details)
+
+
+def forbid(request: AdmissionRequest, message: str) -> dict[str, Any]:
+    """Return the review that refuses the request as such (code 403, reason Forbidden)."""
+    details = {"name": request.name, "group": request.group, "kind": request.kind}
+    return _build_denial(request.uid, 403, "Forbidden", message, details)
+
+
+def deny_retryable(request: AdmissionRequest, message: str) -> dict[str, Any]:
+    """Return the review that refuses the request for now (code 503, reason ServiceUnavailable)."""
+    details = {"name": request.name, "group": request.group, "kind": request.kind, "retryAfterSeconds": 1}
+    return _build_denial(request.uid, 503, "ServiceUnavailable", message, details)
+
+
+def _build_denial(uid: str, code: int, reason: str, message: str, details: Mapping[str, Any]) -> dict[str, Any]:
+    status = {
+        "apiVersion": "v1",
+        "kind": "Status",
+        "metadata": {},
+        "status": "Failure",
+        "message": message,
+        "reason": reason,
+        "details": details,
+        "code": code,
+    }
+    return _build_review({"uid": uid, "allowed": False, "status": status})
+
+
+def _build_review(response: Mapping[str, Any]) -> dict[str, Any]:
+    return {"apiVersion": API_VERSION, "kind": KIND, "response": response}
+
+
+def _get_object(parent: Mapping[str, Any], field: str) -> Mapping[str, Any]:
+    value = parent.get(field)
+    if not isinstance(value, Mapping):
+        raise ReviewError(f"{field}: found {type(value).__name__}, allowed: an object")
+    return value
+
+
+def _parse_operation(value: object) -> Operation:
+    try:
+        return Operation(str(value))
+    except ValueError:
+        raise ReviewError(f"request.operation: found {value!r}, allowed: {', '.join(Operation)}") from None
+
+
+class LookupUnavailableError(Exception):
+    """The object cannot be read at the moment; the request is refused as one to repeat."""
+
+
+class ObjectReader(Protocol):
+    """Reads of single objects. Implementations confirm a miss of their cache at the API server before they answer None."""
+
+    async def provider(self, name: str) -> Provider | None:
+        """Return the Provider of that name. Raises LookupUnavailableError."""
+
+    async def zone(self, key: ObjectKey) -> Zone | None:
+        """Return the Zone of that key. Raises LookupUnavailableError."""
+
+
+class NullReader:
+    """Reads nothing: for whoever wants to know where admission stands and never asks it to judge."""
+
+    async def provider(self, name: str) -> Provider | None:
+        """Raises LookupUnavailableError."""
+        raise LookupUnavailableError(f"Provider {name} is not read here")
+
+    async def zone(self, key: ObjectKey) -> Zone | None:
+        """Raises LookupUnavailableError."""
+        raise LookupUnavailableError(f"Zone {key} is not read here")
+
+
+_log = structlog.get_logger(__name__)
+
+Handler = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
+Validator = Callable[[AdmissionRequest], Awaitable[list[FieldError]]]
+
+UPDATES: Final = frozenset({Operation.UPDATE})
+DELETES: Final = frozenset({Operation.DELETE})
+WRITES: Final = frozenset({Operation.CREATE, Operation.UPDATE})
+
+
+@dataclass(frozen=True, slots=True)
+class AdmissionHook:
+    """One place where admission stands: the resource, its subresource, the operations it is asked about, and the handler."""
+
+    resource: ResourceRef
+    subresource: str | None
+    operations: frozenset[Operation]
+    handler: Handler
+
+    @property
+    def path(self) -> str:
+        """URL path of the hook below the webhook server."""
+        path = f"/validate/{self.resource.group}/{self.resource.version}/{self.resource.plural}"
+        return f"{path}/{self.subresource}" if self.subresource else path
+
+
+class AdmissionHandlers:
+    """Validating admission of the core kinds, and of those that providers bring along.
+
+    `cached_unit` reads a ZoneUnit from a cache that may lag.
+    """
+
+    def __init__(
+        self,
+        reader: ObjectReader,
+        extension_kinds: Iterable[ExtensionKind] = (),
+        cached_unit: Callable[[ObjectKey], ZoneUnit | None] = lambda _: None,
+    ) -> None:
+        self._cached_unit = cached_unit
+        self._reader = reader
+        self._extension_kinds = tuple(extension_kinds)
+        self._contracts = ContractCache()
+
+    def hooks(self) -> tuple[AdmissionHook, ...]:
+        """Return every hook, for the embedded API to mount, the server to route and the webhook configuration to list."""
+        return (
+            AdmissionHook(PROVIDERS, None, WRITES, _make_handler("spec", self._validate_provider)),
+            AdmissionHook(ZONE_CLASSES, None, WRITES, _make_handler("spec", self._validate_zone_class)),
+            AdmissionHook(ZONE_CLASSES, "status", UPDATES, _make_handler("status", self._validate_zone_class_status)),
+            AdmissionHook(ZONES, None, WRITES, _make_handler("spec", self._validate_zone)),
+            AdmissionHook(ZONES, "status", UPDATES, _make_handler("status", self._validate_zone_status)),
+            AdmissionHook(RECORD_SETS, None, WRITES, _make_handler("spec", self._validate_record_set)),
+            AdmissionHook(RECORD_SETS, "status", UPDATES, _make_handler("status", self._validate_record_set_status)),
+            AdmissionHook(ZONE_UNITS, None, WRITES | DELETES, self._unit_handler()),
+            AdmissionHook(ZONE_UNITS, "status", UPDATES, _make_handler("status", self._validate_zone_unit_status)),
+            # What these may have in their metadata is a rule of theirs, so that a change of it is judged too.
+            AdmissionHook(RECORD_WITHDRAWALS, None, WRITES, _make_handler(None, self._validate_withdrawal)),
+            AdmissionHook(
+                RECORD_WITHDRAWALS, "status", UPDATES, _make_handler("status", self._validate_withdrawal_status)
+            ),
+            AdmissionHook(RECORD_WITHDRAWAL_WAIVERS, None, WRITES, _make_handler(None, self._validate_waiver)),
+            AdmissionHook(
+                RECORD_WITHDRAWAL_WAIVERS, "status", UPDATES, _make_handler("status", self._validate_waiver_status)
+            ),
+            *_extension_hooks(self._extension_kinds),
+            *(
+                AdmissionHook(own.kind.ref, None, WRITES, self._review_publication)
+                for own in self._extension_kinds
+                if own.publishes_zone
+            ),
+        )
+
+    async def _review_publication(self, review: Mapping[str, Any]) -> dict[str, Any]:
+        return await _handle_request(parse_request(review), self._validate_publication)
+
+    async def _validate_publication(self, request: AdmissionRequest) -> dict[str, Any]:
+        """Reject an object that would publish a domain that its Zone does not hold."""
+        domain, previous = (Field("", each).at("spec.domainName").text for each in (request.new, request.old))
+        if domain in (None, previous):
+            return allow(request.uid)
+        key = ObjectKey(request.namespace, request.name)
+        zone = await self._reader.zone(key)
+        problem = f"{request.kind} {key} requires an accepted Zone {key} for {domain}"
+        if zone is None or zone.spec.domain_name != domain:
+            return forbid(request, f"{problem}. Create that Zone; the manager generates the {request.kind}.")
+        unit = self._cached_unit(key)
+        if unit is None or unit.spec.zone.domain_name != domain:
+            # Retryable, because this replica's cache may be behind the leader's.
+            return deny_retryable(request, f"{problem}. Check the Zone's Accepted condition.")
+        return allow(request.uid)
+
+    async def _validate_provider(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_provider(request.object)
+
+    async def _validate_zone_class(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone_class(request.object, request.old, await self._resolve(request))
+
+    async def _validate_zone_class_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone_class_status(request.object)
+
+    async def _validate_zone(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone(request.object, request.old, await self._resolve(request))
+
+    async def _validate_zone_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone_status(request.object, request.old, await self._resolve_storage(request))
+
+    async def _validate_record_set(self, request: AdmissionRequest) -> list[FieldError]:
+        resolution, domain = await self._resolve(request), await self._lookup_domain(request)
+        return validate_record_set(request.object, request.old, resolution, domain)
+
+    async def _validate_record_set_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_record_set_status(request.object, request.old, await self._resolve_storage(request))
+
+    async def _validate_zone_unit(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone_unit(request.object, request.old, await self._resolve_storage(request))
+
+    async def _validate_zone_unit_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_zone_unit_status(request.object, request.old, await self._resolve_storage(request))
+
+    async def _validate_withdrawal(self, request: AdmissionRequest) -> list[FieldError]:
+        resolution = None if _is_unchanged("spec", request) else await self._resolve(request)
+        return validate_withdrawal(request.object, request.old, resolution)
+
+    async def _validate_withdrawal_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_withdrawal_status(request.object, request.old, await self._resolve_storage(request))
+
+    async def _validate_waiver(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_waiver(request.object, request.old)
+
+    async def _validate_waiver_status(self, request: AdmissionRequest) -> list[FieldError]:
+        return validate_waiver_status(request.object)
+
+    def _unit_handler(self) -> Handler:
+        validate = _make_handler("spec", self._validate_zone_unit)
+
+        async def handle(review: Mapping[str, Any]) -> dict[str, Any]:
+            request = parse_request(review)
+            if request.operation is not Operation.DELETE:
+                return await validate(review)
+            return await _handle_request(request, self._validate_unit_delete)
+
+        return handle
+
+    async def _validate_unit_delete(self, request: AdmissionRequest) -> dict[str, Any]:
+        ref = Field("", request.old).at("spec.zone.ref")
+        namespace, name = ref.child("namespace").text, ref.child("name").text
+        zone = await self._reader.zone(ObjectKey(namespace, name)) if namespace and name else None
+        error = validate_zone_unit_delete(request.old or {}, zone is not None and not zone.deleting)
+        return forbid(request, error) if error else allow(request.uid)
+
+    async def _resolve(self, request: AdmissionRequest) -> Resolution:
+        """Return what `spec.provider` of an object means."""
+        ref = provider_ref(request.object)
+        return self._contracts.resolve(await self._reader.provider(ref.name), ref) if ref else None
+
+    async def _resolve_storage(self, request: AdmissionRequest) -> StorageResolution:
+        """Return the storage version of an object's Provider."""
+        ref = provider_ref(request.object)
+        return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
+
+    async def _lookup_domain(self, request: AdmissionRequest) -> str | None:
+        """Return the domain name of the Zone that a RecordSet names, None when the Zone is not there."""
+        zone_ref = Field("", request.object).at("spec.zoneRef")
+        namespace, name = zone_ref.child("namespace").text or request.namespace, zone_ref.child("name").text
+        if not namespace or not name or not is_subdomain(name):
+            return None
+        zone = await self._reader.zone(ObjectKey(namespace, name))
+        return zone.spec.domain_name if zone else None
+
+
+def _make_handler(section: str | None, validate: Validator) -> Handler:
+    """Return the handler that refuses what `judge` finds faults with, unless `part` of the object stays as it was; None is all of it.
+
+    What was admitted stays so: a change of metadata needs no Provider, and no finalizer hangs on one that has gone.
+    """
+
+    async def respond(request: AdmissionRequest) -> dict[str, Any]:
+        if request.operation not in WRITES or (section is not None and _is_unchanged(section, request)):
+            return allow(request.uid)
+        errors = await validate(request)
+        return deny(request, errors) if errors else allow(request.uid)
+
+    async def handle(review: Mapping[str, Any]) -> dict[str, Any]:
+        return await _handle_request(parse_request(review), respond)
+
+    return handle
+
+
+async def _handle_request(
+    request: AdmissionRequest, respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
+) -> dict[str, Any]:
+    """Answer a request; one that needs an object that cannot be read at the moment is refused as one to repeat."""
+    try:
+        return await respond(request)
+    except LookupUnavailableError as error:
+        _log.warning("admission.lookup_unavailable", kind=request.kind, name=request.name, error=str(error))
+        return deny_retryable(
+            request, f"{request.kind} {request.name} cannot be judged at the moment, try again: {error}"
+        )
+
+
+def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:
+    """Yield the hooks at which the kinds of providers are judged, none for those that their schema says enough of."""
+    for extension in kinds:
+        if extension.validate_spec is not None:
+            yield AdmissionHook(
+                extension.kind.ref, None, WRITES, _make_handler("spec", _adapt_validator(extension.validate_spec))
+            )
+        if extension.validate_status is not None:
+            yield AdmissionHook(
+                extension.kind.ref,
+                "status",
+                UPDATES,
+                _make_handler("status", _adapt_validator(extension.validate_status)),
+            )
+
+
+def _adapt_validator(validate: ObjectValidator) -> Validator:
+    async def run(request: AdmissionRequest) -> list[FieldError]:
+        return list(validate(request.object, request.old))
+
+    return run
+
+
+def _is_unchanged(section: str, request: AdmissionRequest) -> bool:
+    return request.old is not None and request.object.get(section) == request.old.get(section)

@@ -1,0 +1,177 @@
+"""Validation of Providers: the contract itself, before any claim is written for it.
+
+Everything that claims are later judged by is compiled here, so that a broken contract is refused when it is applied.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from controllers.api.condition import ConditionStatus, ConditionType
+from controllers.core.providercontract.compiler import (
+    MAX_VERSION_CHARS,
+    ClaimKind,
+    compile_version,
+    expression_chars,
+    expressions_too_long_error,
+)
+from controllers.core.providercontract.field import (
+    MAX_LABEL_CHARS,
+    Field,
+    FieldError,
+    FieldErrorType,
+    is_subdomain,
+    require_list,
+    require_object,
+    require_string,
+    validate_enum,
+    validate_unique,
+)
+from controllers.core.webhook.claims import Manifest
+from zonemodel.record import RecordType
+
+MAX_VERSIONS: Final = 16
+MAX_PROVIDER_CHARS: Final = 2 * MAX_VERSION_CHARS
+MAX_REASONS: Final = 64
+VERSION_NAME: Final = "a DNS label such as v1alpha1"
+REASON_NAME: Final = "one CamelCase word of at most 128 letters and digits"
+
+_REASON: Final = re.compile(r"[A-Z][A-Za-z0-9]{0,127}\Z")
+_KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]{0,62}\Z")
+
+
+def validate_provider(new: Manifest) -> list[FieldError]:
+    """Return everything that is wrong with a Provider."""
+    root = Field("", new)
+    spec, name = root.child("spec"), root.at("metadata.name").text or "the Provider"
+    versions = spec.child("versions")
+    errors = list(require_string(spec.at("display.name"), "a name to show to people"))
+    field_errors = list(require_list(versions, "a list with at least one version", MAX_VERSIONS))
+    errors += field_errors
+    if field_errors:
+        return errors
+    items = list(versions.items())
+    errors += _validate_names(items)
+    errors += _validate_storage(versions, items)
+    chars = sum(expression_chars(item) for item in items)
+    if chars > MAX_PROVIDER_CHARS:
+        return [*errors, expressions_too_long_error(versions, chars, MAX_PROVIDER_CHARS)]
+    for item in items:
+        errors += _validate_version(item, f"{name}/{item.child('name').text or item.path}")
+    return errors
+
+
+def _validate_names(versions: list[Field]) -> Iterator[FieldError]:
+    for version in versions:
+        name = version.child("name")
+        yield from require_string(name, VERSION_NAME)
+        if name.text and not (is_subdomain(name.text) and "." not in name.text and len(name.text) <= MAX_LABEL_CHARS):
+            yield name.error(VERSION_NAME)
+    yield from validate_unique(versions, lambda version: version.child("name").text, "version name")
+
+
+def _validate_storage(versions: Field, items: list[Field]) -> Iterator[FieldError]:
+    for item in items:
+        for flag in ("served", "storage"):
+            yield from _require_bool(item.child(flag))
+    count = sum(item.child("storage").value is True for item in items)
+    if count != 1:
+        yield FieldError(versions.path, f"{count or 'no'} versions with storage: true", "exactly one")
+
+
+def _require_bool(flag: Field) -> Iterator[FieldError]:
+    if not isinstance(flag.value, bool):
+        yield flag.error("true or false", FieldErrorType.TYPE_INVALID if flag.present else FieldErrorType.REQUIRED)
+
+
+def _validate_version(version: Field, label: str) -> Iterator[FieldError]:
+    yield from _validate_supported_types(version.at("recordSet.supportedTypes"))
+    yield from _validate_reasons(version, ClaimKind.ZONE)
+    yield from _validate_reasons(version, ClaimKind.RECORD_SET)
+    yield from _validate_identity(version.child("identity"))
+    yield from compile_version(version, label).errors
+    yield from _validate_conversions(version)
+
+
+def _validate_supported_types(types: Field) -> Iterator[FieldError]:
+    errors = list(require_list(types, f"a list with at least one of {', '.join(RecordType)}", len(RecordType)))
+    yield from errors
+    if types.size == 0:
+        return
+    items = list(types.items())[: len(RecordType) + 1]
+    for item in items:
+        yield from validate_enum(item, list(RecordType))
+    yield from validate_unique(items, lambda item: item.text, "type")
+
+
+def _validate_reasons(version: Field, target: ClaimKind) -> Iterator[FieldError]:
+    reasons = version.child(target.value).child("additionalConditionReasons")
+    if not reasons.present or reasons.value == []:
+        return
+    errors = list(require_list(reasons, "a list of condition reasons", MAX_REASONS))
+    yield from errors
+    if errors:
+        return
+    items = list(reasons.items())
+    for item in items:
+        yield from _validate_reason(item, target)
+    yield from validate_unique(items, _reason_key, "combination of conditionType, status and reason")
+
+
+def _validate_reason(item: Field, target: ClaimKind) -> Iterator[FieldError]:
+    kind, status, reason = item.child("conditionType"), item.child("status"), item.child("reason")
+    yield from require_string(kind, f"one of {', '.join(ConditionType)}")
+    yield from validate_enum(kind, list(ConditionType)) if kind.text else ()
+    yield from require_string(status, f"one of {', '.join(ConditionStatus)}")
+    yield from validate_enum(status, list(ConditionStatus)) if status.text else ()
+    yield from require_string(reason, REASON_NAME)
+    if reason.text and not _REASON.match(reason.text):
+        yield reason.error(REASON_NAME)
+    yield from require_string(item.child("description"), "a text that says when the reason is given")
+    core = target.reasons or {}
+    if any((kind.text, status.text) == pair and reason.text in core_reasons for pair, core_reasons in core.items()):
+        yield reason.error(
+            f"a reason that core does not give itself with {kind.text}={status.text}", FieldErrorType.DUPLICATE
+        )
+
+
+def _reason_key(item: Field) -> tuple[str, str, str] | None:
+    kind, status, reason = item.child("conditionType").text, item.child("status").text, item.child("reason").text
+    return (kind, status, reason) if kind and status and reason else None
+
+
+def _validate_identity(identity: Field) -> Iterator[FieldError]:
+    if not identity.present:
+        return
+    resource = identity.child("resource")
+    errors = list(require_object(resource, "group, kind and scope of the identity kind"))
+    yield from errors
+    if errors:
+        return
+    group, kind, scope = resource.child("group"), resource.child("kind"), resource.child("scope")
+    yield from require_string(group, "an API group")
+    if group.text and not is_subdomain(group.text):
+        yield group.error("an API group: a DNS subdomain")
+    yield from require_string(kind, "a kind in CamelCase")
+    if kind.text and not _KIND.match(kind.text):
+        yield kind.error("a kind in CamelCase")
+    if scope.present and scope.value != "Namespaced":
+        yield scope.error("Namespaced, since an identity lives beside its ZoneClass", FieldErrorType.NOT_SUPPORTED)
+
+
+def _validate_conversions(version: Field) -> Iterator[FieldError]:
+    """Object to a conversion on the storage version, and to its lack on a served version with payloads to convert."""
+    storage, served = version.child("storage").value, version.child("served").value
+    for target in ClaimKind:
+        contract = version.child(target.value)
+        conversion = contract.child("conversion")
+        if storage is True and conversion.present:
+            yield conversion.error(
+                "nothing on the storage version, to which others are converted", FieldErrorType.FORBIDDEN
+            )
+        payloads = [name for name in target.payloads if contract.child("schemas").child(name).present]
+        if storage is False and served is True and payloads and not conversion.present:
+            allowed = f"toStorage, which converts {' and '.join(payloads)} to the storage version"
+            yield conversion.error(allowed, FieldErrorType.REQUIRED)

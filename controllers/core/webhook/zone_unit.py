@@ -1,0 +1,396 @@
+"""Validation of withdrawals in ledgers: what part 0 says is to be observed, and what was observed.
+
+Only what an update changes is judged, as with the rest of a ledger. Who the claim is and what it is about never changes for a UID: a
+result made for one thing must not be read for another.
+
+Validation of ZoneUnits: the ledger's spec, its status, and when it may be deleted.
+
+Controllers write ledgers; a person may apply one ahead of its claims for recovery. Only what an update changes is judged, so
+that a write of one item costs one item, and so that no old item can hold up a new one. A Provider that has gone stops nothing
+that does not need it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from typing import Any, Final
+
+from controllers.api.condition import RECORD_SET_REASONS, ZONE_REASONS
+from controllers.api.record_withdrawal import (
+    DIGEST_PATTERN,
+    MAX_WITHDRAWALS,
+    PROVIDER_REASONS,
+    AddressType,
+    address_type,
+    is_canonical_address,
+)
+from controllers.api.zone_unit import part_name
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    describe_value,
+    require_integer,
+    require_list,
+    require_object,
+    require_object_name,
+    require_string,
+    validate_enum,
+    validate_immutable,
+    validate_unique,
+)
+from controllers.core.webhook.claims import (
+    EXPECTED_ADDRESS,
+    EXPECTED_DIGEST,
+    MAX_UID_CHARS,
+    Manifest,
+    require_provider,
+    require_reservation,
+)
+from controllers.core.webhook.records import (
+    EXPECTED_OWNER,
+    ToggleState,
+    require_host,
+    validate_body,
+    validate_owner_field,
+)
+from controllers.core.webhook.status import (
+    StorageResolution,
+    generation_of,
+    provider_reason_predicate,
+    validate_conditions,
+    validate_evidence,
+    validate_name_servers,
+    validate_provider_data,
+    validate_withdrawal_conditions,
+)
+from zonemodel.record import MAX_TTL_S, RecordType
+
+MAX_GENERATION: Final = 2**63 - 1
+WITHDRAWAL_TARGET_FIELDS: Final = ("name", "type", "address")
+
+_DIGEST: Final = re.compile(DIGEST_PATTERN)
+
+
+def validate_withdrawals(spec: Field, before: Field) -> Iterator[FieldError]:
+    """Object to withdrawals in the spec of a part."""
+    items = spec.child("withdrawals")
+    if items.value in (None, []):
+        return
+    if spec.child("part").integer:
+        yield items.error("nothing on a part other than 0", FieldErrorType.FORBIDDEN)
+    errors = list(require_list(items, "a list of withdrawals", MAX_WITHDRAWALS))
+    yield from errors
+    if errors:
+        return
+    old_items = _index_withdrawals(before.child("withdrawals"))
+    for item in items.items():
+        previous = old_items.get(_withdrawal_key(item.value))
+        if item.value != previous:
+            yield from _validate_withdrawal_item(item, Field(item.path, previous))
+    yield from validate_unique(list(items.items()), lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
+
+
+def validate_withdrawal_results(status: Field, before: Field, storage: StorageResolution) -> Iterator[FieldError]:
+    """Object to results of withdrawals in the status of a part."""
+    results = status.child("withdrawals")
+    if results.value in (None, []):
+        return
+    errors = list(require_list(results, "a list of results", MAX_WITHDRAWALS))
+    yield from errors
+    if errors:
+        return
+    old_items = _index_withdrawals(before.child("withdrawals"))
+    for result in results.items():
+        previous = Field(result.path, old_items.get(_withdrawal_key(result.value)))
+        if result.value != previous.value:
+            yield from _validate_withdrawal_result(result, previous, storage)
+    yield from validate_unique(list(results.items()), lambda item: _withdrawal_key(item.value), "RecordWithdrawal")
+
+
+def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldError]:
+    yield from _require_claim(item)
+    name, kind, address = (item.child(entry) for entry in WITHDRAWAL_TARGET_FIELDS)
+    yield from require_string(name, EXPECTED_OWNER)
+    yield from validate_owner_field(name, kind.text)
+    yield from require_string(kind, f"one of {', '.join(AddressType)}")
+    yield from validate_enum(kind, list(AddressType)) if kind.text else ()
+    yield from require_string(address, EXPECTED_ADDRESS)
+    if address.text and not is_canonical_address(address.text):
+        yield address.error(EXPECTED_ADDRESS)
+    elif address.text and kind.text in list(AddressType) and kind.text != address_type(address.text):
+        yield kind.error(f"{address_type(address.text)}, the type of such an address")
+    if previous.present and previous.child("claimUID").value == item.child("claimUID").value:
+        for entry in WITHDRAWAL_TARGET_FIELDS:
+            if previous.child(entry).value != item.child(entry).value:
+                allowed = f"{describe_value(previous.child(entry).value)}, since the claim is still the same"
+                yield item.child(entry).error(allowed, FieldErrorType.FORBIDDEN)
+    yield from _validate_waiver(item, allowed=item.child("allowed").value is not False)
+
+
+def _validate_withdrawal_result(result: Field, previous: Field, storage: StorageResolution) -> Iterator[FieldError]:
+    yield from _require_claim(result)
+    zone_class = result.child("zoneClass")
+    errors = list(require_object(zone_class, "uid and generation of the ZoneClass that was observed under"))
+    yield from errors
+    if not errors:
+        yield from _require_uid(zone_class.child("uid"))
+        yield from require_integer(zone_class.child("generation"), 0, MAX_GENERATION)
+    generation = result.child("claimGeneration").integer
+    limit = MAX_GENERATION if generation is None else generation
+    yield from validate_withdrawal_conditions(result.child("conditions"), PROVIDER_REASONS, limit)
+    yield from _validate_waiver(result, allowed=True)
+    data, state = result.at("provider.data"), result.at("provider.state")
+    if data.value != previous.at("provider.data").value:
+        yield from validate_evidence(data, storage)
+    if state.present:
+        yield from require_object(state, "an object")
+
+
+def _require_claim(item: Field) -> Iterator[FieldError]:
+    yield from require_object_name(item.child("claimNamespace"))
+    yield from require_object_name(item.child("claimName"))
+    yield from _require_uid(item.child("claimUID"))
+    yield from require_integer(item.child("claimGeneration"), 0, MAX_GENERATION)
+
+
+def _require_uid(uid: Field) -> Iterator[FieldError]:
+    yield from require_string(uid, "a UID")
+    if uid.text and len(uid.text) > MAX_UID_CHARS:
+        yield uid.error(f"a UID of at most {MAX_UID_CHARS} characters", FieldErrorType.TOO_LONG)
+
+
+def _validate_waiver(item: Field, *, allowed: bool) -> Iterator[FieldError]:
+    waiver = item.child("waiver")
+    if not waiver.present:
+        return
+    if not allowed:
+        yield waiver.error("nothing on a withdrawal that is not allowed", FieldErrorType.FORBIDDEN)
+        return
+    yield from require_object_name(waiver.child("name"))
+    yield from _require_uid(waiver.child("uid"))
+    if waiver.child("namespace").value != item.child("claimNamespace").value:
+        yield waiver.child("namespace").error(
+            f"{describe_value(item.child('claimNamespace').value)}, the claim's namespace"
+        )
+    digest = waiver.child("specDigest")
+    yield from require_string(digest, EXPECTED_DIGEST)
+    if digest.text and not _DIGEST.match(digest.text):
+        yield digest.error(EXPECTED_DIGEST)
+    yield from require_reservation(waiver.child("reservationRef"))
+
+
+def _index_withdrawals(items: Field) -> Mapping[Hashable, Any]:
+    return {_withdrawal_key(item): item for item in items.value} if isinstance(items.value, list) else {}
+
+
+def _withdrawal_key(item: Any) -> Hashable | None:
+    if not isinstance(item, dict):
+        return None
+    namespace, name = item.get("claimNamespace"), item.get("claimName")
+    return (namespace, name) if isinstance(namespace, str) and isinstance(name, str) else None
+
+
+IMMUTABLE_FIELDS: Final = ("zone.ref", "zone.domainName", "zone.zoneClassRef", "provider.name", "part")
+"""What a ledger is of: all of it is immutable in a Zone, too, so that no composer ever changes it."""
+MAX_PART_NUMBER: Final = 9999
+CONTROL_FIELDS: Final = frozenset({"observedGeneration", "allowed", "deletionRequested"})
+"""Fields of an item that say what is to happen with the records; the others say what the records are."""
+UNIT_REASONS: Final = {
+    pair: ZONE_REASONS[pair] | RECORD_SET_REASONS[pair] for pair in ZONE_REASONS if pair[0].value == "Programmed"
+}
+
+
+def validate_zone_unit(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+    """Return everything that is wrong with the spec of a ZoneUnit; `old` is the stored object on an update."""
+    spec, before = Field("", new).child("spec"), Field("", old).child("spec")
+    contract = storage if isinstance(storage, Contract) else None
+    errors = list(require_provider(spec))
+    errors += _validate_zone(spec.child("zone"), before.child("zone"), contract)
+    errors += _validate_part(spec)
+    if old is None:
+        errors += _validate_object_name(new)
+    else:
+        errors += validate_immutable(spec, before, IMMUTABLE_FIELDS)
+    items, previous = spec.child("recordSets"), _index_record_sets(before.child("recordSets"))
+    for item in _changed_items(items, previous):
+        errors += _validate_item(item, previous.get(_record_set_key(item.value)), contract)
+    errors += _validate_unique_items(items, _record_set_key, "RecordSet")
+    errors += _validate_unique_items(items, _record_key, "combination of name and type in a zone")
+    errors += validate_withdrawals(spec, before)
+    return errors
+
+
+def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
+    """Return everything that is wrong with the status of a ZoneUnit; `old` is the stored object."""
+    status, before = Field("", new).child("status"), Field("", old).child("status")
+    errors: list[FieldError] = []
+    observed = status.child("observedGeneration")
+    if observed.present:
+        errors += require_integer(observed, 0, generation_of(new))
+    on_zone, on_item = (
+        provider_reason_predicate(storage, ClaimKind.ZONE),
+        provider_reason_predicate(storage, ClaimKind.RECORD_SET),
+    )
+    errors += validate_conditions(
+        status.child("conditions"),
+        UNIT_REASONS,
+        lambda *reason: on_zone(*reason) or on_item(*reason),
+        generation_of(new),
+    )
+    zone = status.child("zone")
+    if zone.value != before.child("zone").value:
+        errors += validate_conditions(zone.child("conditions"), ZONE_REASONS, on_zone)
+        errors += validate_name_servers(zone.child("nameServers"))
+        errors += _validate_provider_data(zone, before.child("zone"), storage, ClaimKind.ZONE)
+    items, previous = status.child("recordSets"), _index_record_sets(before.child("recordSets"))
+    for item in _changed_items(items, previous):
+        errors += validate_conditions(item.child("conditions"), RECORD_SET_REASONS, on_item)
+        errors += _validate_provider_data(
+            item, Field(item.path, previous.get(_record_set_key(item.value))), storage, ClaimKind.RECORD_SET
+        )
+    errors += _validate_unique_items(items, _record_set_key, "RecordSet")
+    errors += validate_withdrawal_results(status, before, storage)
+    errors += _validate_state(status.at("provider.state"))
+    return errors
+
+
+def validate_zone_unit_delete(unit: Manifest, zone_active: bool) -> str | None:
+    """Say why a ZoneUnit may not be deleted, or None when it may; `zone_lives` when its Zone exists and is not being deleted.
+
+    A further part that holds nothing any more may go at any time: its records have moved out of it or have been cleaned up.
+    """
+    spec = Field("", unit).child("spec")
+    emptied = bool(spec.child("part").integer) and not spec.child("recordSets").size
+    terminating = Field("", unit).at("metadata.deletionTimestamp").present
+    if not zone_active or emptied or terminating:
+        return None
+    ref = spec.at("zone.ref")
+    zone = f"{ref.child('namespace').text}/{ref.child('name').text}"
+    return f"the ledger of Zone {zone} goes with it; delete the Zone, and its ZoneUnit is cleaned up and deleted"
+
+
+def _validate_zone(zone: Field, before: Field, contract: Contract | None) -> Iterator[FieldError]:
+    errors = list(require_object(zone, "the zone that the ledger belongs to"))
+    yield from errors
+    if errors or zone.value == before.value:
+        return
+    for name in ("ref", "zoneClassRef"):
+        yield from _require_full_ref(zone.child(name))
+    yield from require_integer(zone.child("observedGeneration"), 0, MAX_GENERATION)
+    yield from require_host(zone.child("domainName"))
+    if contract and zone.child("adoption").value != before.child("adoption").value:
+        yield from contract.validate_payload(ClaimKind.ZONE, "adoption", zone)
+
+
+def _require_full_ref(ref: Field) -> Iterator[FieldError]:
+    errors = list(require_object(ref, "namespace and name"))
+    yield from errors
+    if not errors:
+        yield from require_object_name(ref.child("namespace"))
+        yield from require_object_name(ref.child("name"))
+
+
+def _validate_part(spec: Field) -> Iterator[FieldError]:
+    part, parts = spec.child("part"), spec.child("parts")
+    if part.present:
+        yield from require_integer(part, 0, MAX_PART_NUMBER)
+    if parts.size and part.integer:
+        yield parts.error("nothing on a part other than 0", FieldErrorType.FORBIDDEN)
+    items = list(parts.items())
+    for item in items:
+        yield from require_integer(item, 1, MAX_PART_NUMBER)
+    yield from validate_unique(items, lambda item: item.integer, "part")
+
+
+def _validate_object_name(new: Manifest) -> Iterator[FieldError]:
+    root = Field("", new)
+    ref, part = root.at("spec.zone.ref"), root.at("spec.part").integer or 0
+    name, namespace = root.at("metadata.name"), root.at("metadata.namespace")
+    if ref.child("name").text and name.text != part_name(ref.child("name").text or "", part):
+        yield name.error(f'"{part_name(ref.child("name").text or "", part)}", as part {part} of this zone is named')
+    if ref.child("namespace").text and namespace.text != ref.child("namespace").text:
+        yield namespace.error(f'"{ref.child("namespace").text}", the namespace of the zone')
+
+
+def _index_record_sets(items: Field) -> dict[Hashable, Any]:
+    """The raw items of a list by their RecordSet."""
+    return {_record_set_key(item): item for item in items.value} if isinstance(items.value, list) else {}
+
+
+def _changed_items(items: Field, previous: Mapping[Hashable, Any]) -> Iterator[Field]:
+    """Yield the items that are not what they were."""
+    for index, item in enumerate(items.value if isinstance(items.value, list) else ()):
+        if previous.get(_record_set_key(item)) != item:
+            yield Field(f"{items.path}[{index}]", item)
+
+
+def _validate_unique_items(
+    items: Field, identity: Callable[[Any], Hashable | None], description: str
+) -> Iterator[FieldError]:
+    """Object to items whose identity stood before; in the usual case, without any, it only counts."""
+    keys = [identity(entry) for entry in items.value] if isinstance(items.value, list) else []
+    if len(set(keys)) < len(keys):
+        yield from validate_unique(list(items.items()), lambda item: identity(item.value), description)
+
+
+def _validate_item(item: Field, previous: Any, contract: Contract | None) -> Iterator[FieldError]:
+    """Object to an item that is new or says something else of its records than it did."""
+    before = Field(item.path, previous)
+    if before.present and _content(item) == _content(before):
+        return
+    yield from require_object_name(item.child("recordSetNamespace"))
+    yield from require_object_name(item.child("recordSetName"))
+    yield from require_integer(item.child("observedGeneration"), 0, MAX_GENERATION)
+    name, kind = item.child("name"), item.child("type")
+    yield from require_string(name, "a name relative to the zone")
+    yield from validate_owner_field(name, kind.text)
+    if kind.value not in list(RecordType):
+        yield kind.error(f"one of {', '.join(RecordType)}", FieldErrorType.NOT_SUPPORTED)
+    if item.child("ttl").present:
+        yield from require_integer(item.child("ttl"), 1, MAX_TTL_S)
+    yield from validate_body(item, lambda _: ToggleState.UNKNOWN)
+    for payload in ClaimKind.RECORD_SET.payloads:
+        if contract and item.child(payload).value != before.child(payload).value:
+            yield from contract.validate_payload(ClaimKind.RECORD_SET, payload, item)
+
+
+def _content(item: Field) -> Mapping[str, Any]:
+    value = item.value if isinstance(item.value, Mapping) else {}
+    return {name: entry for name, entry in value.items() if name not in CONTROL_FIELDS}
+
+
+def _validate_provider_data(
+    parent: Field, before: Field, storage: StorageResolution, target: ClaimKind
+) -> Iterator[FieldError]:
+    data = parent.at("provider.data")
+    if data.value != before.at("provider.data").value:
+        yield from validate_provider_data(data, storage, target)
+    yield from _validate_state(parent.at("provider.state"))
+
+
+def _validate_state(state: Field) -> Iterator[FieldError]:
+    if state.present:
+        yield from require_object(state, "an object")
+
+
+def _record_set_key(item: Any) -> Hashable | None:
+    """The RecordSet that a raw item stands for."""
+    return _string_pair(item, "recordSetNamespace", "recordSetName")
+
+
+def _record_key(item: Any) -> Hashable | None:
+    """The records that a raw item stands for."""
+    return _string_pair(item, "name", "type")
+
+
+def _string_pair(item: Any, first: str, second: str) -> Hashable | None:
+    if not isinstance(item, dict):
+        return None
+    left_value, other = item.get(first), item.get(second)
+    return (
+        (left_value, other) if isinstance(left_value, str) and isinstance(other, str) and left_value and other else None
+    )

@@ -1,0 +1,498 @@
+"""The ledger in today's storage version, when parts of it are still written in a former one.
+
+All of a ledger is written in one version, so it moves as a whole or not at all: while a single payload in it cannot be converted, the
+ledger stays as it is. Pure.
+
+Composition of one zone: claims and today's ledger in, verdicts and tomorrow's ledger out.
+
+Pure. An item leaves the ledger only when deletion was asked for and the provider has reported it done; whatever is in doubt stays
+as it is.
+
+What conversion webhooks have to be asked before a zone can be composed in full. Pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.meta import FullRef, ProviderRef
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
+from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, build_owner_index, sort_by_age
+from controllers.core.declaration.payload_rule import AcceptanceResult, convert_item, resolve_conversion
+from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
+from controllers.core.declaration.zone_rule import (
+    check_zone_unit_binding,
+    describe_finalizers,
+    has_only_foreign_finalizers,
+    validate_references,
+)
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.conversion import ConversionRequest, Converted
+from controllers.core.withdrawal.inventory import (
+    EMPTY_INVENTORY,
+    WithdrawalInventory,
+    compose_withdrawals,
+    with_withdrawals,
+)
+from controllers.core.zoneunit.cache import CompositionCache, fence_at
+from controllers.core.zoneunit.guard import (
+    AWAITING_BATCH,
+    BLOCKED_BY_GUARD,
+    GuardedChangeSet,
+    evaluate_guard,
+    find_changes,
+)
+from controllers.core.zoneunit.inputs import Resolution, ZoneInputs, class_key_of, contracts_of
+from controllers.core.zoneunit.parts import MergedZoneUnit, WriteFailure, assign_parts, item_matches_claim
+from kube.objects import ObjectKey
+
+
+def migrate_storage_version(
+    current: MergedZoneUnit, zone: Zone, inputs: ZoneInputs
+) -> MergedZoneUnit | ConditionResult:
+    """Return the ledger with every payload in the storage version, or why that cannot be."""
+    storage = contracts_of(inputs)[1]
+    converted: dict[ObjectKey, UnitRecordSet] = {}
+    for item, acceptance in _convert_stored_items(zone, inputs):
+        resolved = resolve_conversion(acceptance, inputs.conversion_results, storage)
+        if isinstance(resolved, ConditionResult):
+            message = f"RecordSet {item.key} in the ledger: {resolved.message}"
+            return ConditionResult(resolved.status, resolved.reason, message)
+        converted[item.key] = item.model_copy(update={"options": None, "adoption": None, **resolved.payloads})
+    return current.with_items(converted) if converted else current
+
+
+def migration_requests(zone: Zone, inputs: ZoneInputs) -> list[ConversionRequest]:
+    """Return what conversion webhooks have to be asked before the ledger can move."""
+    return [
+        acceptance for _, acceptance in _convert_stored_items(zone, inputs) if isinstance(acceptance, ConversionRequest)
+    ]
+
+
+def _convert_stored_items(zone: Zone, inputs: ZoneInputs) -> Iterator[tuple[UnitRecordSet, AcceptanceResult]]:
+    """Yield each item that has a payload in a former version, with what is known of its conversion."""
+    for unit in inputs.units:
+        previous = inputs.versions.previous.get(unit.spec.provider.version)
+        if previous is None:
+            continue
+        for item in unit.spec.record_sets:
+            if item.options is not None or item.adoption is not None:
+                yield item, _convert_stored_item(item, previous, zone, inputs)
+
+
+def _convert_stored_item(item: UnitRecordSet, previous: Resolution, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
+    if isinstance(previous, Contract):
+        return convert_item(item, zone, inputs, previous, contracts_of(inputs)[1])
+    return condition_false(Reason.PROVIDER_CONVERSION_FAILED, f"{previous.message}.")
+
+
+@dataclass(frozen=True, slots=True)
+class Composition:
+    """What has to become true; `ledger` is today's, which it was decided on.
+
+    `zone_verdict` is None when nothing is to be said of the Zone. `parts` are the specs of the ledger's parts by number, or None
+    when the ledger is left as it is. `hold_zone` and `hold` name the claims that keep their finalizer. `step` are the changes that
+    the change guard is concerned with, and `held` the claims whose change it keeps out of the ledger.
+    `inventory` is about the zone's withdrawals. `fenced` are the claims whose result in the ledger is that of another item.
+    """
+
+    current: MergedZoneUnit
+    zone_result: ConditionResult | None
+    record_results: Mapping[ObjectKey, ConditionResult]
+    parts: Mapping[int, ZoneUnitSpec] | None = None
+    delete_units: bool = False
+    zone_needs_finalizer: bool = False
+    needs_finalizer: frozenset[ObjectKey] = frozenset()
+    change_set: GuardedChangeSet | None = None
+    blocked: frozenset[ObjectKey] = frozenset()
+    inventory: WithdrawalInventory = EMPTY_INVENTORY
+    fenced: frozenset[ObjectKey] = frozenset()
+
+
+Claims = Mapping[ObjectKey, RecordSet]
+Items = dict[ObjectKey, UnitRecordSet]
+Results = dict[ObjectKey, ConditionResult]
+
+
+def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Composition:
+    """Decide everything about one zone; a memory of earlier decisions saves work and changes nothing."""
+    cache = cache or CompositionCache()
+    cache.refresh_fences(inputs.record_sets, inputs.units)
+    composition = _with_withdrawals(_compose_records(inputs, cache), inputs)
+    results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
+    return replace(composition, fenced=frozenset(cache.fences), record_results=results)
+
+
+def _foreign_finalizer_results(inputs: ZoneInputs, current: MergedZoneUnit) -> Results:
+    """Return what is told of claims that nothing stands for any more and that were let go, while finalizers of others keep them."""
+    return {
+        claim.key: condition_unknown(
+            Reason.RECONCILING, f"Nothing of it is left in the zone; {describe_finalizers(claim.meta)}."
+        )
+        for claim in inputs.record_sets
+        if claim.key not in current.items and has_only_foreign_finalizers(claim.meta)
+    }
+
+
+def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:
+    """Enter the zone's withdrawals into part 0; for as long as there are any, the Zone and its ledger stay."""
+    if inputs.withdrawals:
+        composition = replace(composition, delete_units=False, zone_needs_finalizer=True)
+    specs = {unit.spec.part: unit.spec for unit in inputs.units} if composition.parts is None else composition.parts
+    inventory = compose_withdrawals(inputs, None if composition.delete_units else specs.get(0))
+    if inventory.items is None:
+        return replace(composition, inventory=inventory)
+    desired = with_withdrawals(specs[0], inventory.items)
+    parts = composition.parts if desired is specs[0] else {**specs, 0: desired}
+    return replace(composition, inventory=inventory, parts=parts)
+
+
+def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
+    current = MergedZoneUnit.from_parts(inputs.units)
+    claims = {claim.key: claim for claim in inputs.record_sets}
+    zone = inputs.zone
+    if zone is None:
+        return _compose_deletions_only(
+            inputs, current, claims, None, {key: _missing_zone_result(claim, inputs) for key, claim in claims.items()}
+        )
+    if zone.meta.deleting:
+        return _compose_deleting(zone, inputs, current, claims)
+    if any(unit.meta.deleting for unit in inputs.units):
+        terminating = condition_unknown(Reason.RECONCILING, f"Waiting until the former ZoneUnit {inputs.key} is gone.")
+        return _compose_deletions_only(inputs, current, claims, terminating, dict.fromkeys(claims, terminating))
+    payloads = _evaluate_zone(zone, inputs, cache)
+    if isinstance(payloads, ConditionResult):
+        return _compose_rejected(inputs, current, claims, payloads, cache)
+    migrated = migrate_storage_version(current, zone, inputs)
+    if isinstance(migrated, ConditionResult):
+        return _compose_rejected(inputs, current, claims, migrated, cache)
+    return _ZoneComposer(zone, payloads, inputs, current, migrated, claims, cache).run()
+
+
+def apply_finalizer_failures(composition: Composition, finalizer_failures: Mapping[ObjectKey, str]) -> Composition:
+    """Return a composition that leaves claims aside which could not be held: the ledger has of them what it has today. Those of which the
+    API said why are told.
+    """
+    if not finalizer_failures:
+        return composition
+    updates = {
+        key: condition_unknown(Reason.RECONCILE_ERROR, f"The finalizer that holds it cannot be put on: {message}")
+        for key, message in finalizer_failures.items()
+        if message
+    }
+    composition = replace(composition, record_results={**composition.record_results, **updates})
+    if composition.parts is None:
+        return composition
+    before = composition.current.items
+    parts: dict[int, ZoneUnitSpec] = {}
+    for part, spec in composition.parts.items():
+        candidates = (before.get(item.key) if item.key in finalizer_failures else item for item in spec.record_sets)
+        items = tuple(item for item in candidates if item is not None)
+        if items or part == 0 or part in composition.current.part_of.values():
+            parts[part] = spec.model_copy(update={"record_sets": items})
+    return replace(composition, parts=parts)
+
+
+def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
+    """Return a composition of which the API did not take all: whoever wanted something new that does not stand there is told so."""
+    results, zone_result = dict(composition.record_results), composition.zone_result
+    for part, failure in write_failures.items():
+        spec = (composition.parts or {})[part]
+        for key in failure.unwritten_claims(spec.record_sets):
+            if key in results:
+                results[key] = condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key))
+        if part == 0 and (failure.stored is None or failure.stored.zone != spec.zone):
+            zone_result = condition_unknown(Reason.RECONCILE_ERROR, failure.message)
+    return replace(composition, record_results=results, zone_result=zone_result)
+
+
+def _evaluate_zone(zone: Zone, inputs: ZoneInputs, cache: CompositionCache) -> ConditionResult | Converted:
+    result = validate_references(zone, inputs)
+    if not result.accepted:
+        return result
+    return resolve_conversion(cache.precheck_zone(zone, inputs), inputs.conversion_results, contracts_of(inputs)[1])
+
+
+def _compose_rejected(
+    inputs: ZoneInputs, current: MergedZoneUnit, claims: Claims, result: ConditionResult, cache: CompositionCache
+) -> Composition:
+    return _compose_deletions_only(
+        inputs, current, claims, result, dict.fromkeys(claims, inherit_zone_result(result)), cache
+    )
+
+
+def _missing_zone_result(claim: RecordSet, inputs: ZoneInputs) -> ConditionResult:
+    result = evaluate_zone_ref(claim)
+    return (
+        condition_unknown(Reason.ZONE_NOT_RESOLVED, f"Zone {inputs.key} does not exist yet.")
+        if result.accepted
+        else result
+    )
+
+
+def _compose_deleting(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit, claims: Claims) -> Composition:
+    """Wait for the claims that own records; then clean up.
+
+    A claim that owns nothing holds nobody up, and items whose claims were lost go the way that the provider's deletion policy says.
+    Nothing is edited any more. A ledger that was never this Zone's, since it is of another domain, provider or class, does not go with it.
+    """
+    zone_deleting = condition_false(Reason.ZONE_NOT_ACCEPTED, f"Zone {inputs.key} is being deleted.")
+    if not check_zone_unit_binding(zone, inputs).accepted:
+        return replace(
+            _compose_deletions_only(inputs, current, claims, None, dict.fromkeys(claims, zone_deleting)),
+            zone_needs_finalizer=False,
+        )
+    if current.items.keys() & claims.keys():
+        composed = {
+            key for key, claim in claims.items() if key in current.items and _is_composed(claim, current.items[key])
+        }
+        return _compose_deletions_only(
+            inputs, current, claims, None, {key: ACCEPTED if key in composed else zone_deleting for key in claims}
+        )
+    zone_remains = inputs.units or has_only_foreign_finalizers(zone.meta)
+    updates = {key: zone_deleting for key, claim in claims.items() if zone_remains and not claim.meta.deleting}
+    return Composition(current, None, updates, delete_units=True, zone_needs_finalizer=bool(inputs.units))
+
+
+def _compose_deletions_only(
+    inputs: ZoneInputs,
+    current: MergedZoneUnit,
+    claims: Claims,
+    zone_result: ConditionResult | None,
+    results: Mapping[ObjectKey, ConditionResult],
+    cache: CompositionCache | None = None,
+) -> Composition:
+    """Leave the ledger as it is, but for the deletions that claims ask for: those go on whatever else is missing.
+
+    The memory is that of a zone whose changes may be guarded.
+    """
+    items: Items = {}
+    for key, item in current.items.items():
+        if not current.is_deleted(key):
+            deleting = key in claims and claims[key].meta.deleting
+            items[key] = _with_deletion_requested(item) if deleting else item
+    change_set = _guarded_change_set(inputs, current, items, claims, cache) if cache is not None else None
+    if blocked := _blocked_results(change_set, inputs):
+        items.update((key, current.items[key]) for key in blocked)
+        results = {**results, **blocked}
+    parts = None
+    if items != current.items:
+        parts = {unit.spec.part: _with_items(unit.spec, items) for unit in inputs.units}
+    needs_finalizer = frozenset(items) & claims.keys()
+    return Composition(
+        current,
+        zone_result,
+        results,
+        parts,
+        zone_needs_finalizer=bool(inputs.units),
+        needs_finalizer=needs_finalizer,
+        change_set=change_set,
+        blocked=frozenset(blocked),
+    )
+
+
+def _guarded_change_set(
+    inputs: ZoneInputs, current: MergedZoneUnit, desired: Items, claims: Claims, cache: CompositionCache
+) -> GuardedChangeSet | None:
+    """Return what the change guard of the class has to do with, None without one.
+
+    A confirmation holds until the last of its changes is written: the parts of a ledger are written one by one.
+    """
+    zone = inputs.zone
+    guard = inputs.zone_class.spec.change_guard if inputs.zone_class is not None else None
+    if guard is None or zone is None or zone.meta.namespace in inputs.terminating_namespaces:
+        cache.confirmed = frozenset()
+        return None
+    changes = find_changes(current, desired, claims, inputs.terminating_namespaces)
+    cache.confirmed &= changes
+    pending = changes - cache.confirmed
+    change_set = evaluate_guard(guard, current, pending)
+    if change_set is not None and change_set.is_confirmed_by(zone.meta.annotations.get(CONFIRM_CHANGE)):
+        cache.confirmed = changes
+        return None
+    return change_set
+
+
+def _blocked_results(change_set: GuardedChangeSet | None, inputs: ZoneInputs) -> Results:
+    """Return the claims whose change has to wait, and what they are told."""
+    if change_set is None or not (change_set.blocked_result or inputs.batch_window_open):
+        return {}
+    return {
+        change.key: BLOCKED_BY_GUARD if change_set.blocked_result else AWAITING_BATCH for change in change_set.changes
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class _ZoneComposer:
+    """The composition of a zone that is accepted; `ledger` is today's, `migrated` the same in the storage version."""
+
+    zone: Zone
+    payloads: Converted
+    inputs: ZoneInputs
+    current: MergedZoneUnit
+    migrated: MergedZoneUnit
+    claims: Claims
+    cache: CompositionCache
+    items: Items = field(default_factory=dict)
+    results: Results = field(default_factory=dict)
+
+    def run(self) -> Composition:
+        """Return tomorrow's ledger and everybody's verdict."""
+        changed = self._carry_over()
+        additions = [claim for key, claim in self.claims.items() if key not in self.items and not claim.meta.deleting]
+        if additions or (changed and self.cache.has_pair_rules):
+            owners = self._build_owner_index()
+            self._apply_updates(changed, owners)
+            change_set, blocked = self._apply_guard()
+            # Newcomers have to go with what stands there, which what is held does not change.
+            self._admit(additions, self._build_owner_index() if blocked else owners)
+        else:
+            self.items.update((claim.key, item) for claim, item in changed)
+            change_set, blocked = self._apply_guard()
+        self._add_fences(item for _, item in changed)
+        needs_finalizer = frozenset(self.items) & self.claims.keys()
+        return Composition(
+            self.current,
+            ACCEPTED,
+            self.results,
+            self._build_parts(),
+            zone_needs_finalizer=True,
+            needs_finalizer=needs_finalizer,
+            change_set=change_set,
+            blocked=frozenset(blocked),
+        )
+
+    def _add_fences(self, changed: Iterable[UnitRecordSet]) -> None:
+        """Keep the results of former items from those that take their place with the same generation."""
+        for item in changed:
+            key, previous = item.key, self.current.items[item.key]
+            if self.items[key] is item and previous.observed_generation == item.observed_generation:
+                self.cache.fences[key] = fence_at(self.current.part_of[key], self.inputs.units)
+
+    def _build_owner_index(self) -> OwnerIndex:
+        return build_owner_index(self.items.values(), self.claims, self.cache.pair_validator())
+
+    def _apply_guard(self) -> tuple[GuardedChangeSet | None, Results]:
+        """Put back what the change guard keeps out; returns the step, and who is held."""
+        change_set = _guarded_change_set(self.inputs, self.migrated, self.items, self.claims, self.cache)
+        blocked = _blocked_results(change_set, self.inputs)
+        if blocked:
+            self.items.update((key, self.migrated.items[key]) for key in blocked)
+            self.results.update(blocked)
+        return change_set, blocked
+
+    def _carry_over(self) -> list[tuple[RecordSet, UnitRecordSet]]:
+        """Enter what stands in the ledger today; returns the owners that want to change, and to what."""
+        changed = []
+        for key, item in self.migrated.items.items():
+            if self.current.is_deleted(key):
+                continue
+            claim = self.claims.get(key)
+            self.items[key] = item
+            if claim is None:
+                continue
+            if claim.meta.deleting:
+                self.items[key] = _with_deletion_requested(item)
+                self.results[key] = ACCEPTED
+            elif claim.spec.type != item.type or claim.spec.name != item.name:
+                self.items[key] = _with_deletion_requested(item)
+                message = f"Waiting until the former {item.type} at {item.name} is deleted."
+                self.results[key] = condition_unknown(Reason.RECONCILING, message)
+            elif (new := self._evaluate_owner(claim, item)) is not item:
+                changed.append((claim, new))
+        return changed
+
+    def _evaluate_owner(self, claim: RecordSet, item: UnitRecordSet) -> UnitRecordSet:
+        """Return the item that an owner wants to have. One that is refused keeps its records as they are; one that a policy shuts
+        out is marked so that nobody touches them."""
+        evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
+        if isinstance(evaluated, UnitRecordSet):
+            self.results[claim.key] = ACCEPTED
+            return self.cache.reuse_if_equal(item, evaluated)
+        self.results[claim.key] = evaluated
+        if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE and item.allowed:
+            self.items[claim.key] = item.model_copy(update={"allowed": False})
+        return item
+
+    def _apply_updates(self, changed: list[tuple[RecordSet, UnitRecordSet]], owners: OwnerIndex) -> None:
+        """Give owners the form that they want, as far as it goes with what stands beside them."""
+        desired = {claim.key: item for claim, item in changed}
+        if self.cache.has_pair_rules:
+            errors = owners.update(desired[claim.key] for claim in sort_by_age(claim for claim, _ in changed))
+            self.results.update(errors)
+            desired = {key: item for key, item in desired.items() if key not in errors}
+        self.items.update(desired)
+
+    def _admit(self, additions: list[RecordSet], owners: OwnerIndex) -> None:
+        """Let newcomers in as far as they go with what stands there, the oldest first."""
+        occlusion = OcclusionIndex(self.zone, self.inputs, self.items.values())
+        for claim in sort_by_age(additions):
+            evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
+            result = evaluated if isinstance(evaluated, ConditionResult) else owners.admit(evaluated, occlusion)
+            self.results[claim.key] = result
+            if isinstance(evaluated, UnitRecordSet) and result.accepted:
+                self.items[claim.key] = evaluated
+
+    def _build_parts(self) -> dict[int, ZoneUnitSpec]:
+        placed = assign_parts(self.items.values(), self.current.part_of)
+        # A part is listed once it exists: a part that is listed and not there has been lost.
+        existing = {unit.spec.part for unit in self.inputs.units}
+        extra_parts = tuple(part for part in placed if part and part in existing)
+        provider = ProviderRef(name=self.zone.spec.provider.name, version=contracts_of(self.inputs)[1].version.name)
+        zone = self._build_unit_zone()
+        return {
+            part: ZoneUnitSpec(
+                provider=provider, zone=zone, part=part, parts=() if part else extra_parts, record_sets=tuple(items)
+            )
+            for part, items in placed.items()
+        }
+
+    def _build_unit_zone(self) -> UnitZone:
+        meta, zone_class = self.zone.meta, class_key_of(self.zone)
+        return UnitZone(
+            ref=FullRef(namespace=meta.namespace, name=meta.name),
+            observed_generation=meta.generation,
+            domain_name=self.zone.spec.domain_name,
+            zone_class_ref=FullRef(namespace=zone_class.namespace, name=zone_class.name),
+            adoption=self.payloads.payloads.get("adoption"),
+            parent_refs=self.inputs.authority.parent_refs or None,
+        )
+
+
+def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:
+    """Say whether an item is that of a claim as it is, or of one that goes, which has a generation that its item never gets."""
+    return claim.meta.deleting or item_matches_claim(claim, item)
+
+
+def _with_deletion_requested(item: UnitRecordSet) -> UnitRecordSet:
+    return item if item.deletion_requested else item.model_copy(update={"deletion_requested": True})
+
+
+def _with_items(spec: ZoneUnitSpec, items: Items) -> ZoneUnitSpec:
+    """Return a part with these items in place of its own, without those that are not among them."""
+    retained = tuple(items[item.key] for item in spec.record_sets if item.key in items)
+    return spec.model_copy(update={"record_sets": retained})
+
+
+def conversion_requests(inputs: ZoneInputs, cache: CompositionCache) -> list[ConversionRequest] | None:
+    """Return the questions; None while the zone is not composed at all, so that it is not known which there are.
+
+    Claims that are refused whatever a webhook says, and those that go away, are not asked about.
+    """
+    zone = inputs.zone
+    if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:
+        return None
+    served = contracts_of(inputs)[0]
+    results = [cache.precheck_zone(zone, inputs)]
+    if served.webhook(ClaimKind.RECORD_SET) is not None:
+        results += [
+            cache.precheck_record_set(claim, zone, inputs) for claim in inputs.record_sets if not claim.meta.deleting
+        ]
+    requests = [acceptance for acceptance in results if isinstance(acceptance, ConversionRequest)]
+    return requests + migration_requests(zone, inputs) if inputs.versions.previous else requests

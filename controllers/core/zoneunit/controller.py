@@ -1,0 +1,455 @@
+"""Coordination between reconciles of Zones whose domains overlap: which to enqueue, and when a write must wait.
+
+The composer as a controller: one key is one zone, whatever of it changed.
+
+Owns the event mapping and the order gather, compose, write, project. Never judges a claim itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from datetime import datetime
+from typing import Final, TypeVar
+
+from controllers.api.condition import (
+    RECORD_SET_REASONS,
+    ZONE_REASONS,
+    Condition,
+    ConditionStatus,
+    changed_conditions,
+    status_cache_key,
+    summarize_condition,
+)
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.provider import Provider
+from controllers.api.record_set import RecordSet, RecordSetStatus
+from controllers.api.record_withdrawal import (
+    RECORD_WITHDRAWALS,
+    RecordWithdrawal,
+    RecordWithdrawalStatus,
+    RecordWithdrawalWaiver,
+)
+from controllers.api.zone import Zone, ZoneStatus
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.declaration.authority import consent_inputs, overlap_keys
+from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
+from controllers.core.providercontract.contract import ContractCache
+from controllers.core.providercontract.conversion import ConversionClient
+from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter
+from controllers.core.waiver.controller import WaiverReconciler
+from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_key
+from controllers.core.withdrawal.projection import changed_withdrawals, replace_status
+from controllers.core.zoneunit.cache import CompositionCache
+from controllers.core.zoneunit.compose import (
+    Composition,
+    apply_finalizer_failures,
+    apply_write_failures,
+    compose,
+    conversion_requests,
+)
+from controllers.core.zoneunit.guard import BatchWindow
+from controllers.core.zoneunit.inputs import (
+    CLASS_INDEX,
+    DOMAIN_INDEX,
+    PROVIDER_INDEX,
+    ZONE_INDEX,
+    CoreInformers,
+    ZoneInputs,
+    gather,
+    zone_key_of,
+)
+from controllers.core.zoneunit.projection import (
+    ProjectedStatus,
+    project_record_set,
+    project_zone,
+    strip_provider_status,
+)
+from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
+from controllers.runtime import metrics
+from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.recorder import EventRecorder, EventType
+from controllers.runtime.writes import RejectionCache, run_concurrently
+from kube.client import Client
+from kube.errors import Invalid
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from kube.timestamp import format_time, utc_now
+from zonemodel.name import is_at_or_below
+
+
+class OverlapTracker:
+    """Dependencies between Zones; `writing` holds those with an in-flight write that acquires names."""
+
+    def __init__(self, informers: CoreInformers, expectations: Expectations) -> None:
+        self._informers = informers
+        self._directory = informers.directory
+        self._expectations = expectations
+        self.writing: set[ObjectKey] = set()
+
+    def has_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
+        """Return whether the authority rule may have missed a write to an overlapping zone that the cache does not show yet."""
+        for other in self.zones_at(*overlap_keys(zone.spec.domain_name)):
+            units = self._informers.zone_units.by_index(ZONE_INDEX, other.key)
+            relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
+            if relevant and (other.key in self.writing or not self._expectations.satisfied(other.key, units)):
+                return True
+        return False
+
+    def zones_at(self, *index_keys: str) -> Iterator[Zone]:
+        """Yield the Zones under these keys of the domain index."""
+        for index_key in index_keys:
+            yield from self._informers.zones.by_index(DOMAIN_INDEX, index_key)
+
+    def _keys_without_unit(self, domain: str) -> Iterator[ObjectKey]:
+        return (zone.key for zone in self.zones_at(*overlap_keys(domain)) if self._directory.unit_of(zone) is None)
+
+    def keys_for_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
+        """Yield the Zones that depend on this Zone's grants or wait for its admission."""
+        for domain in {zone.spec.domain_name for zone in (change.old, change.new) if zone}:
+            yield from self._keys_without_unit(domain)
+            if change.old is None or change.new is None or change.old.spec != change.new.spec:
+                yield from (zone.key for zone in self.zones_at(f".{domain}"))
+
+    def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
+        """Yield the Zones whose authority depends on this ZoneUnit. Ordinary record changes skip accepted Zones."""
+        old, new = change.old, change.new
+        for domain in {unit.spec.zone.domain_name for unit in (old, new) if unit}:
+            if old is None or new is None or old.meta.uid != new.meta.uid or consent_inputs(old) != consent_inputs(new):
+                yield from (zone.key for zone in self.zones_at(*overlap_keys(domain)))
+            elif old.meta.generation != new.meta.generation:
+                yield from self._keys_without_unit(domain)
+
+
+PROVISIONAL_STATUS_DELAY_S: Final = 1.0
+CONFLICT_RETRY_S: Final = 0.2
+REJECTED_RETRY_S: Final = 10.0
+MAX_COOLDOWN_S: Final = 2.0
+TIME_SLICE_S: Final = 0.02
+T = TypeVar("T")
+
+Claim = Zone | RecordSet | RecordWithdrawal
+ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
+
+
+class CoreReconciler:
+    """Composes zones and projects results; `controller` and `conversions` are what the manager runs.
+
+    `converter` asks the conversion webhooks of Providers.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        informers: CoreInformers,
+        recorder: EventRecorder,
+        *,
+        converter: Converter | None = None,
+        wall_clock: Callable[[], datetime] = utc_now,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._client = client
+        self._informers = informers
+        self._recorder = recorder
+        self._wall_clock = wall_clock
+        self._clock = clock
+        self._expectations = Expectations(clock)
+        self._writer = ZoneUnitWriter(client, self._expectations)
+        self._caches: dict[ObjectKey, CompositionCache] = {}
+        self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
+        self._overlaps = OverlapTracker(informers, self._expectations)
+        self._contracts = ContractCache()
+        self._batch_window = BatchWindow(clock)
+        self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
+        self.controller = Controller("core", self.reconcile, workers=4, max_cooldown_s=MAX_COOLDOWN_S)
+        self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
+        withdrawal_informers = informers.withdrawals
+        self._waivers = (
+            WaiverReconciler(client, withdrawal_informers, recorder, wall_clock)
+            if withdrawal_informers is not None
+            else None
+        )
+        self._blocked_zones = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
+        self._watches = Watches()
+        self._register_watches()
+
+    def close(self) -> None:
+        """Stop following the caches."""
+        self._watches.close()
+        self._blocked_zones.close()
+        if self._waivers is not None:
+            self._waivers.close()
+
+    @property
+    def controllers(self) -> tuple[Controller[ObjectKey], ...]:
+        """Everything of core that runs while the manager leads."""
+        return (self.controller,) if self._waivers is None else (self.controller, self._waivers.controller)
+
+    async def reconcile(self, key: ObjectKey) -> Requeue | None:
+        """Bring one zone's ledger and statuses to what its claims say."""
+        inputs = gather(self._informers, self._contracts, key)
+        if not self._expectations.satisfied(key, inputs.units):
+            return Requeue(PROVISIONAL_STATUS_DELAY_S)
+        cache = self._caches.setdefault(key, CompositionCache())
+        await self._warm_cache(inputs, cache)
+        # Other zones may have been written meanwhile. Nothing is awaited between here and marking this zone as being written.
+        inputs = replace(inputs, authority=self._informers.directory.evaluate(inputs.zone))
+        if (requests := conversion_requests(inputs, cache)) is not None:
+            inputs = replace(inputs, conversion_results=self.conversions.submit(key, requests))
+        composition = compose(inputs, cache)
+        remaining_s = self._batch_window.remaining_s(key, composition.change_set)
+        if remaining_s and not composition.blocked:
+            composition = compose(replace(inputs, batch_window_open=True), cache)
+        self._blocked_zones.update(
+            key, composition.change_set is not None and composition.change_set.blocked_result is not None
+        )
+        if inputs.zone is not None and _acquires_names(inputs, composition):
+            if self._overlaps.has_unseen_write(inputs.zone, is_new=not inputs.units):
+                return Requeue(CONFLICT_RETRY_S)
+            self._overlaps.writing.add(key)
+        try:
+            finalizer_failures = await self._writer.add_finalizers(inputs, composition)
+            composition = apply_finalizer_failures(composition, finalizer_failures)
+            if write_failures := await self._writer.write_zone_units(inputs, composition):
+                composition = apply_write_failures(composition, write_failures)
+        finally:
+            self._overlaps.writing.discard(key)
+        started = self._clock()
+        removal_failures = await self._writer.remove_finalizers(inputs, composition)
+        self.controller.exclude_from_cooldown(key, self._clock() - started)
+        status_retry_s = await self._project(inputs, composition, cache)
+        self._prune_cache(inputs, cache)
+        finalizer_retry_s = min(
+            (_finalizer_retry_s(item) for item in (*finalizer_failures.values(), *removal_failures.values())),
+            default=0.0,
+        )
+        waits_s = (remaining_s, status_retry_s, finalizer_retry_s)
+        return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda item: item.after_s, default=None)
+
+    async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
+        """Judge the claims that are new, with pauses in which the process answers others; composing then finds them judged."""
+        zone = inputs.zone
+        if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:
+            return
+        cache.precheck_zone(zone, inputs)
+        yielded_at = time.perf_counter()
+        for claim in inputs.record_sets:
+            if not cache.is_cached(claim):
+                cache.precheck_record_set(claim, zone, inputs)
+                if time.perf_counter() - yielded_at > TIME_SLICE_S:
+                    await asyncio.sleep(0)
+                    yielded_at = time.perf_counter()
+
+    def _prune_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
+        cache.retain({claim.key for claim in inputs.record_sets})
+        if inputs.zone is None and not inputs.record_sets and not inputs.units:
+            self._caches.pop(inputs.key, None)
+            self.conversions.forget(inputs.key)
+
+    async def _project(self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache) -> float:
+        """Write the statuses that changed; what is only on its way is written when it takes long.
+
+        Returns when that is, or when one that was refused is tried again, 0 for never.
+        """
+        writes, written = [], []
+        pending: dict[tuple[str, ObjectKey], float] = {}
+        delays_s: list[float] = []
+        since = self._provisional.get(inputs.key, {})
+        now = self._clock()
+        for ref, claim, projected in self._projections(inputs, composition, cache):
+            object_id = (ref.kind, claim.key)
+            if projected.provisional:
+                pending[object_id] = since.get(object_id, now)
+                remaining_s = pending[object_id] + PROVISIONAL_STATUS_DELAY_S - now
+                if remaining_s > 0:
+                    delays_s.append(remaining_s)
+                    continue
+            writes.append(self._write_status(ref, claim, projected, inputs))
+            written.append(object_id)
+        if pending:
+            self._provisional[inputs.key] = pending
+        else:
+            self._provisional.pop(inputs.key, None)
+        await run_concurrently(writes)
+        retries_s = (due_s for object_id in written if (due_s := self._rejections.remaining_s(object_id)) is not None)
+        return min((*delays_s, *retries_s), default=0.0)
+
+    def _projections(
+        self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache
+    ) -> Iterator[tuple[ResourceRef, Claim, ProjectedStatus]]:
+        """Yield the statuses that differ from what the claims carry."""
+        now = format_time(self._wall_clock())
+        current = composition.current
+        if inputs.zone is not None:
+            deleting = inputs.zone.meta.deleting
+            remaining = [claim.key for claim in inputs.record_sets if deleting and claim.key in current.items]
+            guard_result = composition.change_set.blocked_result if composition.change_set is not None else None
+            withdrawals = [claim.key for claim in inputs.withdrawals if deleting]
+            projected = project_zone(
+                inputs.zone,
+                composition.zone_result,
+                inputs.units,
+                remaining,
+                now,
+                guard_result=guard_result,
+                withdrawals=withdrawals,
+                blocked_reason=deletion_blocked_reason(inputs) if deleting else "",
+            )
+            if projected.status != inputs.zone.status:
+                yield ZONES, inputs.zone, projected
+        for withdrawal, projected in changed_withdrawals(inputs, composition.inventory, now):
+            yield RECORD_WITHDRAWALS, withdrawal, projected
+        for claim in inputs.record_sets:
+            acceptance = composition.record_results.get(claim.key)
+            if acceptance is None:
+                continue
+            item = current.items.get(claim.key)
+            result = current.results.get(claim.key) if claim.key not in composition.fenced else None
+            cache_key = (claim, acceptance, item, result)
+            if cache.is_up_to_date(claim.key, cache_key):
+                continue
+            blocked = claim.key in composition.blocked
+            projected = project_record_set(claim, inputs.key, acceptance, item, result, now, blocked=blocked)
+            if projected.status != claim.status:
+                yield RECORD_SETS, claim, projected
+            else:
+                cache.mark_up_to_date(claim.key, cache_key)
+
+    async def _write_status(
+        self, ref: ResourceRef, claim: Claim, projected: ProjectedStatus, inputs: ZoneInputs
+    ) -> None:
+        status = projected.status
+        if isinstance(status, RecordWithdrawalStatus):
+            await replace_status(self._client, ref, claim.meta, status)
+        else:
+            status = await self._write_status_with_fallback(ref, claim.meta, status, claim.status, inputs.provider)
+        regarding = ObjectReference.from_meta(ref, claim.meta)
+        related = _zone_reference(inputs.key) if ref is not ZONES else None
+        for condition in changed_conditions(claim.status.conditions, status.conditions):
+            self._recorder.event(
+                regarding, _event_type(condition), condition.reason, summarize_condition(condition), related
+            )
+
+    async def _write_status_with_fallback(
+        self,
+        ref: ResourceRef,
+        meta: ObjectMeta,
+        status: ZoneStatus | RecordSetStatus,
+        before: ClaimStatus,
+        provider: Provider | None,
+    ) -> ZoneStatus | RecordSetStatus:
+        """Write a status, without what its Provider does not know if that is refused; returns what stands there then."""
+        key = (ref.kind, meta.key)
+
+        def cache_key() -> object:
+            return status_cache_key(meta, provider.meta if provider is not None else None, status)
+
+        error = self._rejections.get(key, cache_key)
+        if error is None:
+            try:
+                await self._writer.write_status(ref, meta, status)
+            except Invalid as rejection:
+                error = rejection
+                self._rejections.record(key, cache_key(), rejection)
+            else:
+                return status
+        reasons = ZONE_REASONS if ref is ZONES else RECORD_SET_REASONS
+        fallback = strip_provider_status(status, reasons, error.message, before.conditions)
+        if fallback == status:
+            raise error
+        if fallback != before:
+            await self._writer.write_status(ref, meta, fallback)
+        return fallback
+
+    def _register_watches(self) -> None:
+        informers, watches = self._informers, self._watches
+        watches.watch(informers.zones, keys_for_zone, self.controller)
+        watches.watch(informers.record_sets, keys_for_record_set, self.controller)
+        watches.watch(informers.zone_units, keys_for_zone_unit, self.controller)
+        watches.watch(informers.zones, self._overlaps.keys_for_zone, self.controller)
+        watches.watch(informers.zone_units, self._overlaps.keys_for_unit, self.controller)
+        watches.watch(informers.zone_classes, self._keys_for_zone_class, self.controller)
+        watches.watch(informers.providers, self._keys_for_provider, self.controller)
+        watches.watch(informers.namespaces, self._keys_for_namespace, self.controller)
+        if informers.withdrawals is not None:
+            watches.watch(informers.withdrawals.claims, keys_for_withdrawal, self.controller)
+            watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
+
+    def _keys_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
+        yield from self._informers.zones.keys_by_index(CLASS_INDEX, change.key)
+
+    def _keys_for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
+        yield from self._informers.zones.keys_by_index(PROVIDER_INDEX, change.key.name)
+
+    def _keys_for_waiver(self, change: Change[RecordWithdrawalWaiver]) -> Iterator[ObjectKey]:
+        """The zones of the withdrawals that the waiver names; a change of its status concerns none."""
+        withdrawal_informers = self._informers.withdrawals
+        if withdrawal_informers is None or (
+            change.old and change.new and change.old.meta.generation == change.new.meta.generation
+        ):
+            return
+        claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in _old_and_new(change)]
+        yield from {withdrawal_zone_key(claim) for claim in claims if claim is not None}
+
+    def _keys_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
+        old, new = change.old, change.new
+        if old is not None and new is not None and (old.labels, old.deleting) == (new.labels, new.deleting):
+            return
+        namespace = change.key.name
+        for key, zone in self._informers.zones.items():
+            if key.namespace == namespace:
+                yield key
+                yield from (child.key for child in self._overlaps.zones_at(f".{zone.spec.domain_name}"))
+        yield from {
+            zone_key_of(claim) for key, claim in self._informers.record_sets.items() if key.namespace == namespace
+        }
+        if (withdrawal_informers := self._informers.withdrawals) is not None:
+            claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
+            yield from {withdrawal_zone_key(claim) for claim in claims}
+
+
+def keys_for_zone(change: Change[Zone]) -> Iterator[ObjectKey]:
+    """The zone itself."""
+    yield change.key
+
+
+def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:
+    """The zones that the claim names, before and after the change."""
+    yield from {zone_key_of(claim) for claim in _old_and_new(change)}
+
+
+def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
+    """The zones that the withdrawal names, before and after the change."""
+    yield from {withdrawal_zone_key(claim) for claim in _old_and_new(change)}
+
+
+def keys_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
+    """The zone that the part belongs to."""
+    yield from {unit.spec.zone.ref.key for unit in _old_and_new(change)}
+
+
+def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:
+    """Return whether a composition creates the ZoneUnit or adds record sets to it."""
+    return bool(composition.parts) and not (
+        inputs.units and composition.needs_finalizer <= composition.current.items.keys()
+    )
+
+
+def _old_and_new(change: Change[T]) -> list[T]:
+    return [side for side in (change.old, change.new) if side is not None]
+
+
+def _finalizer_retry_s(rejection: str) -> float:
+    """Return when a finalizer is tried again: soon when the claim only changed meanwhile."""
+    return REJECTED_RETRY_S if rejection else CONFLICT_RETRY_S
+
+
+def _zone_reference(zone: ObjectKey) -> ObjectReference:
+    return ObjectReference(ZONES.api_version, ZONES.kind, zone.namespace, zone.name)
+
+
+def _event_type(condition: Condition) -> EventType:
+    return EventType.NORMAL if condition.status is not ConditionStatus.FALSE else EventType.WARNING

@@ -1,0 +1,576 @@
+"""What becomes of withdrawals, as far as it can be told from claims: whether a record set of the ledger still gives the address.
+
+Pure. What servers answer is not known here, so nothing is ever called proven that their provider has not proven already.
+
+What a change of claims would do: the composition of every zone as it is, and as it would be, side by side.
+
+Pure; nothing here reads or writes an API. What a provider's controller will say is not known, so a class that is new or changed is taken
+to be accepted, and the plan names it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from ipaddress import ip_address
+from typing import Any, Final
+
+from controllers.api.condition import (
+    ACCEPTED,
+    Condition,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    find_condition,
+)
+from controllers.api.meta import ApiObject
+from controllers.api.provider import ConversionWebhook, Provider
+from controllers.api.record_set import RecordSet
+from controllers.api.record_withdrawal import (
+    RecordWithdrawal,
+    RecordWithdrawalWaiver,
+    UnitWithdrawal,
+    WithdrawalCondition,
+    WithdrawalReason,
+)
+from controllers.api.zone import Zone
+from controllers.api.zone_class import ZoneClass, ZoneClassStatus
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitStatus
+from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
+from controllers.core.providercontract.compiler import ClaimKind
+from controllers.core.providercontract.contract import Contract, ContractCache
+from controllers.core.providercontract.conversion import describe_conversion, plan_conversion
+from controllers.core.withdrawal.informer import withdrawal_zone_key
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.guard import confirmation_hash
+from controllers.core.zoneunit.inputs import (
+    ZoneInputs,
+    class_key_of,
+    resolve_versions,
+    resolve_withdrawal_versions,
+    zone_key_of,
+)
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.name import Fqdn, NameTree, relative_to
+from zonemodel.record import RecordType
+
+MAX_CNAME_CHAIN: Final = 16
+WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"
+
+
+class ReleaseStatus(StrEnum):
+    """Whether the address may be given back."""
+
+    IN_USE = "held"  # record sets of the ledger give the address
+    UNVERIFIED = "to be proven"  # none does, and the servers have to be seen without it
+    VERIFIED = "proven"  # the provider has proven it, and no record set gives the address again
+    RELEASED = "released"  # an operator's waiver fits the claim
+
+
+@dataclass(frozen=True, slots=True)
+class WithdrawalPlan:
+    """What would become of one RecordWithdrawal; `outlook` is None while it is not accepted.
+
+    `giving` are the RecordSets that would lead its name to its address, `waiver` what releases it all the same.
+    """
+
+    key: ObjectKey
+    owner: str
+    address: str
+    created: bool
+    changed: bool
+    acceptance: WithdrawalAcceptance
+    release_status: ReleaseStatus | None
+    published_by: tuple[ObjectKey, ...] = ()
+    waiver: ObjectKey | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneWithdrawals:
+    """The withdrawals of one zone before a change or after it, and what is decided about them."""
+
+    claims: Mapping[ObjectKey, RecordWithdrawal]
+    inventory: WithdrawalInventory
+    addresses: AddressIndex
+
+    @classmethod
+    def from_inputs(
+        cls, inputs: ZoneInputs, inventory: WithdrawalInventory, items: Iterable[UnitRecordSet]
+    ) -> ZoneWithdrawals:
+        """Return what is decided on these inputs; `items` are the record sets of the ledger."""
+        domain = inputs.zone.spec.domain_name if inputs.zone is not None else ""
+        return cls({claim.key: claim for claim in inputs.withdrawals}, inventory, AddressIndex(items, Fqdn(domain)))
+
+
+def plan_withdrawals(
+    before: ZoneWithdrawals, after: ZoneWithdrawals, requested: frozenset[ObjectKey]
+) -> tuple[WithdrawalPlan, ...]:
+    """Return the withdrawals that something happens to, and those that are `named`."""
+    previous = {plan.key: plan for plan in _withdrawal_plans(before, before)}
+    return tuple(
+        plan for plan in _withdrawal_plans(before, after) if plan.key in requested or plan != previous.get(plan.key)
+    )
+
+
+def _withdrawal_plans(before: ZoneWithdrawals, after: ZoneWithdrawals) -> Iterator[WithdrawalPlan]:
+    items = {item.key: item for item in after.inventory.items or ()}
+    for key, claim in sorted(after.claims.items()):
+        acceptance, item = after.inventory.acceptances[key], items.get(key)
+        old = before.claims.get(key)
+        changed = old is not None and (old.spec, old.meta.labels, old.meta.annotations) != (
+            claim.spec,
+            claim.meta.labels,
+            claim.meta.annotations,
+        )
+        plan = WithdrawalPlan(key, claim.spec.name, claim.spec.address, old is None, changed, acceptance, None)
+        if item is None or not item.allowed:
+            yield plan
+            continue
+        published_by = after.addresses.find_publishers(item)
+        waiver = ObjectKey(item.waiver.namespace, item.waiver.name) if item.waiver is not None else None
+        yield replace(
+            plan, release_status=_release_status(claim, item, published_by), published_by=published_by, waiver=waiver
+        )
+
+
+class AddressIndex:
+    """The records of a ledger in the form that looking addresses up needs; what is being deleted is as good as gone."""
+
+    def __init__(self, items: Iterable[UnitRecordSet], domain: Fqdn) -> None:
+        self._domain = domain
+        self._items: Mapping[tuple[str, RecordType], UnitRecordSet] = {
+            (item.name, item.type): item for item in items if not item.deletion_requested
+        }
+        self._tree = NameTree.from_owners(name for name, _ in self._items)
+
+    def find_publishers(self, item: UnitWithdrawal) -> tuple[ObjectKey, ...]:
+        """Return the RecordSets by which a name leads to the address; a wildcard counts by what it makes of names, too."""
+        names = [item.name, f"{WILDCARD_PROBE_LABEL}{item.name[1:]}"] if item.name.startswith("*") else [item.name]
+        kind = RecordType(item.type.value)
+        return tuple(sorted({key for name in names for key in self._walk(name, kind, item.address)}))
+
+    def _walk(self, name: str, kind: RecordType, address: str) -> Iterator[ObjectKey]:
+        """Yield the alias that stands at the name if there is one, and what gives the address at the end."""
+        first: ObjectKey | None = None
+        for _ in range(MAX_CNAME_CHAIN):
+            source = self._tree.matching_owner(name)
+            record = self._items.get((source, kind)) if source is not None else None
+            if record is not None and address in _addresses(record):
+                yield from {record.key, first or record.key}
+                return
+            alias = self._items.get((source, RecordType.CNAME)) if source is not None else None
+            target = relative_to(Fqdn(alias.cname.target), self._domain) if alias is not None and alias.cname else None
+            if alias is None or target is None:
+                return
+            first, name = first or alias.key, target
+
+
+def _release_status(
+    claim: RecordWithdrawal, item: UnitWithdrawal, published_by: tuple[ObjectKey, ...]
+) -> ReleaseStatus:
+    if item.waiver is not None:
+        return ReleaseStatus.RELEASED
+    if published_by:
+        return ReleaseStatus.IN_USE
+    ready = find_condition(claim.status.conditions, WithdrawalCondition.READY)
+    verified = (
+        ready is not None
+        and ready.reason == WithdrawalReason.WITHDRAWN
+        and ready.observed_generation == claim.meta.generation
+    )
+    return ReleaseStatus.VERIFIED if verified else ReleaseStatus.UNVERIFIED
+
+
+def _addresses(item: UnitRecordSet) -> frozenset[str]:
+    texts = item.a.addresses if item.a is not None else item.aaaa.addresses if item.aaaa is not None else ()
+    return frozenset(str(ip_address(text)) for text in texts)
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterState:
+    """Everything that composition reads, at one moment, by key."""
+
+    providers: Mapping[ObjectKey, Provider]
+    zone_classes: Mapping[ObjectKey, ZoneClass]
+    zones: Mapping[ObjectKey, Zone]
+    record_sets: Mapping[ObjectKey, RecordSet]
+    zone_units: Mapping[ObjectKey, ZoneUnit]
+    namespaces: Mapping[ObjectKey, ObjectMeta]
+    withdrawals: Mapping[ObjectKey, RecordWithdrawal] = field(default_factory=dict)
+    waivers: Mapping[ObjectKey, RecordWithdrawalWaiver] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class _RequestedClaims:
+    """Claims that are told about in any case."""
+
+    record_sets: frozenset[ObjectKey]
+    withdrawals: frozenset[ObjectKey]
+
+
+class PlanAction(StrEnum):
+    """What would happen to a zone, or to records in it."""
+
+    NONE = "none"
+    CREATE = "create"
+    CHANGE = "change"
+    DELETE = "delete"
+
+
+@dataclass(frozen=True, slots=True)
+class FieldChange:
+    """One field that would be different; None stands for a field that is not there. A list is one value."""
+
+    field: str
+    before: Any
+    after: Any
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSetDiff:
+    """What would happen to the records of one RecordSet; `verdict` is core's own, None where nothing is to be said of a claim."""
+
+    key: ObjectKey
+    type: str
+    owner: str
+    action: PlanAction
+    changes: tuple[FieldChange, ...]
+    result: ConditionResult | None
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneDiff:
+    """What would happen to one zone; `untouched` counts the claims that neither `record_sets` nor `withdrawals` tell about.
+
+    `verdict` is core's own on the Zone, None where there is none or where it is the same as before and nobody asked. `hold` is what the
+    change guard would say of changes that it would hold, and `confirmation` the hash that lets them through.
+    """
+
+    key: ObjectKey
+    domain_name: str
+    action: PlanAction
+    changes: tuple[FieldChange, ...]
+    result: ConditionResult | None
+    record_sets: tuple[RecordSetDiff, ...]
+    unchanged: int
+    guard_result: ConditionResult | None = None
+    confirmation: str | None = None
+    withdrawals: tuple[WithdrawalPlan, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Assumption:
+    """A ZoneClass that is taken to be accepted; `asked` is the webhook that its controller has to ask first, empty without one."""
+
+    zone_class: ObjectKey
+    pending_conversion: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class DryRunPlan:
+    """The zones that the change is about, and what is taken for granted. Webhooks are not asked: they may be out of reach."""
+
+    zones: tuple[ZoneDiff, ...]
+    assumed: tuple[Assumption, ...]
+
+
+def make_plan(
+    before: ClusterState,
+    after: ClusterState,
+    named: Iterable[ObjectKey] = (),
+    named_zones: Iterable[ObjectKey] = (),
+    named_withdrawals: Iterable[ObjectKey] = (),
+) -> DryRunPlan:
+    """Return what becomes of the zones when `before` turns into `after`.
+
+    `named` are RecordSets, and the others Zones and RecordWithdrawals, that are told about even if nothing happens to them: what is
+    refused among them is refused again.
+    """
+    assumed = [
+        key for key, item in after.zone_classes.items() if _is_new_or_changed(item, before.zone_classes.get(key))
+    ]
+    accepted = {key: _assume_accepted(after.zone_classes[key]) for key in assumed}
+    old, new = _IndexedState(before), _IndexedState(replace(after, zone_classes={**after.zone_classes, **accepted}))
+    requested = _RequestedClaims(frozenset(named), frozenset(named_withdrawals))
+    selected = {
+        *named_zones,
+        *(zone_key_of(after.record_sets[key]) for key in requested.record_sets),
+        *(withdrawal_zone_key(after.withdrawals[key]) for key in requested.withdrawals),
+    }
+    plans = (
+        _plan_zone(old.inputs(key), new.inputs(key), requested, key in selected)
+        for key in sorted(old.keys | new.keys)
+        if key in selected or old.cache_key(key) != new.cache_key(key)
+    )
+    zones = tuple(item for item in plans if item.key in selected or _should_report_zone(item))
+    return DryRunPlan(zones, tuple(new.assumption(key) for key in sorted(assumed)))
+
+
+def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange]:
+    """Yield the leaves in which two JSON values differ; an object without fields is like one that is not there."""
+    old: object = {} if before is None else before
+    new: object = {} if after is None else after
+    if isinstance(old, Mapping) and isinstance(new, Mapping):
+        for name in dict.fromkeys((*old, *new)):
+            yield from diff_fields(old.get(name), new.get(name), f"{path}.{name}" if path else name)
+    elif before != after:
+        yield FieldChange(path, before, after)
+
+
+class _IndexedState:
+    """A world by zone, with its Provider versions compiled."""
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = state
+        self._contracts = ContractCache()
+        self._claims: dict[ObjectKey, list[RecordSet]] = defaultdict(list)
+        self._units: dict[ObjectKey, list[ZoneUnit]] = defaultdict(list)
+        self._withdrawals: dict[ObjectKey, list[RecordWithdrawal]] = defaultdict(list)
+        self._waivers: dict[str, list[RecordWithdrawalWaiver]] = defaultdict(list)
+        for claim in state.record_sets.values():
+            self._claims[zone_key_of(claim)].append(claim)
+        for unit in sorted(state.zone_units.values(), key=lambda item: item.spec.part):
+            self._units[unit.spec.zone.ref.key].append(unit)
+        for withdrawal in state.withdrawals.values():
+            self._withdrawals[withdrawal_zone_key(withdrawal)].append(withdrawal)
+        for waiver in state.waivers.values():
+            self._waivers[waiver.meta.namespace].append(waiver)
+        self.keys = {*state.zones, *self._claims, *self._units, *self._withdrawals}
+        self._units_at: dict[str, dict[tuple[ObjectKey, int], ZoneUnit]] = defaultdict(dict)
+        self._directory = ZoneDirectory(
+            zones_at=lambda key: (),  # Zones are admitted in order here, so none has to wait for another.
+            units_at=lambda key: list(self._units_at[key].values()),
+            zone=state.zones.get,
+            zone_class=state.zone_classes.get,
+            record_set=state.record_sets.get,
+            namespace=state.namespaces.get,
+        )
+        for unit in state.zone_units.values():
+            self._index(unit)
+        self._admit_zones()
+
+    def _index(self, unit: ZoneUnit) -> None:
+        for key in domain_keys(unit.spec.zone.domain_name):
+            self._units_at[key][unit.spec.zone.ref.key, unit.spec.part] = unit
+
+    def _admit_zones(self) -> None:
+        """Compose overlapping Zones in the controller's order, so that each sees the ZoneUnits of those before it."""
+        zones = self._state.zones.values()
+        counts = Counter(key for zone in zones for key in domain_keys(zone.spec.domain_name))
+        for zone in sorted(zones, key=lambda zone: (zone.key not in self._units, admission_order(zone))):
+            if sum(counts[key] for key in overlap_keys(zone.spec.domain_name)) == 1:
+                continue
+            existing = {unit.spec.part: unit for unit in self._units.get(zone.key, ())}
+            for part, spec in (compose(self.inputs(zone.key)).parts or {}).items():
+                unit = existing.get(part)
+                self._index(replace(unit, spec=spec) if unit else ApiObject(zone.meta, spec, ZoneUnitStatus()))
+
+    def cache_key(self, key: ObjectKey) -> tuple[object, ...]:
+        """Return all that the composition of a zone rests on."""
+        inputs = self.inputs(key)
+        return (
+            inputs.zone,
+            inputs.zone_class,
+            inputs.provider,
+            inputs.record_sets,
+            inputs.units,
+            inputs.namespace_labels,
+            inputs.terminating_namespaces,
+            inputs.withdrawals,
+            inputs.waivers,
+            inputs.authority,
+        )
+
+    def assumption(self, key: ObjectKey) -> Assumption:
+        """Return what has to come true before a class is accepted."""
+        spec = self._state.zone_classes[key].spec
+        provider = self._state.providers.get(ObjectKey("", spec.provider.name))
+        served = self._contracts.resolve(provider, spec.provider)
+        storage = self._contracts.storage(provider, spec.provider.name)
+        if isinstance(served, Contract) and isinstance(storage, Contract):
+            plan = plan_conversion(ClaimKind.ZONE_CLASS, {"parameters": spec.parameters}, served, storage)
+            if isinstance(plan, ConversionWebhook):
+                return Assumption(
+                    key, describe_conversion(plan, ["parameters"], served.version.name, storage.version.name)
+                )
+        return Assumption(key)
+
+    def inputs(self, key: ObjectKey) -> ZoneInputs:
+        state = self._state
+        zone = state.zones.get(key)
+        provider = state.providers.get(ObjectKey("", zone.spec.provider.name)) if zone else None
+        claims, units = self._claims.get(key, []), self._units.get(key, [])
+        withdrawals = self._withdrawals.get(key, [])
+        claimants = {claim.meta.namespace for claim in withdrawals}
+        namespaces = {key.namespace, *claimants, *(claim.meta.namespace for claim in claims)}
+        metas = {name: state.namespaces.get(ObjectKey("", name)) for name in namespaces}
+        return ZoneInputs(
+            key=key,
+            zone=zone,
+            zone_class=state.zone_classes.get(class_key_of(zone)) if zone else None,
+            provider=provider,
+            record_sets=tuple(claims),
+            units=tuple(units),
+            versions=resolve_versions(self._contracts, provider, zone, units),
+            namespace_labels={name: meta.labels for name, meta in metas.items() if meta is not None},
+            terminating_namespaces=frozenset(
+                name for name, meta in metas.items() if meta is not None and meta.deleting
+            ),
+            withdrawals=tuple(withdrawals),
+            waivers={name: tuple(self._waivers.get(name, ())) for name in claimants},
+            withdrawal_versions=resolve_withdrawal_versions(self._contracts, provider, withdrawals),
+            authority=self._directory.evaluate(zone),
+        )
+
+
+def _is_new_or_changed(zone_class: ZoneClass, before: ZoneClass | None) -> bool:
+    return before is None or before.spec != zone_class.spec
+
+
+def _assume_accepted(zone_class: ZoneClass) -> ZoneClass:
+    condition = Condition(
+        type=ConditionType.ACCEPTED,
+        status=ConditionStatus.TRUE,
+        observed_generation=zone_class.meta.generation,
+        reason=Reason.ACCEPTED,
+    )
+    return replace(zone_class, status=ZoneClassStatus(conditions=(condition,)))
+
+
+def _should_report_zone(plan: ZoneDiff) -> bool:
+    has_changes = (
+        plan.action is not PlanAction.NONE
+        or bool(plan.record_sets or plan.withdrawals)
+        or plan.guard_result is not None
+    )
+    return has_changes or (plan.result or ACCEPTED) is not ACCEPTED
+
+
+def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaims, selected: bool) -> ZoneDiff:
+    old, new = compose(before), compose(after)
+    changes = (*_claim_changes(before.zone, after.zone), *_version_changes(old, new))
+    action = PlanAction.CHANGE if changes else PlanAction.NONE
+    if before.zone is None and after.zone is not None:
+        action = PlanAction.CREATE
+    elif new.delete_units and not old.delete_units:
+        action = PlanAction.DELETE
+    record_sets = list(_plan_record_sets(before, after, old, new))
+    displayed = tuple(
+        item
+        for item in record_sets
+        if _should_report_record_set(item, old.record_results.get(item.key), requested.record_sets)
+    )
+    domain_name = after.zone.spec.domain_name if after.zone else _domain_of(after)
+    states = [
+        ZoneWithdrawals.from_inputs(inputs, item.inventory, _composed_items(item).values())
+        for inputs, item in ((before, old), (after, new))
+    ]
+    withdrawals = plan_withdrawals(states[0], states[1], requested.withdrawals)
+    untouched = len(record_sets) - len(displayed) + len(after.withdrawals) - len(withdrawals)
+    result = new.zone_result if selected or new.zone_result != old.zone_result else None
+    change_set = new.change_set if new.blocked and (selected or new.change_set != old.change_set) else None
+    return ZoneDiff(
+        after.key,
+        domain_name,
+        action,
+        changes,
+        result,
+        displayed,
+        untouched,
+        guard_result=change_set.blocked_result if change_set is not None else None,
+        confirmation=confirmation_hash(change_set.changes) if change_set is not None else None,
+        withdrawals=withdrawals,
+    )
+
+
+def _domain_of(inputs: ZoneInputs) -> str:
+    return inputs.units[0].spec.zone.domain_name if inputs.units else ""
+
+
+def _version_changes(old: Composition, new: Composition) -> Iterator[FieldChange]:
+    """The ledger may be written in another version than before."""
+    if old.parts and new.parts:
+        yield from diff_fields(old.parts[0].provider.dump(), new.parts[0].provider.dump(), "ledger.provider")
+
+
+def _plan_record_sets(
+    before: ZoneInputs, after: ZoneInputs, old: Composition, new: Composition
+) -> Iterator[RecordSetDiff]:
+    old_items, new_items = _composed_items(old), _composed_items(new)
+    old_claims = {claim.key: claim for claim in before.record_sets}
+    new_claims = {claim.key: claim for claim in after.record_sets}
+    for key in sorted(old_items.keys() | new_items.keys() | new_claims.keys()):
+        item, claim = new_items.get(key), new_claims.get(key)
+        action, changes = _compare(old_items.get(key), item)
+        if action is PlanAction.NONE and claim is not None and key in old_claims:
+            changes = tuple(_metadata_changes(old_claims[key].meta, claim.meta))
+            action = PlanAction.CHANGE if changes else PlanAction.NONE
+        existing = item or old_items.get(key)
+        kind, owner = (
+            (existing.type, existing.name) if existing else (new_claims[key].spec.type, new_claims[key].spec.name)
+        )
+        yield RecordSetDiff(key, str(kind), owner, action, changes, new.record_results.get(key))
+
+
+def _should_report_record_set(
+    record_set: RecordSetDiff, previous_result: ConditionResult | None, requested: frozenset[ObjectKey]
+) -> bool:
+    if record_set.action is not PlanAction.NONE:
+        return True
+    result = record_set.result
+    if result is None or result.accepted:
+        return False
+    return record_set.key in requested or result != previous_result
+
+
+def _composed_items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
+    """What the ledger holds once the composition is written."""
+    if composition.delete_units:
+        return {}
+    if composition.parts is None:
+        return dict(composition.current.items)
+    return {item.key: item for part in composition.parts.values() for item in part.record_sets}
+
+
+_IDENTITY_FIELDS: Final = frozenset({"recordSetNamespace", "recordSetName", "observedGeneration", "name", "type"})
+_DEFAULTS: Final = {"allowed": True, "deletionRequested": False}
+
+
+def _compare(old: UnitRecordSet | None, new: UnitRecordSet | None) -> tuple[PlanAction, tuple[FieldChange, ...]]:
+    if old is new:
+        return PlanAction.NONE, ()
+    before, after = _displayed_fields(old), _displayed_fields(new)
+    if new is None or (new.deletion_requested and (old is None or not old.deletion_requested)):
+        return PlanAction.DELETE, tuple(diff_fields(_without_defaults(before), {}))
+    if old is None:
+        return PlanAction.CREATE, tuple(diff_fields({}, _without_defaults(after)))
+    changes = tuple(diff_fields(before, after))
+    return (PlanAction.CHANGE if changes else PlanAction.NONE), changes
+
+
+def _displayed_fields(item: UnitRecordSet | None) -> dict[str, Any]:
+    return (
+        {name: value for name, value in item.dump().items() if name not in _IDENTITY_FIELDS} if item is not None else {}
+    )
+
+
+def _without_defaults(item: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in item.items() if name not in _DEFAULTS or value != _DEFAULTS[name]}
+
+
+def _claim_changes(old: Zone | None, new: Zone | None) -> Iterator[FieldChange]:
+    if old is new or new is None:
+        return
+    yield from diff_fields(old.spec.dump() if old else {}, new.spec.dump())
+    yield from _metadata_changes(old.meta if old else None, new.meta)
+
+
+def _metadata_changes(old: ObjectMeta | None, new: ObjectMeta) -> Iterator[FieldChange]:
+    for name in ("labels", "annotations"):
+        before = getattr(old, name) if old is not None else {}
+        for change in diff_fields(before, getattr(new, name)):
+            yield replace(change, field=f"metadata.{name}[{change.field}]")

@@ -1,0 +1,298 @@
+"""The providers' results, put back onto the claims.
+
+A result counts only for the generation it was made for; status, reason and message go over unchanged, an empty message too. Public
+provider data goes over, private state never does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.condition import (
+    Condition,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_unknown,
+    find_condition,
+    merge_conditions,
+)
+from controllers.api.meta import FullRef
+from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus
+from controllers.api.record_withdrawal import RecordWithdrawalStatus
+from controllers.api.zone import ProviderData, Zone, ZoneStatus
+from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRecordSetStatus, ZoneUnit
+from controllers.core.declaration.zone_rule import has_only_foreign_finalizers
+from controllers.core.zoneunit.parts import item_matches_claim
+from kube.objects import ObjectKey
+
+Reasons = Mapping[tuple[ConditionType, ConditionStatus], Collection[Reason]]
+AWAITING_PROVIDER: Final = condition_unknown(Reason.RECONCILING, "Waiting for the provider.")
+MAX_LISTED_CLAIMS: Final = 5
+
+
+@dataclass(frozen=True, slots=True)
+class ProjectedStatus:
+    """A claim's next status; `provisional` while it says that something is not known yet, which mostly passes in a moment."""
+
+    status: ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
+    provisional: bool
+
+
+def project_record_set(
+    claim: RecordSet,
+    zone_key: ObjectKey,
+    acceptance: ConditionResult,
+    item: UnitRecordSet | None,
+    result: UnitRecordSetStatus | None,
+    now: str,
+    *,
+    blocked: bool = False,
+) -> ProjectedStatus:
+    """Return the next status of a RecordSet; `item` is what stands in the ledger and `result` what the provider says of it.
+
+    While its change is `held`, Programmed goes on telling of the generation that stands in the ledger.
+    """
+    generation = claim.meta.generation
+    current = item is not None and result is not None and result.observed_generation == item.observed_generation
+    fresh = current and item is not None and _item_is_current(claim, item, acceptance)
+    results = result.conditions if result is not None and fresh else ()
+    if result is not None and current and item is not None and claim.meta.deleting and item.deletion_requested:
+        # Deletion gave the claim a generation that its item never gets; a provider that has seen the request says what it waits for.
+        results = tuple(condition for condition in result.conditions if condition.status is not ConditionStatus.TRUE)
+    accepted = _accepted_condition(acceptance, results, generation)
+    programmed = (
+        None
+        if item is None and not acceptance.accepted
+        else _project_condition(results, ConditionType.PROGRAMMED, generation, _pending_result(claim, acceptance, item))
+    )
+    if blocked and item is not None and not _is_from_previous_claim(item, claim):
+        reported = result.conditions if result is not None and current else ()
+        programmed = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
+        if previous := find_condition(reported, ConditionType.PROGRAMMED):
+            programmed = previous.model_copy(update={"observed_generation": item.observed_generation})
+    desired = [condition for condition in (accepted, programmed) if condition is not None]
+    before = (
+        claim.status.conditions
+        if programmed is not None
+        else _without_condition(claim.status.conditions, ConditionType.PROGRAMMED)
+    )
+    data = _public_data(result.provider) if result is not None and current else claim.status.provider
+    status = RecordSetStatus(
+        observed_generation=generation,
+        zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
+        provider=data if item is not None else None,
+        conditions=merge_conditions(before, desired, now),
+    )
+    removes_condition = len(before) < len(claim.status.conditions)
+    return ProjectedStatus(status, provisional=_is_provisional(desired) and not removes_condition)
+
+
+def project_zone(
+    zone: Zone,
+    acceptance: ConditionResult | None,
+    units: Sequence[ZoneUnit],
+    remaining: Iterable[ObjectKey],
+    now: str,
+    *,
+    guard_result: ConditionResult | None = None,
+    withdrawals: Iterable[ObjectKey] = (),
+    blocked_reason: str = "",
+) -> ProjectedStatus:
+    """Return the next status of a Zone; `remaining` and `withdrawals` are the claims that its deletion waits for.
+
+    `hold` is what the change guard says of a step that it holds, `obstacle` what keeps a deletion from going on.
+    """
+    generation = zone.meta.generation
+    unit = units[0] if units else None
+    results = _current_zone_conditions(zone, unit) if unit is not None else ()
+    desired: list[Condition] = []
+    if acceptance is not None:
+        desired.append(_accepted_condition(acceptance, results, generation))
+    if zone.meta.deleting:
+        desired.append(_deletion_condition(zone, remaining, withdrawals, results, blocked_reason))
+    elif guard_result is not None:
+        desired.append(_build_condition(ConditionType.PROGRAMMED, guard_result, generation))
+    elif unit is not None or (acceptance is not None and acceptance.accepted):
+        composed = unit.spec.zone.observed_generation if unit is not None else generation
+        default = (
+            AWAITING_PROVIDER
+            if acceptance is None or acceptance.accepted
+            else _stale_generation_result("Zone", composed, generation)
+        )
+        desired.append(_project_condition(results, ConditionType.PROGRAMMED, generation, default))
+    zone_status = unit.status.zone if unit is not None and results else None
+    status = ZoneStatus(
+        observed_generation=generation,
+        conditions=merge_conditions(zone.status.conditions, desired, now),
+        name_servers=zone_status.name_servers if zone_status is not None else zone.status.name_servers,
+        provider=_public_data(zone_status.provider) if zone_status is not None else zone.status.provider,
+    )
+    return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def strip_provider_status(
+    status: ZoneStatus | RecordSetStatus, reasons: Reasons, message: str, before: Iterable[Condition]
+) -> ZoneStatus | RecordSetStatus:
+    """Return a status that admission refused, `why`, with nothing in it but what core vouches for; `before` are today's conditions.
+
+    A Provider may have given up a reason or a field that a result in the ledger still has.
+    """
+    conditions = tuple(
+        condition
+        if condition.reason in _known_reasons(condition, reasons)
+        else _fallback_condition(condition, message, find_condition(before, condition.type))
+        for condition in status.conditions
+        if condition.type in list(ConditionType)
+    )
+    return status.model_copy(update={"conditions": conditions, "provider": None})
+
+
+def _known_reasons(condition: Condition, reasons: Reasons) -> Collection[Reason]:
+    return reasons.get((ConditionType(condition.type), condition.status), ())
+
+
+def _fallback_condition(condition: Condition, message: str, before: Condition | None) -> Condition:
+    """Return what stands for a condition that cannot be told, with the time since when it could not."""
+    acceptance = condition_unknown(
+        Reason.RECONCILE_ERROR, f"The provider's {condition.reason} cannot be told: {message}"
+    )
+    since = before if before is not None and before.status is acceptance.status else condition
+    return condition.model_copy(
+        update={
+            "status": acceptance.status,
+            "reason": acceptance.reason,
+            "message": acceptance.message,
+            "last_transition_time": since.last_transition_time,
+        }
+    )
+
+
+def _current_zone_conditions(zone: Zone, unit: ZoneUnit) -> tuple[Condition, ...]:
+    """Return what the provider says of this generation of a Zone; of a deleted one, what it says since its ledger is deleted.
+
+    Deletion gives a Zone a generation that its ledger never gets, and the ledger a generation of its own that the provider has seen or not.
+    What kept it from cleaning up is over when only others keep the ledger.
+    """
+    composed = unit.spec.zone.observed_generation
+    if zone.meta.deleting:
+        seen = unit.status.observed_generation == unit.meta.generation
+        current = unit.meta.deleting and seen and not has_only_foreign_finalizers(unit.meta)
+    else:
+        current = composed == zone.meta.generation
+    if not current or unit.status.zone is None:
+        return ()
+    return tuple(condition for condition in unit.status.zone.conditions if condition.observed_generation == composed)
+
+
+def _accepted_condition(acceptance: ConditionResult, results: Iterable[Condition], generation: int) -> Condition:
+    if acceptance.accepted:
+        return _project_condition(results, ConditionType.ACCEPTED, generation)
+    return _build_condition(ConditionType.ACCEPTED, acceptance, generation)
+
+
+def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRecordSet | None) -> ConditionResult:
+    """Return what is said of an item without a result that counts: the provider is awaited only by what it has been given."""
+    if acceptance.accepted or item is None or claim.meta.deleting:
+        return AWAITING_PROVIDER
+    if _is_from_previous_claim(item, claim):
+        previous = "The ledger keeps the records of a former claim of this name"
+        return condition_unknown(Reason.RECONCILING, f"{previous}; what keeps these out is said by Accepted.")
+    return _stale_generation_result("claim", item.observed_generation, claim.meta.generation)
+
+
+def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: ConditionResult) -> bool:
+    """Say whether an item was surely made of a claim as it is.
+
+    What is accepted is written, and fenced when it was another item. A claim that is kept out may have been made again with other options
+    than the ledger has, in another version: only what it has been told itself before is its own, and to wait is not the provider's word.
+    """
+    if not item_matches_claim(claim, item):
+        return False
+    payloads = (claim.spec.options, claim.spec.adoption, item.options, item.adoption)
+    if acceptance.accepted or all(condition is None for condition in payloads):
+        return True
+    reported = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
+    if reported is None or reported.observed_generation != claim.meta.generation:
+        return False
+    return (reported.status, reported.reason, reported.message) != (
+        AWAITING_PROVIDER.status,
+        AWAITING_PROVIDER.reason,
+        AWAITING_PROVIDER.message,
+    )
+
+
+def _is_from_previous_claim(item: UnitRecordSet, claim: RecordSet) -> bool:
+    return item.observed_generation == claim.meta.generation and not item_matches_claim(claim, item)
+
+
+def _stale_generation_result(kind: str, composed: int, generation: int) -> ConditionResult:
+    if composed == generation:
+        return AWAITING_PROVIDER
+    previous = f"The ledger keeps generation {composed} of the {kind}"
+    return condition_unknown(Reason.RECONCILING, f"{previous}; what keeps this one out is said by Accepted.")
+
+
+def _project_condition(
+    results: Iterable[Condition], kind: ConditionType, generation: int, default: ConditionResult = AWAITING_PROVIDER
+) -> Condition:
+    condition = find_condition(results, kind)
+    if condition is None:
+        return _build_condition(kind, default, generation)
+    return condition.model_copy(update={"observed_generation": generation})
+
+
+def _deletion_condition(
+    zone: Zone,
+    remaining: Iterable[ObjectKey],
+    withdrawals: Iterable[ObjectKey],
+    results: Iterable[Condition],
+    blocked_reason: str,
+) -> Condition:
+    waits = [
+        f"{len(keys)} {kind} to be {action}: {_format_keys(keys)}"
+        for keys, kind, action in (
+            (sorted(remaining), "RecordSets", "deleted"),
+            (sorted(withdrawals), "RecordWithdrawals", "archived, which is to be deleted by a person"),
+        )
+        if keys
+    ]
+    if not waits:
+        condition = find_condition(results, ConditionType.PROGRAMMED)
+        if condition is not None and condition.status is ConditionStatus.FALSE:
+            return condition.model_copy(update={"observed_generation": zone.meta.generation})
+        message = blocked_reason or "Waiting for the provider to clean up."
+    else:
+        message = f"Waiting for {'; and for '.join(waits)}. {blocked_reason}".rstrip()
+    acceptance = ConditionResult(ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING, message)
+    return _build_condition(ConditionType.PROGRAMMED, acceptance, zone.meta.generation)
+
+
+def _format_keys(keys: Sequence[ObjectKey]) -> str:
+    more = f" and {len(keys) - MAX_LISTED_CLAIMS} more" if len(keys) > MAX_LISTED_CLAIMS else ""
+    return ", ".join(str(key) for key in keys[:MAX_LISTED_CLAIMS]) + more
+
+
+def _build_condition(kind: ConditionType, acceptance: ConditionResult, generation: int) -> Condition:
+    return Condition(
+        type=kind,
+        status=acceptance.status,
+        observed_generation=generation,
+        reason=acceptance.reason,
+        message=acceptance.message,
+    )
+
+
+def _public_data(provider: PrivateProviderData | None) -> ProviderData | None:
+    return ProviderData(data=provider.data) if provider is not None and provider.data is not None else None
+
+
+def _without_condition(conditions: Iterable[Condition], kind: ConditionType) -> list[Condition]:
+    return [condition for condition in conditions if condition.type != kind]
+
+
+def _is_provisional(desired: Iterable[Condition]) -> bool:
+    return any(condition.status is ConditionStatus.UNKNOWN for condition in desired)

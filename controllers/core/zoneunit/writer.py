@@ -1,0 +1,306 @@
+"""Ledger writes that the caches have not shown yet.
+
+Placement is safe only when it sees every earlier placement, so a zone is not composed again before its caches hold what was last
+written to each of its parts. Forgetting an expectation costs a conflict answer, never a wrong write.
+
+What core writes: finalizers of claims, the ledger's parts, claim statuses.
+
+Owns the order of writes. Never decides: it carries out a composition, and every write names the version that it was decided on.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+import structlog
+
+from controllers.api.group import (
+    CORE_FINALIZER,
+    PROVIDER_FINALIZER,
+    RECONCILE_REQUEST,
+    RECORD_SETS,
+    ZONE_UNITS,
+    ZONES,
+)
+from controllers.api.patch import PatchOperation, diff, resource_version_precondition
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
+from controllers.core.zoneunit.compose import Composition
+from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.zoneunit.parts import WriteFailure, errors_by_claim, fallback_specs
+from controllers.runtime.writes import run_concurrently
+from kube.client import Client
+from kube.errors import Conflict, Forbidden, Invalid, NotFound, TooLarge
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from zonemodel.model import Model
+
+EXPECTATION_TIMEOUT_S: Final = 10.0
+
+
+class Expectations:
+    """The newest version written of each ZoneUnit, until the cache shows it or patience ends."""
+
+    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
+        self._clock = clock
+        self._written: dict[ObjectKey, dict[ObjectKey, tuple[str, float]]] = {}
+
+    def expect_write(self, zone: ObjectKey, unit: ObjectKey, before: str) -> None:
+        """Note that a unit is no longer at version `before`, which is empty for one that was created."""
+        self._written.setdefault(zone, {})[unit] = (before, self._clock() + EXPECTATION_TIMEOUT_S)
+
+    def satisfied(self, zone: ObjectKey, units: Iterable[ZoneUnit]) -> bool:
+        """Say whether the cached units are at least as new as what was written; what is met is forgotten."""
+        pending = self._written.get(zone)
+        if not pending:
+            return True
+        cached = {unit.key: unit.meta.resource_version for unit in units}
+        now = self._clock()
+        for unit, (before, deadline) in list(pending.items()):
+            # Each write names the version that it replaces, so a cache that shows another one has seen the write.
+            if cached.get(unit, "") != before or now >= deadline:
+                del pending[unit]
+        if not pending:
+            del self._written[zone]
+        return zone not in self._written
+
+
+_log = structlog.get_logger(__name__)
+_ObjectId = tuple[str, ObjectKey]
+
+
+class ZoneUnitWriter:
+    """Writes on behalf of the composer through one client."""
+
+    def __init__(self, client: Client, expectations: Expectations) -> None:
+        self._client = client
+        self._expectations = expectations
+        self._released: dict[ObjectKey, dict[_ObjectId, str]] = {}
+
+    async def add_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
+        """Put the finalizer on the Zone and on every claim whose records are about to stand in the ledger.
+
+        Returns the claims that are not held, with what the API says against it, empty for those that changed meanwhile. Raises KubeError
+        when it is the Zone.
+        """
+        if composition.zone_needs_finalizer and inputs.zone is not None and _needs_finalizer(inputs.zone.meta):
+            await self._add_finalizer(ZONES, inputs.zone.meta)
+        return await _run_finalizer_patches(
+            (claim.key, self._add_finalizer(RECORD_SETS, claim.meta))
+            for claim in inputs.record_sets
+            if _needs_finalizer(claim.meta) and claim.key in composition.needs_finalizer
+        )
+
+    async def remove_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
+        """Take the finalizer off deleting claims that nothing stands in the ledger for; returns those that are left, as `hold_claims` does.
+
+        A claim that was let go and that the caches still show is not written a second time, one that changed meanwhile is left for
+        the next time.
+        """
+        terminating = [
+            (RECORD_SETS, claim.meta)
+            for claim in inputs.record_sets
+            if claim.meta.deleting and claim.key not in composition.needs_finalizer
+        ]
+        if inputs.zone is not None and inputs.zone.meta.deleting and not composition.zone_needs_finalizer:
+            terminating.append((ZONES, inputs.zone.meta))
+        before = self._released.pop(inputs.key, {})
+        versions = {_object_id(ref, meta): meta.resource_version for ref, meta in terminating}
+        released = {object_id: version for object_id, version in before.items() if versions.get(object_id) == version}
+        if terminating:
+            self._released[inputs.key] = released
+        return await _run_finalizer_patches(
+            (meta.key, self._remove_finalizer_once(ref, meta, released))
+            for ref, meta in terminating
+            if _object_id(ref, meta) not in released
+        )
+
+    async def write_zone_units(self, inputs: ZoneInputs, composition: Composition) -> Mapping[int, WriteFailure]:
+        """Bring the parts of the ledger to what was composed: first those that hold items, then those that are empty now.
+
+        Returns the parts that the API does not take as they were composed.
+        """
+        existing = {unit.spec.part: unit for unit in inputs.units}
+        write_failures: dict[int, WriteFailure] = {}
+        for part, spec in (composition.parts or {}).items():
+            unit = existing.get(part)
+            try:
+                if unit is None:
+                    await self._create(inputs, part, spec)
+                elif unit.spec != spec or _needs_finalizer(unit.meta):
+                    await self._patch(inputs.key, unit, spec)
+            except (TooLarge, Invalid) as error:
+                errors = errors_by_claim(error, spec)
+                stored = await self._write_fallback(inputs, unit, spec, errors)
+                write_failures[part] = WriteFailure(part, error, stored, errors)
+        for unit in inputs.units:
+            await self._prune_part(inputs.key, unit, composition)
+        await self._forward_reconcile_request(inputs)
+        return write_failures
+
+    async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
+        """Replace a claim's status; a claim that has gone meanwhile needs none, one that came under its name gets nothing of it."""
+        operations: list[PatchOperation] = [
+            {"op": "test", "path": "/metadata/uid", "value": meta.uid},
+            # `add` replaces what stands there (RFC 6902 section 4.1).
+            {"op": "add", "path": "/status", "value": status.dump()},
+        ]
+        try:
+            await self._client.patch_json(
+                ref, operations, name=meta.name, namespace=meta.namespace, subresource="status"
+            )
+        except NotFound:
+            return
+        except Invalid as error:
+            if error.causes or not await self._was_replaced(ref, meta):
+                raise
+            raise Conflict(error.message, code=error.code, reason=error.reason) from error
+
+    async def _was_replaced(self, ref: ResourceRef, meta: ObjectMeta) -> bool:
+        """Say whether the object has gone or another one has come under its name: a failed test reads like any other refusal."""
+        listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
+        return meta.uid not in {ObjectMeta.parse(item).uid for item in listing.items}
+
+    async def _prune_part(self, zone: ObjectKey, unit: ZoneUnit, composition: Composition) -> None:
+        """Let a part go that is wanted no more: emptied in one round, since only what holds nothing may go, and deleted in the next."""
+        emptied = composition.parts is not None and unit.spec.part not in composition.parts
+        if unit.meta.deleting:
+            if PROVIDER_FINALIZER not in unit.meta.finalizers:
+                await self._remove_finalizer(ZONE_UNITS, unit.meta)
+        elif composition.delete_units or (emptied and not unit.spec.record_sets):
+            await self._delete(zone, unit)
+        elif emptied:
+            await self._patch(zone, unit, unit.spec.model_copy(update={"record_sets": ()}))
+
+    async def _create(self, inputs: ZoneInputs, part: int, spec: ZoneUnitSpec) -> None:
+        name = part_name(inputs.key.name, part)
+        metadata: dict[str, Any] = {"namespace": inputs.key.namespace, "name": name, "finalizers": [CORE_FINALIZER]}
+        if part == 0 and (request := _get_reconcile_request(inputs)) is not None:
+            metadata["annotations"] = {RECONCILE_REQUEST: request}
+        manifest = {
+            "apiVersion": ZONE_UNITS.api_version,
+            "kind": ZONE_UNITS.kind,
+            "metadata": metadata,
+            "spec": spec.dump(),
+        }
+        await self._client.create(ZONE_UNITS, manifest)
+        self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
+
+    async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec) -> None:
+        operations = [resource_version_precondition(unit.meta.resource_version)]
+        if CORE_FINALIZER not in unit.meta.finalizers:
+            operations.append(
+                {"op": "add", "path": "/metadata/finalizers", "value": [*unit.meta.finalizers, CORE_FINALIZER]}
+            )
+        operations += diff(unit.spec, spec, "/spec")
+        try:
+            await self._client.patch_json(ZONE_UNITS, operations, name=unit.meta.name, namespace=unit.meta.namespace)
+        except NotFound as error:
+            raise _as_conflict(error) from error
+        self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
+
+    async def _write_fallback(
+        self, inputs: ZoneInputs, unit: ZoneUnit | None, spec: ZoneUnitSpec, rejected: Collection[ObjectKey]
+    ) -> ZoneUnitSpec | None:
+        """Write as much of a part as the API takes, and return what stands there then, None for a part that is not there."""
+        old = unit.spec if unit is not None else spec.model_copy(update={"record_sets": ()})
+        for fallback in fallback_specs(old, spec, rejected):
+            # A further part is not made for nothing; without a first one, however empty, there is no zone.
+            if fallback == old and (unit is not None or spec.part):
+                break
+            with suppress(TooLarge, Invalid):
+                if unit is None:
+                    await self._create(inputs, spec.part, fallback)
+                else:
+                    await self._patch(inputs.key, unit, fallback)
+                return fallback
+        return unit.spec if unit is not None else None
+
+    async def _delete(self, zone: ObjectKey, unit: ZoneUnit) -> None:
+        try:
+            await self._client.delete(
+                ZONE_UNITS,
+                name=unit.meta.name,
+                namespace=unit.meta.namespace,
+                uid=unit.meta.uid,
+                resource_version=unit.meta.resource_version,
+            )
+        except NotFound:
+            return
+        self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
+
+    async def _forward_reconcile_request(self, inputs: ZoneInputs) -> None:
+        """Copy the Zone's reconcile request to part 0, where the provider looks for it."""
+        request = _get_reconcile_request(inputs)
+        unit = next((unit for unit in inputs.units if unit.spec.part == 0), None)
+        if request is None or unit is None or unit.meta.annotations.get(RECONCILE_REQUEST) == request:
+            return
+        patch = {"metadata": {"annotations": {RECONCILE_REQUEST: request}}}
+        try:
+            await self._client.patch_merge(ZONE_UNITS, patch, name=unit.meta.name, namespace=unit.meta.namespace)
+        except NotFound as error:
+            raise _as_conflict(error) from error
+        except (TooLarge, Invalid) as error:  # a request is a hint, and as large as who makes it likes
+            _log.warning("reconcile request refused", zone=str(inputs.key), message=error.message)
+
+    async def _add_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
+        try:
+            await self._set_finalizers(ref, meta, [*meta.finalizers, CORE_FINALIZER])
+        except NotFound as error:
+            raise _as_conflict(error) from error
+
+    async def _remove_finalizer_once(self, ref: ResourceRef, meta: ObjectMeta, released: dict[_ObjectId, str]) -> None:
+        await self._remove_finalizer(ref, meta)
+        released[_object_id(ref, meta)] = meta.resource_version
+
+    async def _remove_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
+        if CORE_FINALIZER in meta.finalizers:
+            try:
+                await self._set_finalizers(
+                    ref, meta, [finalizer for finalizer in meta.finalizers if finalizer != CORE_FINALIZER]
+                )
+            except NotFound:
+                return
+
+    async def _set_finalizers(self, ref: ResourceRef, meta: ObjectMeta, finalizers: list[str]) -> None:
+        patch = {"metadata": {"resourceVersion": meta.resource_version, "finalizers": finalizers}}
+        await self._client.patch_merge(ref, patch, name=meta.name, namespace=meta.namespace)
+
+
+async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[None]]]) -> dict[ObjectKey, str]:
+    """Run writes of claims and return those that have to be left for the next time, with what was refused of them, empty for a newer state.
+
+    Whoever edits his claim all the time, or has a policy in his namespace that refuses the write, holds up nobody else.
+    """
+    failed: dict[ObjectKey, str] = {}
+
+    async def attempt(key: ObjectKey, write: Awaitable[None]) -> None:
+        try:
+            await write
+        except Conflict:
+            failed[key] = ""
+        except (Forbidden, Invalid) as error:
+            _log.warning("finalizer refused", claim=str(key), error=type(error).__name__, message=error.message)
+            failed[key] = error.message or type(error).__name__
+
+    await run_concurrently(attempt(key, write) for key, write in writes)
+    return failed
+
+
+def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:
+    return ref.kind, meta.key
+
+
+def _as_conflict(error: NotFound) -> Conflict:
+    """An object that the caches show and that has gone was decided on too early, as one that has changed was."""
+    return Conflict(error.message, code=error.code, reason=error.reason)
+
+
+def _needs_finalizer(meta: ObjectMeta) -> bool:
+    """True when the finalizer is missing and can still be put on."""
+    return CORE_FINALIZER not in meta.finalizers and not meta.deleting
+
+
+def _get_reconcile_request(inputs: ZoneInputs) -> str | None:
+    return inputs.zone.meta.annotations.get(RECONCILE_REQUEST) if inputs.zone is not None else None

@@ -1,0 +1,330 @@
+"""Places of which there are only so many, shared fairly: whoever has the fewest gets the next one that is free, and some are kept for
+those who have none.
+
+Owns who waits and in which order. Never knows what a place is for. Plain event-loop state without locks: use it from one loop.
+
+One question to one server: UDP first, TCP when the answer was cut, without EDNS for a server that does not know it.
+
+Owns sockets, the time that one question may take, and the bounds on what is sent, on how many sockets are open at a time, and on what
+one round may have of those and of the time. Each question has a source port and an ID of its own; messages that do not belong to it are
+passed over. Sends queries only, never an update.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import socket
+from collections import Counter, deque
+from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager
+from contextvars import ContextVar
+from functools import partial
+from typing import Any, Final, Protocol
+from weakref import WeakKeyDictionary
+
+import dns.asyncbackend
+import dns.asyncquery
+import dns.exception
+import dns.flags
+import dns.message
+import dns.name
+import dns.query
+import dns.rcode
+import dns.rdatatype
+
+from controllers.probe.address import Address
+from controllers.probe.answer import DEADLINE_EXCEEDED, MALFORMED, NO_ROUTE, TIMED_OUT, Answer, Question
+from controllers.probe.ratelimit import ServerRateLimiter
+from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
+
+
+class FairSemaphore:
+    """Hands out at most `limit` places at a time; a party is whatever is the same object for those that share its places.
+
+    The last `kept` of them go to parties that have none: with no more parties than that, nobody waits for others to have a first one.
+    """
+
+    def __init__(self, limit: int, reserved: int = 0) -> None:
+        self._free = limit
+        self._reserved = reserved
+        self._in_use: Counter[object] = Counter()
+        self._waiters: dict[object, deque[asyncio.Future[None]]] = {}
+
+    @asynccontextmanager
+    async def acquire(self, key: object) -> AsyncIterator[None]:
+        """Hold one place during the block."""
+        waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiters.setdefault(key, deque()).append(waiter)
+        self._wake_waiters()
+        try:
+            await waiter
+        except asyncio.CancelledError:
+            if waiter.cancelled():
+                self._remove_waiter(key, waiter)
+            else:  # it was given a place in the very moment
+                self._release(key)
+            raise
+        try:
+            yield
+        finally:
+            self._release(key)
+
+    def _remove_waiter(self, key: object, waiter: asyncio.Future[None]) -> None:
+        waiters = self._waiters[key]
+        waiters.remove(waiter)
+        if not waiters:
+            del self._waiters[key]
+
+    def _release(self, key: object) -> None:
+        self._free += 1
+        self._in_use[key] -= 1
+        if not self._in_use[key]:
+            del self._in_use[key]
+        self._wake_waiters()
+
+    def _wake_waiters(self) -> None:
+        while self._free and (candidates := self._next_waiters()):
+            key, waiter = min(candidates, key=lambda each: self._in_use[each[0]])
+            if self._in_use[key] and self._free <= self._reserved:
+                return
+            self._waiters[key].remove(waiter)
+            if not self._waiters[key]:
+                del self._waiters[key]
+            self._free -= 1
+            self._in_use[key] += 1
+            waiter.set_result(None)
+
+    def _next_waiters(self) -> list[tuple[object, asyncio.Future[None]]]:
+        """Return each party's next turn; one that was cancelled is taken out by whoever waited for it."""
+        first = (
+            (key, next((each for each in waiters if not each.done()), None)) for key, waiters in self._waiters.items()
+        )
+        return [(key, waiter) for key, waiter in first if waiter is not None]
+
+
+EDNS_PAYLOAD_OCTETS: Final = 1232
+ATTEMPT_TIMEOUT_FRACTIONS: Final = (0.25, 0.25, 0.5)
+"""How long each message for one question is waited for, as parts of the time that the question has: one that got lost is soon sent again,
+and a server that is slow has the last for itself."""
+TIMEOUT_S: Final = 5.0
+MAX_SOCKETS: Final = 256
+"""So many sockets are open for questions at a time, over all zones and providers of a process."""
+RESERVED_SOCKET_DIVISOR: Final = 4
+"""One of so many of those is kept for rounds that have none: as many as there are rounds at a time, over all providers."""
+MAX_QUERIES_PER_ROUND: Final = 64
+"""So many questions of one round are under way at a time: a zone with many slow servers must not hold up all others."""
+MAX_INLINE_PARSE_OCTETS: Final = 4096
+_BACKEND: Final[Any] = dns.asyncbackend.get_backend("asyncio")
+_PARSER_POOL: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="dns-answer")
+"""Reads longer messages beside the event loop: what a hostile server makes of 64 KiB takes a hundred times as long as an answer."""
+_NO_ROUTE_ERRNOS: Final = frozenset(
+    {errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EINVAL}
+)
+_SUCCESS_RCODES: Final = frozenset({dns.rcode.NOERROR, dns.rcode.NXDOMAIN})
+_NO_EDNS_RCODES: Final = frozenset({dns.rcode.FORMERR, dns.rcode.NOTIMP})
+_SEMAPHORES: WeakKeyDictionary[asyncio.AbstractEventLoop, FairSemaphore] = WeakKeyDictionary()
+_CURRENT_ROUND: ContextVar[object] = ContextVar("asking", default=None)
+"""The round that a question is of: sockets are shared by rounds."""
+
+
+class DnsClient(Protocol):
+    """Asks servers; a protocol, so that judging can be tried on servers that do not exist."""
+
+    async def query(
+        self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
+    ) -> dns.message.Message | Answer:
+        """Return the server's message, or the Answer that says why there is none."""
+
+
+class BoundedDnsClient:
+    """Asks by another exchange, no more than `limit` questions at a time and for no longer than `time_s`; use one for each round.
+
+    What is not answered by then has not been answered at all. `overdue` says that there was such a question.
+    """
+
+    def __init__(self, exchange: DnsClient, limit: int = MAX_QUERIES_PER_ROUND, budget_s: float | None = None) -> None:
+        self._exchange = exchange
+        self._semaphore = asyncio.Semaphore(limit)
+        self._loop = asyncio.get_running_loop()
+        self._deadline = self._loop.time() + budget_s if budget_s is not None else None
+        self.deadline_exceeded = False
+
+    async def query(
+        self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
+    ) -> dns.message.Message | Answer:
+        """Return the server's message, or the Answer that says why there is none."""
+        if self._deadline is None or self._loop.time() < self._deadline:
+            try:
+                async with asyncio.timeout_at(self._deadline), self._semaphore:
+                    _CURRENT_ROUND.set(self)
+                    return await self._exchange.query(server, question, timeout_s, recursion=recursion)
+            except TimeoutError:
+                pass
+        self.deadline_exceeded = True
+        return DEADLINE_EXCEEDED
+
+
+class NetworkDnsClient:
+    """Asks over the network, each server no faster than `pace` allows."""
+
+    def __init__(self, rate_limiter: ServerRateLimiter | None = None) -> None:
+        self._rate_limiter = rate_limiter or ServerRateLimiter()
+
+    async def query(
+        self, server: Address, question: Question, timeout_s: float = TIMEOUT_S, *, recursion: bool = False
+    ) -> dns.message.Message | Answer:
+        """Return the server's message, or the Answer that says why there is none.
+
+        `timeout_s` bounds what is waited for the server, not the wait for its turn. A UDP message that got lost is sent again, and again.
+        """
+        if not has_route(server):
+            return NO_ROUTE
+        reply: dns.message.Message | Answer = TIMED_OUT
+        use_edns = True
+        for part in ATTEMPT_TIMEOUT_FRACTIONS:
+            try:
+                query = _build_query(question, recursion=recursion, use_edns=use_edns)
+            except dns.exception.DNSException:  # a name that a server told and that cannot be asked for
+                return MALFORMED
+            reply = await self._attempt(server, query, timeout_s * part)
+            _record_metric(reply)
+            if isinstance(reply, dns.message.Message) and use_edns and reply.rcode() in _NO_EDNS_RCODES:
+                use_edns = False
+            elif reply is not TIMED_OUT:
+                break
+        return reply
+
+    async def _attempt(
+        self, server: Address, query: dns.message.Message, timeout_s: float
+    ) -> dns.message.Message | Answer:
+        try:
+            return await self._query_with_fallback(server, query, timeout_s)
+        except dns.exception.Timeout:
+            return TIMED_OUT
+        except OSError:
+            return TIMED_OUT
+        except (dns.exception.DNSException, EOFError):
+            return MALFORMED
+
+    async def _query_with_fallback(
+        self, server: Address, query: dns.message.Message, timeout_s: float
+    ) -> dns.message.Message:
+        await self._rate_limiter.acquire(server)
+        try:
+            async with _socket_semaphore().acquire(_CURRENT_ROUND.get()), _open_udp_socket(server) as datagrams:
+                return await dns.asyncquery.udp(
+                    query,
+                    server.host,
+                    timeout_s,
+                    server.port,
+                    ignore_unexpected=True,
+                    ignore_errors=True,
+                    ignore_trailing=True,
+                    raise_on_truncation=True,
+                    sock=datagrams,
+                )
+        except dns.message.Truncated:
+            await self._rate_limiter.acquire(server)
+            async with _socket_semaphore().acquire(_CURRENT_ROUND.get()), asyncio.timeout(timeout_s):
+                wire = await _query_tcp(server, query.to_wire())
+            return await _parse_response(wire, query)
+
+
+class _DatagramSocket(Protocol):
+    """What is used of a socket here."""
+
+    family: int
+
+    async def sendto(self, what: bytes, destination: tuple[str, int], timeout: float | None) -> int: ...
+
+    async def recvfrom(self, size: int, timeout: float | None) -> tuple[bytes, tuple[str, int]]: ...
+
+
+class _SizeLimitedSocket:
+    """Passes datagrams over that are much longer than anybody asked for: reading one takes as long as reading a hundred others."""
+
+    def __init__(self, inner: _DatagramSocket) -> None:
+        self._inner = inner
+        self.family = inner.family
+
+    async def sendto(self, what: bytes, destination: tuple[str, int], timeout: float | None) -> int:
+        return await self._inner.sendto(what, destination, timeout)
+
+    async def recvfrom(self, size: int, timeout: float | None) -> tuple[bytes, tuple[str, int]]:
+        data, source = await self._inner.recvfrom(size, timeout)
+        return (data if len(data) <= MAX_INLINE_PARSE_OCTETS else b""), source
+
+
+@asynccontextmanager
+async def _open_udp_socket(server: Address) -> AsyncIterator[Any]:  # what dns.asyncquery takes for a socket has no type
+    family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
+    async with await _BACKEND.make_socket(family, socket.SOCK_DGRAM) as inner:
+        yield _SizeLimitedSocket(inner)
+
+
+async def _query_tcp(server: Address, query: bytes) -> bytes:
+    """Return what a server answers, unread. Raises OSError, and EOFError when it ends too early."""
+    reader, writer = await asyncio.open_connection(server.host, server.port)
+    try:
+        writer.write(len(query).to_bytes(2, "big") + query)
+        size = int.from_bytes(await reader.readexactly(2), "big")
+        return await reader.readexactly(size)
+    finally:
+        writer.close()
+
+
+async def _parse_response(wire: bytes, query: dns.message.Message) -> dns.message.Message:
+    """Return the message that answers a query. Raises DNSException for any other."""
+    read = partial(dns.message.from_wire, wire, ignore_trailing=True)
+    reply = (
+        await asyncio.get_running_loop().run_in_executor(_PARSER_POOL, read)
+        if len(wire) > MAX_INLINE_PARSE_OCTETS
+        else read()
+    )
+    if not query.is_response(reply):
+        raise dns.query.BadResponse
+    return reply
+
+
+def _socket_semaphore() -> FairSemaphore:
+    """Return what bounds the open sockets of this process, in which one event loop asks servers."""
+    loop = asyncio.get_running_loop()
+    found = _SEMAPHORES.get(loop)
+    if found is None:
+        found = _SEMAPHORES[loop] = FairSemaphore(MAX_SOCKETS, MAX_SOCKETS // RESERVED_SOCKET_DIVISOR)
+    return found
+
+
+def has_route(server: Address) -> bool:
+    """Say whether this host has a way to an address; sends nothing.
+
+    A datagram without a way is lost without a word, and the server would be taken for silent.
+    """
+    family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((server.host, server.port))
+    except OSError as error:
+        return error.errno not in _NO_ROUTE_ERRNOS
+    return True
+
+
+def _record_metric(reply: dns.message.Message | Answer) -> None:
+    """Count a question by what came of it: an answer, another RCODE than those of answers, or why there is no reply."""
+    code = reply.outcome.value if isinstance(reply, Answer) else dns.rcode.to_text(reply.rcode())
+    if isinstance(reply, dns.message.Message) and reply.rcode() in _SUCCESS_RCODES:
+        code = SUCCESS_CODE
+    PROVIDER_CALLS.labels("external", code).inc()
+
+
+def _build_query(question: Question, *, recursion: bool, use_edns: bool) -> dns.message.Message:
+    flags = dns.flags.RD if recursion else dns.flags.Flag(0)
+    return dns.message.make_query(
+        dns.name.from_text(f"{question.name}."),
+        dns.rdatatype.RdataType(question.type),
+        flags=flags,
+        use_edns=0 if use_edns else False,
+        payload=EDNS_PAYLOAD_OCTETS if use_edns else None,
+    )

@@ -1,1 +1,0 @@
-"""Ownership markers in Cloudflare zones."""

@@ -1,0 +1,129 @@
+"""Secrets with API tokens: which have changed, and the token in one.
+
+Owns the form of the token. The cache keeps names and versions only; a value is read when it is needed and kept nowhere.
+
+The accounts that can be operated on now: for each working identity a client and the account's identifier.
+
+Owns the clients of one leadership. Tokens stand in the clients alone. A client that is no longer used is closed at the end, since a
+request may still be on its way through it.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import count
+
+from controllers.api.group import SECRETS
+from controllers.providers.cloudflare.client import CloudflareClient
+from controllers.providers.cloudflare.identity.resource import IdentityReason, SecretKeyRef
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.informer import Informer
+from kube.objects import ObjectKey, ObjectMeta
+
+
+@dataclass(frozen=True, slots=True)
+class ApiToken:
+    """A token and the version of the Secret that it stands in. Never shown: it has no representation."""
+
+    text: str
+    version: str
+
+    def __repr__(self) -> str:
+        return "Token(…)"
+
+
+@dataclass(frozen=True, slots=True)
+class MissingToken:
+    """Why there is no token."""
+
+    reason: IdentityReason
+    message: str
+
+
+def secret_informer(client: Client) -> Informer[ObjectMeta]:
+    """Return the cache of which Secrets there are, without their values."""
+    return Informer(client, SECRETS, ObjectMeta.parse)
+
+
+async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiToken | MissingToken:
+    """Return the token that a reference names. Raises KubeError when the API server cannot tell."""
+    key = ObjectKey(namespace, ref.name)
+    try:
+        secret = await client.get(SECRETS, name=ref.name, namespace=namespace)
+    except NotFound:
+        return MissingToken(IdentityReason.SECRET_NOT_FOUND, f"Secret {key} does not exist.")
+    except Forbidden:
+        return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} may not be read.")
+    encoded = (secret.get("data") or {}).get(ref.key)
+    if not isinstance(encoded, str):
+        return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} has no key {ref.key}.")
+    try:
+        text = base64.b64decode(encoded, validate=True).decode("ascii").strip()
+    except (binascii.Error, UnicodeDecodeError):
+        text = ""
+    if not text or not text.isprintable() or " " in text:
+        message = f"The value of {ref.key} in Secret {key} is no token: one line of visible ASCII is needed."
+        return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, message)
+    meta = ObjectMeta.parse(secret)
+    return ApiToken(text, f"{meta.uid}/{meta.resource_version}")
+
+
+IdentityCallback = Callable[[ObjectKey], None]
+
+
+@dataclass(frozen=True, slots=True)
+class Account:
+    """One account as an identity reaches it; `serial` is new with every token."""
+
+    id: str
+    client: CloudflareClient
+    token_generation: int
+
+
+class AccountRegistry:
+    """By the key of the identity. `changed` is called when an account can be operated on, or no longer."""
+
+    def __init__(self, on_change: IdentityCallback) -> None:
+        self._on_change = on_change
+        self._accounts: dict[ObjectKey, Account] = {}
+        self._retired: list[CloudflareClient] = []
+        self._generations = count(1)
+        self.on_token_rejected: IdentityCallback = lambda _: None
+        """Called when the API refuses a token that has worked before."""
+
+    def get(self, identity: ObjectKey) -> Account | None:
+        """Return the account of an identity, None while its token is not known to work."""
+        return self._accounts.get(identity)
+
+    def put(self, identity: ObjectKey, account_id: str, client: CloudflareClient) -> None:
+        """Have an account operated on with a client from now on."""
+        self._retire(identity)
+        self._accounts[identity] = Account(account_id, client, next(self._generations))
+        self._on_change(identity)
+
+    def remove(self, identity: ObjectKey) -> None:
+        """Have an account left alone from now on."""
+        if self._retire(identity):
+            self._on_change(identity)
+
+    def retire(self, client: CloudflareClient) -> None:
+        """Have a client closed in the end."""
+        self._retired.append(client)
+
+    async def close(self) -> None:
+        """Close every client."""
+        clients = [*self._retired, *(each.client for each in self._accounts.values())]
+        self._accounts.clear()
+        self._retired.clear()
+        for client in clients:
+            await client.close()
+
+    def _retire(self, identity: ObjectKey) -> bool:
+        account = self._accounts.pop(identity, None)
+        if account is not None:
+            self._retired.append(account.client)
+        return account is not None

@@ -1,0 +1,79 @@
+"""Events of the provider: what it did to records and zones.
+
+Owns their words. They hold names and identifiers of zones and records, nothing of the account or the API's answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.cloudflare.codec import Change
+from controllers.providers.cloudflare.zoneunit.plan import ItemPlan
+from controllers.runtime.recorder import EventRecorder, EventType
+from kube.objects import ObjectKey, ObjectReference
+
+RECORD_CREATED: Final = "CloudflareRecordCreated"
+RECORD_UPDATED: Final = "CloudflareRecordUpdated"
+RECORD_DELETED: Final = "CloudflareRecordDeleted"
+ADOPTED: Final = "ExternalResourceAdopted"
+ZONE_DELETED: Final = "ExternalResourceDeleted"
+RETAINED: Final = "ExternalResourceRetained"
+
+
+class ProviderEvents:
+    """Tells of changes at Cloudflare: records on their RecordSet, zones on their ledger."""
+
+    def __init__(self, recorder: EventRecorder) -> None:
+        self._recorder = recorder
+
+    def record_changes(self, zone: ObjectKey, plan: ItemPlan) -> None:
+        """Tell what a successful request did for one RecordSet."""
+        for reason, count in _count_changes(plan.change).items():
+            verb = {RECORD_CREATED: "created", RECORD_UPDATED: "updated", RECORD_DELETED: "deleted"}[reason]
+            source = plan.item.source
+            records = f"{count} {source.type} record{'s' if count > 1 else ''}"
+            self._emit_record_set_event(
+                zone, source.key, reason, f"{records} of {plan.item.name} {verb} at Cloudflare."
+            )
+
+    def records_adopted(self, zone: ObjectKey, plan: ItemPlan) -> None:
+        """Tell that a RecordSet took over existing records."""
+        source = plan.item.source
+        message = f"{len(plan.owned_ids)} {source.type} records of {plan.item.name} are managed from now on."
+        self._emit_record_set_event(zone, source.key, ADOPTED, message)
+
+    def zone_adopted(self, main: ZoneUnit, zone_id: str) -> None:
+        """Tell that a Zone took over an existing zone."""
+        self._emit_zone_event(main, ADOPTED, f"Zone {zone_id} at Cloudflare is managed from now on.")
+
+    def zone_deleted(self, main: ZoneUnit, zone_id: str) -> None:
+        """Tell that the zone at Cloudflare has gone with its Zone."""
+        self._emit_zone_event(main, ZONE_DELETED, f"Zone {zone_id} at Cloudflare is deleted.")
+
+    def zone_retained(self, main: ZoneUnit, zone_id: str) -> None:
+        """Tell that the zone at Cloudflare stays without its Zone."""
+        self._emit_zone_event(main, RETAINED, f"Zone {zone_id} stays at Cloudflare and is no longer managed.")
+
+    def _emit_record_set_event(self, zone: ObjectKey, claim: ObjectKey, reason: str, message: str) -> None:
+        regarding = ObjectReference(RECORD_SETS.api_version, RECORD_SETS.kind, claim.namespace, claim.name)
+        self._recorder.event(regarding, EventType.NORMAL, reason, message, _zone_reference(zone))
+
+    def _emit_zone_event(self, main: ZoneUnit, reason: str, message: str) -> None:
+        regarding = ObjectReference.from_meta(ZONE_UNITS, main.meta)
+        self._recorder.event(regarding, EventType.NORMAL, reason, message, _zone_reference(main.spec.zone.ref.key))
+
+
+def _zone_reference(key: ObjectKey) -> ObjectReference:
+    return ObjectReference(ZONES.api_version, ZONES.kind, key.namespace, key.name)
+
+
+def _count_changes(change: Change) -> Mapping[str, int]:
+    counts = {
+        RECORD_CREATED: len(change.posts),
+        RECORD_UPDATED: len(change.patches),
+        RECORD_DELETED: len(change.deletes),
+    }
+    return {reason: count for reason, count in counts.items() if count}

@@ -1,0 +1,284 @@
+"""A zone's records as they were found, in the two orders in which they are looked for. Pure.
+
+What is to be done to the records of each item, decided from what it wants, what is known of it and what is there.
+
+Pure. A record is ours when its identifier stands in the item's status, when the item adopts it and it says what the item says, or when
+it is what we were noted to create. No other record is ever changed or deleted: one that stands in the way is a conflict.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.providers.cloudflare.codec import Change, CloudflareRecord
+from controllers.providers.cloudflare.zoneunit.state import (
+    DesiredRecord,
+    DesiredRecords,
+    DesiredRecordSet,
+    RecordIntent,
+)
+from zonemodel.record import RecordType
+
+
+class ObservedRecords:
+    """All records of a zone as of `at`, by the clock of the API."""
+
+    def __init__(self, records: Sequence[CloudflareRecord], listed_at: datetime) -> None:
+        self.listed_at = listed_at
+        self._by_id = {record.id: record for record in records}
+        self._by_name: dict[str, list[CloudflareRecord]] = defaultdict(list)
+        for record in records:
+            self._by_name[record.name].append(record)
+
+    def with_ids(self, ids: Iterable[str]) -> list[CloudflareRecord]:
+        """Return the records that have one of the identifiers."""
+        return [self._by_id[record] for record in ids if record in self._by_id]
+
+    def at_name(self, name: str) -> Sequence[CloudflareRecord]:
+        """Return the records of a name, of any type."""
+        return self._by_name.get(name, ())
+
+
+NOT_ALLOWED: Final = "The Zone no longer allows it; the records at Cloudflare stay as they are."
+DUPLICATE: Final = "Another RecordSet of the zone has the same name and type."
+OUTCOME_UNKNOWN: Final = "A request whose outcome is not known may still create records; they are waited for."
+ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
+ALL_TYPES: Final = frozenset(RecordType)
+
+_CONFLICTING_TYPES: Final[dict[RecordType, frozenset[RecordType]]] = {
+    RecordType.A: frozenset({RecordType.CNAME, RecordType.NS}),
+    RecordType.AAAA: frozenset({RecordType.CNAME, RecordType.NS}),
+    RecordType.CNAME: frozenset({RecordType.A, RecordType.AAAA, RecordType.NS}),
+    RecordType.NS: ALL_TYPES - {RecordType.NS},
+}
+_DEFAULT_CONFLICTING_TYPES: Final = frozenset({RecordType.NS})
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSetState:
+    """What the ledger says of an item: identifiers from its status, and a note of what was about to be created."""
+
+    ids: tuple[str, ...] = ()
+    intent: RecordIntent | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ItemPlan:
+    """What is to be done for one item.
+
+    `own` are the identifiers of the records that are ours and there. With a `verdict` nothing is done, and it says why; without one and
+    without a change the records are what they should be. `gone`: a deletion is complete. `sure`: no further record can turn up.
+    """
+
+    item: DesiredRecordSet
+    owned_ids: tuple[str, ...] = ()
+    change: Change = field(default_factory=Change)
+    to_create: tuple[DesiredRecord, ...] = ()
+    condition: ConditionResult | None = None
+    deleted: bool = False
+    adopted: bool = False
+    outcome_known: bool = True
+    foreign_ids: tuple[str, ...] = ()
+    """Identifiers of the records of its name and type that are not ours, where they are what stands in the way."""
+    unlisted_ids: tuple[str, ...] = ()
+    """Identifiers of records that were ours and were not listed: gone, unless they turn up again."""
+
+    @property
+    def remaining_ids(self) -> tuple[str, ...]:
+        """Identifiers of the records that are still there after the change, without those that it creates."""
+        deleted = set(self.change.deletes)
+        return tuple(each for each in self.owned_ids if each not in deleted)
+
+
+def plan_item(item: DesiredRecordSet, state: RecordSetState, observed: ObservedRecords, grace: timedelta) -> ItemPlan:
+    """Return the plan for one item; `grace` is how long a request of unknown outcome may still take effect."""
+    outcome_known = state.intent is None or observed.listed_at - state.intent.last_attempt > grace
+    if item.source.deletion_requested:
+        return _plan_deletion(item, state, observed, outcome_known)
+    if not item.source.allowed:
+        owned_ids = tuple(each.id for each in _owned_records(item, state, observed))
+        return ItemPlan(
+            item,
+            owned_ids,
+            condition=condition_false(Reason.PROVIDER_CHANGE_DEFERRED, NOT_ALLOWED),
+            outcome_known=outcome_known,
+        )
+    if item.desired is None:
+        owned_ids = tuple(each.id for each in _owned_records(item, state, observed))
+        condition = condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{item.error}.")
+        return ItemPlan(item, owned_ids, condition=condition, outcome_known=outcome_known)
+    if item.adopted_ids and not state.ids:
+        return _plan_adoption(item, item.desired, observed)
+    owned = _owned_records(item, state, observed)
+    foreign = _foreign_records(item, owned, observed)
+    if foreign:
+        condition = condition_false(
+            Reason.PROVIDER_CONFLICT,
+            f"{item.source.type} {item.name} has {len(foreign)} record(s) at Cloudflare that no RecordSet manages; "
+            "adopt them by spec.adoption.recordIDs, or remove them.",
+        )
+        others = tuple(each.id for each in foreign)
+        return ItemPlan(
+            item, tuple(each.id for each in owned), condition=condition, outcome_known=outcome_known, foreign_ids=others
+        )
+    change, to_create = _diff_records(item.desired, owned)
+    owned_ids = tuple(each.id for each in owned)
+    return ItemPlan(
+        item,
+        owned_ids,
+        change,
+        to_create,
+        outcome_known=outcome_known,
+        unlisted_ids=tuple(each for each in state.ids if each not in owned_ids),
+    )
+
+
+def reject_type_conflicts(plans: Sequence[ItemPlan], observed: ObservedRecords) -> list[ItemPlan]:
+    """Return the plans with those made conflicts whose records could not stand beside others that stay at their name."""
+    results = list(plans)
+    while True:
+        pending_deletion = {each for plan in results for each in plan.change.deletes}
+        blocked = [_check_type_conflict(plan, pending_deletion, observed) for plan in results]
+        if all(new is old for new, old in zip(blocked, results, strict=True)):
+            return results
+        results = blocked
+
+
+def block_plan(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:
+    """Return a plan that changes nothing and takes nothing over, and says why."""
+    owned_ids = () if plan.adopted else plan.owned_ids  # what was not taken over is the other one's, or nobody's
+    return replace(plan, owned_ids=owned_ids, change=Change(), to_create=(), condition=condition, adopted=False)
+
+
+def reject_duplicates(plans: Sequence[ItemPlan]) -> list[ItemPlan]:
+    """Return the plans with all but the first of each name and type made conflicts, unless they only delete."""
+    seen: set[tuple[str, RecordType]] = set()
+    results = []
+    for plan in plans:
+        identity = plan.item.name, plan.item.source.type
+        if identity in seen and not plan.item.source.deletion_requested:
+            plan = block_plan(plan, condition_false(Reason.PROVIDER_CONFLICT, DUPLICATE))
+        elif not plan.item.source.deletion_requested:
+            seen.add(identity)
+        results.append(plan)
+    return results
+
+
+def _check_type_conflict(plan: ItemPlan, pending_deletion: set[str], observed: ObservedRecords) -> ItemPlan:
+    if not (plan.change.posts or plan.change.patches):
+        return plan
+    excluded = _CONFLICTING_TYPES.get(plan.item.source.type, _DEFAULT_CONFLICTING_TYPES)
+    owned_ids = set(plan.owned_ids)
+    blocking = sorted(
+        {
+            each.type
+            for each in observed.at_name(plan.item.name)
+            if each.type in excluded and each.id not in pending_deletion and each.id not in owned_ids
+        }
+    )
+    if not blocking:
+        return plan
+    description = f"{plan.item.source.type} {plan.item.name} cannot stand beside the {', '.join(blocking)} records"
+    condition = condition_false(Reason.PROVIDER_CONFLICT, f"{description} that Cloudflare has at that name.")
+    return replace(plan, change=Change(), to_create=(), condition=condition)
+
+
+def _plan_deletion(
+    item: DesiredRecordSet, state: RecordSetState, observed: ObservedRecords, outcome_known: bool
+) -> ItemPlan:
+    owned = _owned_records(item, state, observed)
+    if not owned and item.adopted_ids and not state.ids and item.desired is not None:
+        # Only what an adoption would take over: records whose adoption was refused have never been ours.
+        owned = observed.with_ids(_plan_adoption(item, item.desired, observed).owned_ids)
+    if owned:
+        ids = tuple(sorted(each.id for each in owned))
+        return ItemPlan(item, ids, Change(deletes=ids), outcome_known=outcome_known)
+    if not outcome_known:
+        return ItemPlan(
+            item, condition=condition_false(Reason.PROVIDER_CHANGE_PENDING, OUTCOME_UNKNOWN), outcome_known=False
+        )
+    return ItemPlan(item, deleted=True)
+
+
+def _plan_adoption(item: DesiredRecordSet, desired: DesiredRecords, observed: ObservedRecords) -> ItemPlan:
+    """Adopt the complete set of a name and type when it says what the item says; nothing is changed for it."""
+    existing = observed.with_ids(item.adopted_ids)
+    if len(existing) < len(item.adopted_ids):
+        missing = sorted(set(item.adopted_ids) - {each.id for each in existing})
+        message = (
+            f"Cloudflare has no record {missing[0]} in this zone ({len(missing)} of {len(item.adopted_ids)} missing)."
+        )
+        return ItemPlan(item, condition=condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message))
+    extra = [each for each in _records_for_item(item, observed) if each.id not in item.adopted_ids]
+    change, _ = _diff_records(desired, existing)
+    if extra or change:
+        reason = f"{len(extra)} more record(s) of the name and type exist" if extra else "they say something else"
+        message = f"The records of spec.adoption.recordIDs are not what the RecordSet says: {reason}."
+        return ItemPlan(item, condition=condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
+    return ItemPlan(item, tuple(sorted(item.adopted_ids)), adopted=True)
+
+
+def _owned_records(item: DesiredRecordSet, state: RecordSetState, observed: ObservedRecords) -> list[CloudflareRecord]:
+    """Return the records that are ours, by identifier."""
+    owned = {each.id: each for each in observed.with_ids(state.ids)}
+    if state.intent is not None:
+        others = [each for each in _records_for_item(item, observed) if each.id not in owned]
+        owned |= {each.id: each for each in state.intent.match_records(others)}
+    return [owned[each] for each in sorted(owned)]
+
+
+def _foreign_records(
+    item: DesiredRecordSet, owned: Iterable[CloudflareRecord], observed: ObservedRecords
+) -> list[CloudflareRecord]:
+    owned_ids = {each.id for each in owned}
+    return [each for each in _records_for_item(item, observed) if each.id not in owned_ids]
+
+
+def _records_for_item(item: DesiredRecordSet, observed: ObservedRecords) -> list[CloudflareRecord]:
+    return [each for each in observed.at_name(item.name) if each.type == item.source.type]
+
+
+def _diff_records(
+    desired: DesiredRecords, owned: Sequence[CloudflareRecord]
+) -> tuple[Change, tuple[DesiredRecord, ...]]:
+    """Return what turns our records into the wanted ones, and which are created.
+
+    Records that say what is wanted keep it; of the others as many as possible are patched, so that a CNAME always stays the same record.
+    A record whose type somebody changed is replaced, since a deletion makes room for what comes after it.
+    """
+    usable = [each for each in owned if each.type == desired.type]
+    deletes = [each.id for each in owned if each.type != desired.type]
+    patches = []
+    missing = []
+    for desired_record in desired.records:
+        match = _best_match(desired, desired_record, usable)
+        if match is None:
+            missing.append(desired_record)
+            continue
+        usable.remove(match)
+        if not desired.matches_settings(match):
+            patches.append((match.id, desired.body(desired_record)))
+    reusable, to_create = usable[: len(missing)], missing[len(usable) :]
+    patches += [
+        (record.id, desired.body(desired_record)) for record, desired_record in zip(reusable, missing, strict=False)
+    ]
+    deletes += [each.id for each in usable[len(missing) :]]
+    posts = tuple(desired.body(desired_record) for desired_record in to_create)
+    return Change(tuple(sorted(deletes)), tuple(sorted(patches, key=lambda each: each[0])), posts), tuple(to_create)
+
+
+def _best_match(
+    desired: DesiredRecords, desired_record: DesiredRecord, usable: Iterable[CloudflareRecord]
+) -> CloudflareRecord | None:
+    """Return the record that says what is wanted, one that needs no patch first."""
+    matches = [each for each in usable if desired_record.value in each.values]
+    return min(
+        matches,
+        key=lambda each: (not desired.matches_settings(each), each.values.index(desired_record.value), each.id),
+        default=None,
+    )

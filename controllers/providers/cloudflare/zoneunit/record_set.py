@@ -1,0 +1,300 @@
+"""One look at the records of a zone: observe, plan, submit, and the result of each item.
+
+Owns that order, and what is remembered of refused changes. A listing that is not whole ends it before anything is planned.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from typing import Final
+
+from controllers.api.condition import (
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    condition_unknown,
+    find_condition,
+)
+from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitStatus
+from controllers.providers.cloudflare.client import CloudflareClient, RecordListing
+from controllers.providers.cloudflare.codec import Change, CloudflareRecord, CloudflareZone, is_valid_id
+from controllers.providers.cloudflare.config import Intervals
+from controllers.providers.cloudflare.errors import CloudflareError, NotFoundError
+from controllers.providers.cloudflare.zoneunit.batch import (
+    RECORD_MISSING,
+    SUBMITTED,
+    BatchSubmitter,
+    ChangeResult,
+    SaveIntents,
+    build_batches,
+)
+from controllers.providers.cloudflare.zoneunit.events import ProviderEvents
+from controllers.providers.cloudflare.zoneunit.ownership import OwnershipRegistry
+from controllers.providers.cloudflare.zoneunit.plan import (
+    ItemPlan,
+    ObservedRecords,
+    RecordSetState,
+    plan_item,
+    reject_duplicates,
+    reject_type_conflicts,
+)
+from controllers.providers.cloudflare.zoneunit.state import DesiredRecordSet, Intents, RejectedChange, ZoneCache
+from controllers.providers.cloudflare.zoneunit.zone import PROGRAMMED
+from controllers.providers.shared.status import ItemResult, invalid_item_result
+from controllers.runtime.metrics import DRIFT_REPAIRS
+from kube.objects import ObjectKey
+
+MAX_CHANGES_PER_REQUEST: Final = 200
+"""Changes that are put together in one request, so that its note in the ledger stays small; one item alone may have more."""
+
+MAX_BACKOFF_FACTOR: Final = 12
+"""How many times as long as at first a refused change waits in the end: what is wrong once is mostly wrong for good, and is sent alone."""
+
+MAX_LOOKUPS_PER_SYNC: Final = 50
+"""Records that are not listed and asked for one by one, so that many of them hold up neither the others nor the account."""
+
+DELETED: Final = ItemResult(condition_false(Reason.PROVIDER_CHANGE_PENDING, "Deleted."), deleted=True)
+CHANGE_NOT_VISIBLE: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "The change was made and Cloudflare shows something else; it is made again later."
+)
+
+
+STILL_LISTED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Cloudflare lists a record that it does not find; the change is tried again later."
+)
+
+
+LOOKUP_DEFERRED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "Cloudflare does not list its records and is asked for them in turn."
+)
+
+
+@dataclass(slots=True)
+class RecordSetSyncResult:
+    """What came of the look; `unlisted` when the zone's records were not seen.
+
+    `next_s` is when to look again; None as long as nothing is expected to change.
+    """
+
+    results: dict[ObjectKey, ItemResult] = field(default_factory=dict)
+    intents: Intents = field(default_factory=Intents)
+    failure: CloudflareError | None = None
+    requeue_s: float | None = None
+    list_failed: bool = False
+
+    @property
+    def has_pending_deletions(self) -> bool:
+        """Whether a deletion is not complete yet."""
+        return any(not result.deleted for result in self.results.values())
+
+
+@dataclass(slots=True)
+class RecordSetSyncer:
+    """Looks at the records of one zone; `now` is the clock that refusals are remembered by."""
+
+    client: CloudflareClient
+    zone: ObjectKey
+    remote_zone: CloudflareZone
+    cache: ZoneCache
+    intervals: Intervals
+    events: ProviderEvents
+    save_intents: SaveIntents
+    now: float
+    registry: OwnershipRegistry | None = None
+
+    async def sync(
+        self, items: Sequence[DesiredRecordSet], entries: Sequence[ZoneUnitStatus], intents: Intents
+    ) -> RecordSetSyncResult:
+        """Look at some items, which are all of the zone or all that are to be deleted. Raises KubeError from `note`."""
+        statuses = {entry.key: entry for status in entries for entry in status.record_sets}
+        try:
+            listing = await self.client.list_records(self.remote_zone.id)
+            unlisted, deferred = await self._fetch_unlisted(items, statuses, listing)
+        except CloudflareError as error:
+            condition = condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"The records are not known: {error.message}.")
+            if error.outcome_known:
+                condition = condition_false(error.reason, f"{error.message}.")
+            return RecordSetSyncResult(
+                {item.key: ItemResult(condition) for item in items}, intents, error, list_failed=True
+            )
+        observed = ObservedRecords((*listing.records, *unlisted), listing.listed_at)
+        plans = await self._plan_changes(items, statuses, intents, observed, deferred)
+        submitter = BatchSubmitter(self.client, self.remote_zone.id, listing.listed_at, intents, self.save_intents)
+        await self._submit(plans, submitter)
+        return self._build_sync_result(plans, statuses, submitter)
+
+    async def _fetch_unlisted(
+        self, items: Iterable[DesiredRecordSet], statuses: dict[ObjectKey, UnitRecordSetStatus], listing: RecordListing
+    ) -> tuple[list[CloudflareRecord], set[ObjectKey]]:
+        """Return the records of leaving items that are there though the listing, which others may change between two pages, has them not.
+
+        What is called gone is forgotten: it is asked for by its identifier before. The items that it is not the turn of are returned,
+        too. Raises CloudflareError.
+        """
+        listed = {each.id for each in listing.records}
+        unlisted: list[CloudflareRecord] = []
+        deferred: set[ObjectKey] = set()
+        lookups = 0
+        for item in items:
+            missing = [each for each in recorded_ids(statuses.get(item.key)) if each not in listed]
+            if not item.source.deletion_requested or not missing:
+                continue
+            if lookups and lookups + len(missing) > MAX_LOOKUPS_PER_SYNC:
+                deferred.add(item.key)
+                continue
+            lookups += len(missing)
+            for record_id in missing:
+                with suppress(NotFoundError):
+                    unlisted.append(await self.client.get_record(self.remote_zone.id, record_id))
+        return unlisted, deferred
+
+    async def _plan_changes(
+        self,
+        items: Sequence[DesiredRecordSet],
+        statuses: dict[ObjectKey, UnitRecordSetStatus],
+        intents: Intents,
+        observed: ObservedRecords,
+        deferred: Container[ObjectKey],
+    ) -> list[ItemPlan]:
+        grace = timedelta(seconds=self.intervals.grace_s)
+
+        def plan(item: DesiredRecordSet, extra_ids: tuple[str, ...] = ()) -> ItemPlan:
+            if item.key in deferred:
+                return ItemPlan(item, condition=LOOKUP_DEFERRED)
+            ids = (*recorded_ids(statuses.get(item.key)), *extra_ids)
+            return plan_item(item, RecordSetState(ids, intents.records.get(item.key)), observed, grace)
+
+        plans = [plan(item) for item in items]
+        if self.registry is not None:
+            plans = await self.registry.evaluate(
+                plans, observed, lambda previous, extra_ids: plan(previous.item, extra_ids)
+            )
+        plans = [
+            _enforce_batch_limit(each, self.remote_zone.batch_limit)
+            for each in reject_type_conflicts(reject_duplicates(plans), observed)
+        ]
+        return await self.registry.publish(plans) if self.registry is not None else plans
+
+    async def _submit(self, plans: Iterable[ItemPlan], submitter: BatchSubmitter) -> None:
+        fresh, isolated = [], []
+        for plan in plans:
+            rejection = self.cache.rejections.get(plan.item.key)
+            if not plan.change:
+                continue
+            if rejection is None or rejection.change != plan.change:
+                fresh.append(plan)
+            elif self.now < rejection.until:
+                submitter.outcomes[plan.item.key] = ChangeResult(rejection.condition)
+            else:
+                isolated.append(plan)
+        await submitter.run(
+            build_batches(fresh, min(MAX_CHANGES_PER_REQUEST, self.remote_zone.batch_limit), isolated=isolated)
+        )
+
+    def _build_sync_result(
+        self, plans: Sequence[ItemPlan], statuses: dict[ObjectKey, UnitRecordSetStatus], submitter: BatchSubmitter
+    ) -> RecordSetSyncResult:
+        result = RecordSetSyncResult(failure=submitter.failure)
+        rejections = {}
+        for plan in plans:
+            key = plan.item.key
+            outcome = submitter.outcomes.get(key)
+            result.results[key] = _build_result(plan, outcome, recorded_ids(statuses.get(key)))
+            if outcome is not None and outcome.applied:
+                self.events.record_changes(self.zone, plan)
+                if _was_programmed(plan, statuses.get(key)):
+                    DRIFT_REPAIRS.labels("cloudflare").inc()
+            if plan.adopted:
+                self.events.records_adopted(self.zone, plan)
+            old = self.cache.rejections.get(key)
+            repeated = old is not None and old.change == plan.change
+            if outcome is not None and (outcome.rejected or outcome.applied):
+                condition = CHANGE_NOT_VISIBLE if outcome.applied else outcome.condition
+                condition = STILL_LISTED if condition == RECORD_MISSING else condition
+                wait_s = self.intervals.rejection_retry_s
+                if old is not None and repeated and outcome is not submitter.quota_result:
+                    wait_s = min(2 * old.wait_s, MAX_BACKOFF_FACTOR * self.intervals.rejection_retry_s)
+                rejections[key] = RejectedChange(plan.change, condition, wait_s, self.now + wait_s)
+            elif old is not None and repeated:
+                rejections[key] = old
+        self.cache.rejections = rejections
+        result.intents = submitter.intents.without(_resolved_intents(plans, submitter.intents))
+        result.requeue_s = self._requeue_s(plans, submitter, rejections.values())
+        return result
+
+    def _requeue_s(
+        self, plans: Sequence[ItemPlan], submitter: BatchSubmitter, rejections: Iterable[RejectedChange]
+    ) -> float | None:
+        due = [max(rejection.until - self.now, self.intervals.confirm_s) for rejection in rejections]
+        changed = any(outcome.condition in (SUBMITTED, RECORD_MISSING) for outcome in submitter.outcomes.values())
+        if changed or any(plan.condition is LOOKUP_DEFERRED for plan in plans):
+            due.append(self.intervals.confirm_s)
+        if any(not plan.outcome_known for plan in plans):
+            due.append(self.intervals.grace_s)
+        if self.registry is not None and self.registry.failure is not None:
+            due.append(self.intervals.rejection_retry_s)
+        return min(due, default=None)
+
+
+def _was_programmed(plan: ItemPlan, entry: UnitRecordSetStatus | None) -> bool:
+    """Say whether an item that is to stay was as it should be before: what differs now is somebody else's doing."""
+    source = plan.item.source
+    if entry is None or source.deletion_requested or entry.observed_generation != source.observed_generation:
+        return False
+    observed = find_condition(entry.conditions, ConditionType.PROGRAMMED)
+    return observed is not None and observed.status is ConditionStatus.TRUE
+
+
+def recorded_ids(entry: UnitRecordSetStatus | None) -> tuple[str, ...]:
+    """Return the identifiers that an item's status holds."""
+    data = entry.provider.data if entry is not None and entry.provider is not None else None
+    ids = (data or {}).get("recordIDs")
+    return tuple(each for each in ids if is_valid_id(each)) if isinstance(ids, list) else ()
+
+
+def _enforce_batch_limit(plan: ItemPlan, limit: int) -> ItemPlan:
+    """Return the plan, refused when it could only be made in halves."""
+    if plan.change.size <= limit:
+        return plan
+    message = f"The record set changes {plan.change.size} records at once; a batch of the zone's plan holds {limit}."
+    return replace(
+        plan, change=Change(), to_create=(), condition=condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
+    )
+
+
+def _build_result(plan: ItemPlan, outcome: ChangeResult | None, recorded: tuple[str, ...]) -> ItemResult:
+    if plan.deleted:
+        return DELETED
+    ids = outcome.ids if outcome is not None else None
+    if ids is None:
+        # Identifiers that a listing does not show yet are kept; those that were recognised are added.
+        ids = (
+            plan.owned_ids
+            if plan.condition is None and not plan.change
+            else tuple(sorted({*recorded, *plan.owned_ids}))
+        )
+    data = {"recordIDs": list(ids)} if ids else None
+    if plan.item.error and not plan.item.source.deletion_requested:
+        return replace(invalid_item_result(plan.item.error), data=data)
+    condition: ConditionResult = PROGRAMMED
+    if plan.condition is not None:
+        condition = plan.condition
+    elif outcome is not None:
+        condition = outcome.condition
+    return ItemResult(condition, data=data)
+
+
+def _resolved_intents(plans: Iterable[ItemPlan], intents: Intents) -> set[ObjectKey]:
+    """Return the RecordSets whose notes have served: all is there, or all is gone, and nothing further can turn up."""
+    keys = {plan.item.key: plan for plan in plans}
+    return {
+        key
+        for key in intents.records
+        if key not in keys
+        or (keys[key].outcome_known and not keys[key].change and (keys[key].condition is None or keys[key].deleted))
+    }

@@ -1,0 +1,351 @@
+"""What a record set of the ledger looks like in DNS: the values to expect in answers, and the lines of a zone file. Pure.
+
+What the answers of all servers mean for one record set, and for the zone.
+
+Pure. Owns the order in which objections count: a server that says something else outweighs one that says nothing, since only the
+first is known to be wrong.
+
+The lines that a person has yet to put into the zone, or to take out of it.
+
+Pure. Lines are those of a zone file (RFC 1035 section 5.1), ready to be pasted; what is to go stands in comments.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from ipaddress import IPv4Address, IPv6Address
+from typing import Final
+
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+
+from controllers.api.condition import (
+    MAX_MESSAGE_CHARS,
+    ConditionResult,
+    ConditionStatus,
+    Reason,
+    condition_false,
+    condition_unknown,
+)
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.probe.answer import Answer, AnswerKind, escape_octets
+from controllers.probe.round import ProbeRound
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_domain_name
+from zonemodel.record import RecordType, encode_bodies
+
+MAX_LINES: Final = 64
+MAX_TOTAL_CHARS: Final = 16_384
+DEFAULT_TTL_S: Final = 300
+
+
+@dataclass(frozen=True, slots=True)
+class DesiredRecordSet:
+    """One record set: values are texts as answers spell them, `lines` what a person puts into a zone file."""
+
+    owner: Fqdn
+    type: RecordType
+    values: frozenset[str]
+    ttl_s: int | None
+    lines: tuple[str, ...]
+
+
+def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
+    """Return what an item looks like. Raises ValueError for one that has no body or a value without a wire form."""
+    owner = owner_fqdn(OwnerName(item.name), domain)
+    return DesiredRecordSet(owner, item.type, _canonical_values(item), item.ttl, _zone_file_lines(item, owner))
+
+
+def _canonical_values(item: UnitRecordSet) -> frozenset[str]:
+    texts: set[str] = set()
+    if item.a is not None:
+        texts.update(str(IPv4Address(each)) for each in item.a.addresses)
+    if item.aaaa is not None:
+        texts.update(str(IPv6Address(each)) for each in item.aaaa.addresses)
+    if item.txt is not None:
+        texts.update(escape_octets(each.encode()) for each in item.txt.values)
+    if item.cname is not None:
+        texts.add(item.cname.target.lower())
+    if item.mx is not None:
+        texts.update(f"{each.preference} {each.exchange.lower()}" for each in item.mx.records)
+    if item.caa is not None:
+        values = ((each.flags, each.tag.lower(), escape_octets(each.value.encode())) for each in item.caa.records)
+        texts.update(f'{flags} {tag} "{value}"' for flags, tag, value in values)
+    if item.ns is not None:
+        texts.update(each.lower() for each in item.ns.name_servers)
+    return frozenset(texts)
+
+
+def _zone_file_lines(item: UnitRecordSet, owner: Fqdn) -> tuple[str, ...]:
+    ttl_s = item.ttl if item.ttl is not None else DEFAULT_TTL_S
+    rdatas = encode_bodies(item)
+    lines: list[str] = []
+    size_chars = 0
+    for rdata in rdatas:
+        line = f"{owner}. {ttl_s} IN {item.type} {_format_rdata(item.type, rdata)}"
+        size_chars += len(line)
+        if lines and (len(lines) >= MAX_LINES or size_chars > MAX_TOTAL_CHARS):
+            lines.append(f"; and {len(rdatas) - len(lines)} more records of {item.type}")
+            break
+        lines.append(line)
+    return tuple(lines)
+
+
+def _format_rdata(record_type: RecordType, rdata: bytes) -> str:
+    return dns.rdata.from_wire(
+        dns.rdataclass.IN, dns.rdatatype.RdataType(record_type.code), rdata, 0, len(rdata)
+    ).to_text()
+
+
+MAX_SERVERS_IN_MESSAGE: Final = 3
+MAX_VALUES_CHARS: Final = 240
+MAX_NAME_SERVERS: Final = 64
+
+ServerAnswers = Sequence[tuple[str, Answer]]
+
+
+class AnswerMatch(IntEnum):
+    """What one server's answer means for the records that are wanted; the smaller, the more it counts."""
+
+    MISMATCH = 0
+    NOT_FOUND = 1
+    LAME = 2
+    UNKNOWN = 3
+    MATCH = 4
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSetComparison:
+    """The verdict on a record set; `missing` when its lines are still to be put into the zone."""
+
+    programmed: ConditionResult
+    missing: bool
+
+
+def compare_records(desired: DesiredRecordSet, answers: ServerAnswers, *, require_all: bool) -> RecordSetComparison:
+    """Return what the servers' answers mean for the records; `require_all` asks that every one of them is right."""
+    comparisons = [(_classify_answer(desired, answer), name, answer) for name, answer in answers]
+    matching = sum(match_kind is AnswerMatch.MATCH for match_kind, _, _ in comparisons)
+    if comparisons and (matching == len(comparisons) or (matching and not require_all)):
+        return RecordSetComparison(_programmed_condition(desired, comparisons, matching), missing=False)
+    worst = min((match_kind for match_kind, _, _ in comparisons), default=AnswerMatch.UNKNOWN)
+    affected = [(name, answer) for match_kind, name, answer in comparisons if match_kind is worst]
+    condition = _mismatch_condition(worst, desired, affected, len(comparisons))
+    return RecordSetComparison(condition, missing=worst in (AnswerMatch.MISMATCH, AnswerMatch.NOT_FOUND))
+
+
+def check_removed(desired: DesiredRecordSet, answers: ServerAnswers) -> ConditionResult | None:
+    """Return None when every server has answered and none serves any of the values, else what is waited for."""
+    unanswered = [(name, answer) for name, answer in answers if not answer.outcome.is_answer]
+    serving = [
+        (name, answer)
+        for name, answer in answers
+        if (answer.values if answer.outcome is AnswerKind.DATA else answer.glue) & desired.values
+    ]
+    if serving:
+        text = f"{len(serving)} of {len(answers)} servers still serve it: {_format_names(serving)}. Remove it from the zone."
+        return condition_false(Reason.PROVIDER_CHANGE_PENDING, text)
+    if not answers or unanswered:
+        text = (
+            f"Not known whether it is gone: no word from {_format_answers(unanswered)}."
+            if unanswered
+            else "No server is known."
+        )
+        return condition_unknown(Reason.PROVIDER_UNAVAILABLE, text)
+    return None
+
+
+def evaluate_zone_authority(probe_round: ProbeRound) -> ConditionResult:
+    """Return whether every server speaks for the zone."""
+    answers = probe_round.apex(dns.rdatatype.SOA)
+    errors = [*probe_round.errors]
+    if omitted := probe_round.unqueried_servers():
+        errors.append(f"the apex names {_format_list(omitted)}, which nobody asks")
+    note = f" Seen besides: {'; '.join(dict.fromkeys(errors))}." if errors else ""
+    if not answers:
+        reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND if probe_round.denied else Reason.PROVIDER_UNAVAILABLE
+        return _truncate_message(condition_false(reason, f"No name server of {probe_round.zone} is found.{note}"))
+    lame = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.LAME, AnswerKind.REFERRAL)]
+    absent = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.NO_NAME, AnswerKind.NO_DATA)]
+    unknown = [
+        (name, answer)
+        for name, answer in answers
+        if not answer.outcome.is_answer and answer.outcome is not AnswerKind.LAME
+    ]
+    if lame or absent:
+        text = f"Not authoritative for {probe_round.zone}: {_format_answers(lame + absent)}.{note}"
+        return _truncate_message(condition_false(Reason.PROVIDER_CONFLICT, text))
+    if len(unknown) == len(answers):
+        return _truncate_message(
+            condition_false(Reason.PROVIDER_UNAVAILABLE, f"No name server answers: {_format_answers(unknown)}.{note}")
+        )
+    if unknown:
+        return _truncate_message(
+            condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No word from {_format_answers(unknown)}.{note}")
+        )
+    serials = {value.split()[2] for _, answer in answers for value in answer.values}
+    if len(serials) > 1:
+        serial_list = ", ".join(f"{name} {value.split()[2]}" for name, answer in answers for value in answer.values)
+        note = f" Serials differ: {serial_list}.{note}"
+    message = f"{len(answers)} of {len(answers)} servers speak for the zone.{note}"
+    return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
+
+
+def apex_name_servers(probe_round: ProbeRound) -> tuple[str, ...]:
+    """Return the NS set at the apex as the servers tell it: of all of them when they differ, canonical names only."""
+    answers = probe_round.apex(dns.rdatatype.NS)
+    names = {value for _, answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
+    return tuple(sorted(name for name in names if validate_domain_name(name) is None)[:MAX_NAME_SERVERS])
+
+
+def _classify_answer(desired: DesiredRecordSet, answer: Answer) -> AnswerMatch:
+    match answer.outcome:
+        case AnswerKind.DATA:
+            return AnswerMatch.MATCH if answer.values == desired.values else AnswerMatch.MISMATCH
+        case AnswerKind.REFERRAL if answer.glue and answer.glue == desired.values:
+            return AnswerMatch.MATCH  # addresses below a delegation are given with it, and never by themselves
+        case AnswerKind.ALIAS | AnswerKind.REFERRAL:
+            return AnswerMatch.MISMATCH
+        case AnswerKind.NO_DATA | AnswerKind.NO_NAME:
+            return AnswerMatch.NOT_FOUND
+        case AnswerKind.LAME:
+            return AnswerMatch.LAME
+        case _:
+            return AnswerMatch.UNKNOWN
+
+
+def _programmed_condition(
+    desired: DesiredRecordSet, comparisons: Iterable[tuple[AnswerMatch, str, Answer]], matching: int
+) -> ConditionResult:
+    found = list(comparisons)
+    message = f"{matching} of {len(found)} servers answer with the records."
+    matched = [(name, answer) for match_kind, name, answer in found if match_kind is AnswerMatch.MATCH]
+    ttl_mismatches = [
+        f"{name} {answer.ttl_s}"
+        for name, answer in matched
+        if answer.outcome is AnswerKind.DATA and desired.ttl_s is not None and answer.ttl_s != desired.ttl_s
+    ]
+    if ttl_mismatches:
+        message += f" TTL: want {desired.ttl_s}, got {_format_list(ttl_mismatches)}."
+    return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
+
+
+def _mismatch_condition(
+    match_kind: AnswerMatch, desired: DesiredRecordSet, affected: ServerAnswers, queried: int
+) -> ConditionResult:
+    count = f"{len(affected)} of {queried} servers"
+    match match_kind:
+        case AnswerMatch.MISMATCH:
+            got = "; ".join(f"{name} {format_answer(answer)}" for name, answer in affected[:MAX_SERVERS_IN_MESSAGE])
+            more = (
+                f" and {len(affected) - MAX_SERVERS_IN_MESSAGE} more" if len(affected) > MAX_SERVERS_IN_MESSAGE else ""
+            )
+            message = f"Want {format_values(desired.values)}; got from {count}: {got}{more}."
+            return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
+        case AnswerMatch.NOT_FOUND:
+            message = f"Want {format_values(desired.values)}; not there on {count}: {_format_answers(affected)}."
+            return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message))
+        case AnswerMatch.LAME:
+            return _truncate_message(
+                condition_false(Reason.PROVIDER_CONFLICT, f"Not authoritative: {count}: {_format_answers(affected)}.")
+            )
+        case _ if len(affected) == queried:
+            text = (
+                f"No server answers: {_format_answers(affected)}."
+                if queried
+                else "No name server of the zone is found."
+            )
+            return _truncate_message(condition_false(Reason.PROVIDER_UNAVAILABLE, text))
+        case _:
+            return _truncate_message(
+                condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No word from {count}: {_format_answers(affected)}.")
+            )
+
+
+def format_answer(answer: Answer) -> str:
+    """Return an answer in a few words."""
+    match answer.outcome:
+        case AnswerKind.DATA:
+            return format_values(answer.values)
+        case AnswerKind.ALIAS:
+            return f"CNAME {answer.chain[0]}"
+        case AnswerKind.REFERRAL if answer.glue:
+            return f"{format_values(answer.glue)} with the delegation of {answer.cut}"
+        case AnswerKind.REFERRAL:
+            return f"a delegation of {answer.cut} to {format_values(answer.values)}"
+        case AnswerKind.LAME if answer.rcode == "NOERROR":
+            return "not authoritative"
+        case AnswerKind.NO_DATA:
+            return "no data"
+        case _:
+            return answer.rcode
+
+
+def format_values(values: Iterable[str]) -> str:
+    """Return values as one bounded text."""
+    text = ", ".join(sorted(values))
+    return text if len(text) <= MAX_VALUES_CHARS else f"{text[: MAX_VALUES_CHARS - 1]}…"
+
+
+def _format_answers(answers: ServerAnswers) -> str:
+    return _format_list([f"{name} {format_answer(answer)}" for name, answer in answers])
+
+
+def _format_names(answers: ServerAnswers) -> str:
+    return _format_list([name for name, _ in answers])
+
+
+def _format_list(items: Sequence[str]) -> str:
+    more = f" and {len(items) - MAX_SERVERS_IN_MESSAGE} more" if len(items) > MAX_SERVERS_IN_MESSAGE else ""
+    return ", ".join(items[:MAX_SERVERS_IN_MESSAGE]) + more
+
+
+def _truncate_message(condition: ConditionResult) -> ConditionResult:
+    if len(condition.message) <= MAX_MESSAGE_CHARS:
+        return condition
+    return ConditionResult(condition.status, condition.reason, f"{condition.message[: MAX_MESSAGE_CHARS - 1]}…")
+
+
+REMOVE_PREFIX: Final = "; remove: "
+MAX_LINE_CHARS: Final = 256
+MAX_EXTRA_RECORDS: Final = 16
+
+
+def lines_to_set(desired: DesiredRecordSet, answers: Iterable[Answer]) -> tuple[str, ...]:
+    """Return the lines of the whole record set, and comments about what stands in its place."""
+    found = list(answers)
+    lines = [*desired.lines]
+    aliases = {answer.chain[0] for answer in found if answer.outcome is AnswerKind.ALIAS}
+    lines += (f"{REMOVE_PREFIX}{desired.owner}. CNAME {target}." for target in sorted(aliases))
+    extra = sorted(_extra_records(desired, found))
+    lines += (f"{REMOVE_PREFIX}{each[:MAX_LINE_CHARS]}" for each in extra[:MAX_EXTRA_RECORDS])
+    if len(extra) > MAX_EXTRA_RECORDS:
+        lines.append(
+            f"{REMOVE_PREFIX}{len(extra) - MAX_EXTRA_RECORDS} more records of {desired.type} at {desired.owner}."
+        )
+    return tuple(lines[: 2 * MAX_LINES])
+
+
+def lines_to_remove(desired: DesiredRecordSet) -> tuple[str, ...]:
+    """Return comments that name the records to take out."""
+    return tuple(f"{REMOVE_PREFIX}{line}" for line in desired.lines)
+
+
+def _extra_records(desired: DesiredRecordSet, answers: Sequence[Answer]) -> set[str]:
+    served = {value for answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
+    return {
+        f"{desired.owner}. {desired.type} {_format_value(desired.type, value)}" for value in served - desired.values
+    }
+
+
+def _format_value(record_type: RecordType, value: str) -> str:
+    if record_type is RecordType.TXT:
+        quoted = value.replace('"', '\\"')
+        return f'"{quoted}"'
+    return (
+        f"{value}."
+        if record_type in (RecordType.CNAME, RecordType.NS, RecordType.MX) and not value.endswith(".")
+        else value
+    )

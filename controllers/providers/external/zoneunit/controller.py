@@ -1,0 +1,250 @@
+"""Results for a zone and its items, from the newest round over it.
+
+Pure. Before the first round, and without settings, nothing is known: no record is called missing, and no deletion done.
+
+The ZoneUnit controller: has a zone's servers asked, and reports what they said.
+
+Owns the plan of what is asked, and the order of things within one look at a zone. It never writes DNS, so a deleting ledger is let go
+at once: what stands in somebody else's zone was never ours.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+import dns.rdatatype
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_unknown
+from controllers.api.group import RECONCILE_REQUEST
+from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawalStatus
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.probe.answer import ProbeRecord, build_question
+from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
+from controllers.probe.round import ProbeRound
+from controllers.providers.external.comparison import (
+    apex_name_servers,
+    build_desired,
+    check_removed,
+    compare_records,
+    evaluate_zone_authority,
+    lines_to_remove,
+    lines_to_set,
+)
+from controllers.providers.external.contract import RecordSetData, ServerData, ZoneData
+from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings, evaluate_parameters
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.status import BasicItem, ItemResult, ZoneResult, basic_items, invalid_item_result
+from controllers.providers.shared.view import (
+    ZoneUnitPhase,
+    ZoneUnitView,
+    determine_phase,
+    evaluate_unit_class,
+    gather_zone_unit,
+)
+from controllers.providers.shared.withdrawal import (
+    WithdrawalObservation,
+    build_observation,
+    build_withdrawal_statuses,
+    probe_key_for,
+)
+from controllers.runtime.controller import Requeue
+from kube.objects import ObjectKey
+from zonemodel.name import Fqdn
+
+PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "The servers of the zone are being asked.")
+CLASS_NOT_ACCEPTED: Final = condition_unknown(
+    Reason.RECONCILING, "The servers are not asked until the ZoneClass can be followed."
+)
+MAX_REPORTED_SERVERS: Final = 64
+
+Results = list[list[ItemResult]]
+Items = Sequence[Sequence[BasicItem]]
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcileContext:
+    """What results are made of: the zone's settings, and the newest round if there is one."""
+
+    domain: Fqdn
+    settings: ProbeSettings
+    probe_round: ProbeRound | None
+
+
+def build_item_results(ctx: ReconcileContext, items: Items) -> Results:
+    """Return the result of every item, part by part."""
+    return [[_build_item_result(ctx, item.source) for item in part] for part in items]
+
+
+def build_unprobed_results(items: Items) -> Results:
+    """Return what can be said of items while the class cannot be followed."""
+    return [[ItemResult(CLASS_NOT_ACCEPTED) for _ in part] for part in items]
+
+
+def build_zone_result(ctx: ReconcileContext, accepted: ConditionResult = ACCEPTED) -> ZoneResult:
+    """Return the result for the zone itself."""
+    if ctx.probe_round is None:
+        return ZoneResult(accepted, PROBE_PENDING)
+    data = ZoneData(servers=tuple(_server_data(ctx.probe_round))[:MAX_REPORTED_SERVERS]).dump()
+    names = apex_name_servers(ctx.probe_round)
+    return ZoneResult(accepted, evaluate_zone_authority(ctx.probe_round), names or None, data=data, deferrable=True)
+
+
+def _build_item_result(ctx: ReconcileContext, item: UnitRecordSet) -> ItemResult:
+    if item.deletion_requested and ctx.settings.deletion_policy is DeletionPolicy.FORGET:
+        return ItemResult(PROBE_PENDING, deleted=True)
+    try:
+        desired = build_desired(item, ctx.domain)
+    except ValueError as error:
+        return invalid_item_result(f"{item.type.field}: {error}")
+    probe_round = ctx.probe_round
+    answers = []
+    if probe_round is not None:
+        answers = probe_round.answers_for(build_question(item.name, item.type.code, ctx.domain, probe_round.label))
+    if probe_round is None or (probe_round.servers and not answers):
+        return ItemResult(PROBE_PENDING)
+    if item.deletion_requested:
+        blocked_reason = check_removed(desired, answers)
+        if blocked_reason is None:
+            return ItemResult(PROBE_PENDING, deleted=True)
+        return ItemResult(blocked_reason, data=_pending_data(lines_to_remove(desired)))
+    observation = compare_records(desired, answers, require_all=ctx.settings.require_all)
+    needs_lines = observation.missing and item.allowed
+    lines = lines_to_set(desired, (answer for _, answer in answers)) if needs_lines else ()
+    if observation.programmed.accepted or lines:
+        return ItemResult(observation.programmed, data=_pending_data(lines))
+    # What is not known leaves the lines of before as they are: they may well still be missing.
+    return ItemResult(observation.programmed)
+
+
+def _pending_data(lines: Iterable[str]) -> dict[str, Any]:
+    return RecordSetData(pending=tuple(lines)).dump()
+
+
+def _server_data(probe_round: ProbeRound) -> Iterable[ServerData]:
+    for name, answer in probe_round.apex(dns.rdatatype.SOA):
+        serials = [int(value.split()[2]) for value in answer.values]
+        yield ServerData(server=name, answer=answer.code, serial=serials[0] if serials else None)
+
+
+RESYNC_S: Final = 600.0
+
+
+@dataclass(frozen=True, slots=True)
+class ProbeTrigger:
+    """What a round was made for beside the names: a change of any of it asks for a round at once."""
+
+    zone_class: ClassBinding | None
+    request: str | None
+    claims: frozenset[tuple[object, ...]]
+
+
+class ZoneUnitReconciler:
+    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+
+    def __init__(self, context: ControllerContext, scheduler: ProbeScheduler) -> None:
+        self._context = context
+        self._scheduler = scheduler
+        self._reporter = StatusReporter(context)
+
+    def forget_unit(self, key: ObjectKey) -> None:
+        """Note that a part of a ledger has gone."""
+        self._reporter.forget_unit(key)
+
+    async def reconcile(self, key: ObjectKey) -> Requeue | None:
+        """Report the newest round over the zone, and have the next one made when it is due."""
+        view = gather_zone_unit(self._context, key)
+        match determine_phase(view, self._context.binding):
+            case ZoneUnitPhase.IGNORE:
+                self._scheduler.forget(key)
+                self._reporter.forget_zone(key)
+                return None
+            case ZoneUnitPhase.WAIT:
+                return Requeue(RESYNC_S)
+            case ZoneUnitPhase.FINALIZE:
+                self._scheduler.forget(key)
+                await self._reporter.finalize(key, view.parts)
+                return None
+        main = view.main
+        assert main is not None, "a ledger that is maintained has a part 0"
+        await self._reporter.add_finalizers(view.parts)
+        await self._report(view, main)
+        await self._reporter.finalize_drained(view.parts)
+        return self._reporter.requeue_after(key, RESYNC_S)
+
+    async def _report(self, view: ZoneUnitView, main: ZoneUnit) -> None:
+        evaluation = evaluate_unit_class(view, main, self._context.binding, evaluate_parameters)
+        items = basic_items(view.parts)
+        evidence: ProbeRound | None = None
+        if evaluation.parameters is None:
+            self._scheduler.forget(view.key)
+            zone, results = ZoneResult(evaluation.condition, CLASS_NOT_ACCEPTED), build_unprobed_results(items)
+        else:
+            plan = build_probe_plan(view, main, evaluation.parameters)
+            probed = self._scheduler.request(view.key, plan)
+            same_servers = probed is not None and probed.plan.has_same_servers(plan)
+            ctx = ReconcileContext(
+                plan.domain, evaluation.parameters, probed.round if probed is not None and same_servers else None
+            )
+            evidence = probed.round if probed is not None and is_valid_evidence(probed, plan) else None
+            zone, results = build_zone_result(ctx, evaluation.condition), build_item_results(ctx, items)
+        withdrawals = self._observe_withdrawals(view, main, evidence)
+        result = ZoneResult(
+            zone.accepted, zone.programmed, zone.name_servers, zone.data, deferrable=True, withdrawals=withdrawals
+        )
+        await self._reporter.report(view.key, view.parts, result, items, results)
+
+    def _observe_withdrawals(
+        self, view: ZoneUnitView, main: ZoneUnit, evidence: ProbeRound | None
+    ) -> tuple[UnitWithdrawalStatus, ...]:
+        """Return the results for withdrawals; `proof` is the newest round when it proves something."""
+        observations: dict[str, WithdrawalObservation] = {}
+        if evidence is not None:
+            found = {
+                item.claim_uid: build_observation(item, evidence) for item in main.spec.withdrawals if item.allowed
+            }
+            observations = {uid: observation for uid, observation in found.items() if observation is not None}
+        previous = self._reporter.get_status(main).withdrawals
+        now = self._context.shared.wall_clock()
+        return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), observations, now)
+
+
+def is_valid_evidence(probed: ProbeResult, plan: ProbePlan) -> bool:
+    """Say whether a round counts for withdrawals under a plan: under another class, or over other servers or another zone, it does not."""
+    recorded, current = probed.plan.stamp, plan.stamp
+    same_class = (
+        isinstance(recorded, ProbeTrigger)
+        and isinstance(current, ProbeTrigger)
+        and recorded.zone_class == current.zone_class
+    )
+    return same_class and probed.plan.has_same_servers(plan)
+
+
+def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings) -> ProbePlan:
+    """Return what is to be found out about a zone."""
+    record_keys = [ProbeRecord(item.name, item.type.code) for part in view.parts for item in part.spec.record_sets]
+    record_keys += [probe_key_for(item) for item in main.spec.withdrawals if item.allowed]
+    claims: list[tuple[object, ...]] = [
+        (item.key, item.observed_generation, item.deletion_requested)
+        for part in view.parts
+        for item in part.spec.record_sets
+    ]
+    claims += [(item.key, item.claim_uid, item.allowed) for item in main.spec.withdrawals]
+    trigger = ProbeTrigger(class_binding(view), main.meta.annotations.get(RECONCILE_REQUEST), frozenset(claims))
+    return ProbePlan(
+        Fqdn(main.spec.zone.domain_name),
+        tuple(dict.fromkeys(record_keys)),
+        name_servers=settings.name_servers,
+        resolvers=settings.resolvers,
+        interval_s=settings.interval_s,
+        timeout_s=settings.timeout_s,
+        stamp=trigger,
+    )
+
+
+def class_binding(view: ZoneUnitView) -> ClassBinding | None:
+    """Return the class of a ledger as results name it."""
+    meta = view.zone_class.meta if view.zone_class is not None else None
+    return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None

@@ -1,0 +1,157 @@
+"""The ZoneUnit controller: gathers one zone, has its snapshot published, and reports what became of it.
+
+Owns the order of things within one look at a zone, the waiting times between two looks, and the events of publishing. A deleting ledger's
+provider finalizer goes when nothing of the zone is published any more; from then on, as before, an item whose deletion is asked for is
+reported deleted.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
+from controllers.api.zone_unit import ZoneUnit
+from controllers.probe.prober import ProbeScheduler
+from controllers.providers.hosted.config import Intervals
+from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, SnapshotPublisher
+from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSets, SnapshotHistory, ZoneCache
+from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
+from controllers.providers.hosted.zoneunit.view import (
+    HostedInformers,
+    HostedObject,
+    HostedView,
+    PublishAction,
+    PublishDecision,
+    decide_publication,
+    gather,
+)
+from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.status import StatusDelay
+from controllers.runtime.controller import Requeue
+from controllers.runtime.recorder import EventType
+from kube.mutation_cache import MutationCache
+from kube.objects import ObjectKey, ObjectReference
+
+CREATED: Final = "HostedZoneCreated"
+DELETED: Final = "HostedZoneDeleted"
+DELETION_POLL_S: Final = 5.0
+
+
+class ZoneUnitReconciler:
+    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+
+    def __init__(
+        self, context: ControllerContext, informers: HostedInformers, intervals: Intervals, scheduler: ProbeScheduler
+    ) -> None:
+        self._context = context
+        self._informers = informers
+        self._intervals = intervals
+        shared = context.shared
+        self._mutations: MutationCache[HostedObject] = MutationCache(shared.clock)
+        writer = HostedZoneWriter(shared.client)
+        self._publisher = SnapshotPublisher(writer, self._mutations, shared.wall_clock, shared.clock)
+        delays_s = {StatusDelay.PENDING: intervals.pending_s, StatusDelay.OUTAGE: intervals.outage_s}
+        self._reporter = StatusReporter(context, delays_s, _hosted_zone_reference)
+        self._caches: dict[ObjectKey, ZoneCache] = {}
+        self._withdrawals = WithdrawalObserver(scheduler)
+
+    def forget_object(self, key: ObjectKey) -> None:
+        """Note that a HostedZone has gone."""
+        self._mutations.forget(key)
+
+    def forget_unit(self, key: ObjectKey) -> None:
+        """Note that a part of a ledger has gone."""
+        self._reporter.forget_unit(key)
+
+    async def reconcile(self, key: ObjectKey) -> Requeue | None:
+        """Bring one zone's snapshot and results to what its ledger, its class and the servers say."""
+        view = gather(self._context, self._informers, self._mutations, key)
+        decision = decide_publication(view, self._context.binding)
+        match decision.action:
+            case PublishAction.IGNORE:
+                self._caches.pop(key, None)
+                self._withdrawals.forget(view)
+                self._reporter.forget_zone(key)
+                return None
+            case PublishAction.WAIT:
+                return Requeue(self._intervals.resync_s)
+            case PublishAction.FINALIZE:
+                return await self._finalize(view)
+        main = view.main
+        assert main is not None, "judge_zone waits for it"
+        return await self._sync(view, main, decision)
+
+    async def _sync(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Requeue:
+        state = self._caches.setdefault(view.key, ZoneCache())
+        if decision.action is PublishAction.SERVE or view.manifest is not None:
+            await self._reporter.add_finalizers(view.parts)
+        items = state.items.get_items(view.parts)
+        publication = await self._publish(view, main, decision, state, items)
+        history = state.history or SnapshotHistory()
+        rollout = compute_rollout(view.live, publication.manifest, history, decision.min_ready_servers)
+        if rollout.served_revision > state.served_revision:
+            self._reporter.record_progress(view.key)
+        state.served_revision = rollout.served_revision
+        now = self._context.now()
+        report_after_s = self._reporter.wait_s(view.key)  # a former report may still take its share of the time
+        if not report_after_s:
+            results = build_item_results(items, publication, history, rollout, decision)
+            zone = build_zone_result(view.key, publication, history, rollout, decision)
+            published = PublishedState(decision.header, history, rollout)
+            previous = self._reporter.get_status(main).withdrawals
+            now_time = self._context.shared.wall_clock()
+            withdrawals = self._withdrawals.observe(view, main, published, previous, now_time)
+            zone = replace(zone, withdrawals=withdrawals)
+            await self._reporter.report(view.key, view.parts, zone, items, results)
+        page_due_s = await self._publisher.delete_unused_pages(
+            view, publication.manifest, state, rollout.served_revision, now, self._intervals.page_retention_s
+        )
+        await self._reporter.finalize_drained(view.parts)
+        history.compact(rollout.served_revision, view.pages)
+        # Work left undone is come back to whatever the clock says by now: nothing else remembers it.
+        rejection_retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
+        waits_s = (publication.wait_s, report_after_s, page_due_s, rejection_retry_s)
+        return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
+
+    async def _publish(
+        self,
+        view: HostedView,
+        main: ZoneUnit,
+        decision: PublishDecision,
+        state: ZoneCache,
+        items: tuple[DesiredRecordSets, ...],
+    ) -> PublishResult:
+        if decision.action is PublishAction.CONFLICT:
+            await self._publisher.unpublish(view, state)
+            return PublishResult(view.manifest, None, decision.programmed)
+        publication = await self._publisher.publish(view, main, decision, state, items)
+        if publication.created:
+            self._emit_event(main, CREATED, f"The first snapshot of {main.spec.zone.domain_name} is published.")
+        return publication
+
+    async def _finalize(self, view: HostedView) -> Requeue | None:
+        """Delete what is published; when it has gone, report the deletions and let the ledger go."""
+        state = self._caches.setdefault(view.key, ZoneCache())
+        if await self._publisher.unpublish(view, state):
+            first = view.parts[0]
+            self._emit_event(first, DELETED, f"{first.spec.zone.domain_name} is no longer published.")
+        if view.manifest is not None or view.pages:
+            return Requeue(DELETION_POLL_S)
+        self._caches.pop(view.key, None)
+        self._withdrawals.forget(view)
+        await self._reporter.finalize(view.key, view.parts)
+        return None
+
+    def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
+        regarding, related = (
+            ObjectReference.from_meta(ZONE_UNITS, part.meta),
+            _hosted_zone_reference(part.spec.zone.ref.key),
+        )
+        self._context.recorder.event(regarding, EventType.NORMAL, reason, message, related)
+
+
+def _hosted_zone_reference(key: ObjectKey) -> ObjectReference:
+    return ObjectReference(HOSTED_ZONES.api_version, HOSTED_ZONES.kind, key.namespace, key.name)

@@ -1,0 +1,308 @@
+"""HostedZone objects as the controller remembers them: everything but their record sets.
+
+Owns trimming at ingest; a manifest's or page's digest stands for what it holds.
+
+Everything that the zone controller looks at, read from the caches at one moment.
+
+Owns gathering beyond the ledger itself: snapshots, live name servers, rivals for a domain, and our own writes that the caches have not
+shown yet. Decides nothing.
+
+What is to be done with a zone as a whole, before any record is looked at.
+
+Pure. Owns the questions whether it can be served, and who has a domain that several claim.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any, Final
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.providercontract.conversion_queue import ConvertedClass
+from controllers.probe.round import Server
+from controllers.providers.hosted.config import HostedConfig
+from controllers.providers.hosted.parameters import (
+    ZoneHeader,
+    build_header,
+    evaluate_parameters,
+    servers_without_addresses,
+)
+from controllers.providers.hosted.servers import (
+    SERVICE_LABEL,
+    ServerSlice,
+    live_endpoints,
+    live_servers,
+    parse_server_slice,
+)
+from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
+from controllers.providers.shared.view import (
+    ZoneUnitPhase,
+    ZoneUnitView,
+    determine_phase,
+    evaluate_unit_class,
+    gather_zone_unit,
+    get_stored_class,
+    get_zone_class,
+    is_managed_unit,
+)
+from controllers.providers.shared.zoneclass_rules import evaluate_zone_class
+from kube.client import Client
+from kube.informer import Informer
+from kube.mutation_cache import MutationCache
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus, ServerStatus, Transfer
+from zonemodel.name import Fqdn
+
+
+@dataclass(frozen=True, slots=True)
+class ManifestObject:
+    """The HostedZone that names a zone's snapshot; `spec.record_sets` is always empty here."""
+
+    meta: ObjectMeta
+    spec: HostedZoneSpec
+    servers: tuple[ServerStatus, ...]
+
+    @property
+    def zone_key(self) -> ObjectKey:
+        return self.meta.key
+
+
+@dataclass(frozen=True, slots=True)
+class PageObject:
+    """A HostedZone that holds one page of a zone."""
+
+    meta: ObjectMeta
+    zone_key: ObjectKey
+    digest: str
+
+
+HostedObject = ManifestObject | PageObject
+
+
+def parse_hosted_object(obj: Mapping[str, Any]) -> HostedObject:
+    """Parse a HostedZone; raises ValueError when it is neither a manifest nor a page."""
+    meta = ObjectMeta.parse(obj)
+    spec: Mapping[str, Any] = obj.get("spec") or {}
+    page = spec.get("page")
+    if page is not None:
+        return PageObject(meta, ObjectKey(meta.namespace, str(page["zone"])), str(page["digest"]))
+    trimmed = {name: value for name, value in spec.items() if name != "recordSets"}
+    status = HostedZoneStatus.model_validate(obj.get("status") or {})
+    return ManifestObject(meta, HostedZoneSpec.model_validate(trimmed), status.servers)
+
+
+ZONE_INDEX: Final = "hosted/zone"
+
+
+@dataclass(frozen=True, slots=True)
+class HostedInformers:
+    """The caches that the provider has for itself; the manager runs them."""
+
+    hosted_zones: Informer[HostedObject]
+    endpoint_slices: Informer[ServerSlice]
+
+    @classmethod
+    def create(cls, client: Client, config: HostedConfig) -> HostedInformers:
+        """Return the caches, with the indexes that gathering and event mapping need."""
+        informers = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config))
+        informers.hosted_zones.add_index(ZONE_INDEX, lambda found: (found.zone_key,))
+        return informers
+
+    @property
+    def all(self) -> tuple[Informer[Any], ...]:
+        return self.hosted_zones, self.endpoint_slices
+
+
+def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
+    """Return the cache of snapshots and their servers' reports."""
+    return Informer(client, HOSTED_ZONES, parse_hosted_object)
+
+
+def endpoint_slice_informer(client: Client, config: HostedConfig) -> Informer[ServerSlice]:
+    """Return the cache of the server Service's endpoints."""
+    return Informer(
+        client,
+        ENDPOINT_SLICES,
+        parse_server_slice,
+        namespace=config.namespace,
+        label_selector=f"{SERVICE_LABEL}={config.server_service}",
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class ConflictingZone:
+    """Part 0 of a ledger for the same domain, its class, and whether a snapshot of it is published."""
+
+    unit: ZoneUnit
+    zone_class: ZoneClass | None
+    published: bool
+    stored_class: ConvertedClass | None = None
+    """The class in the storage version, when it is written in another one."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HostedView(ZoneUnitView):
+    """One zone and everything around it. `rivals` are the other ledgers for its domain, `endpoints` the live servers' sockets."""
+
+    manifest: ManifestObject | None
+    pages: Mapping[str, PageObject]
+    live: tuple[str, ...]
+    conflicting_zones: tuple[ConflictingZone, ...]
+    endpoints: tuple[Server, ...] = ()
+
+
+def gather(
+    context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], key: ObjectKey
+) -> HostedView:
+    """Return the view of one zone."""
+    zone_unit = gather_zone_unit(context, key)
+    found = informers.hosted_zones.by_index(ZONE_INDEX, key)
+    return HostedView(
+        key=key,
+        parts=zone_unit.parts,
+        zone_class=zone_unit.zone_class,
+        provider=zone_unit.provider,
+        stored_class=zone_unit.stored_class,
+        manifest=_get_manifest(informers, mutations, key),
+        pages={each.meta.name: each for each in found if isinstance(each, PageObject)},
+        live=live_servers(each for _, each in informers.endpoint_slices.items()),
+        endpoints=live_endpoints(each for _, each in informers.endpoint_slices.items()),
+        conflicting_zones=tuple(_find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]))
+        if zone_unit.parts
+        else (),
+    )
+
+
+def _find_conflicting_zones(
+    context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], part: ZoneUnit
+) -> Iterator[ConflictingZone]:
+    for unit in context.informers.zone_units.by_index(DOMAIN_INDEX, part.spec.zone.domain_name):
+        if unit.spec.zone.ref.key != part.spec.zone.ref.key:
+            zone_class = get_zone_class(context, unit)
+            published = _get_manifest(informers, mutations, unit.key) is not None
+            yield ConflictingZone(unit, zone_class, published, get_stored_class(context, zone_class))
+
+
+def _get_manifest(
+    informers: HostedInformers, mutations: MutationCache[HostedObject], key: ObjectKey
+) -> ManifestObject | None:
+    cached = informers.hosted_zones.get(key)
+    latest = mutations.latest(key, cached.meta if cached is not None else None, cached)
+    return latest if isinstance(latest, ManifestObject) else None
+
+
+class PublishAction(Enum):
+    """What is to be done."""
+
+    IGNORE = auto()  # it is not ours
+    WAIT = auto()  # parts of the ledger, or the parameters of its class, are not there yet, so its content is not known
+    FINALIZE = auto()  # it is being deleted
+    CONFLICT = auto()  # another zone has the domain: publish nothing
+    FREEZE = auto()  # it stays as it was last published; only deletions go on
+    SERVE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class PublishDecision:
+    """The course, what the Zone is told, and the head of the snapshot (None: there is nothing to publish).
+
+    `programmed` is set where the zone itself is what keeps it from being programmed, whatever the servers report.
+    """
+
+    action: PublishAction
+    accepted: ConditionResult = ACCEPTED
+    programmed: ConditionResult | None = None
+    header: ZoneHeader | None = None
+    min_ready_servers: int = 1
+
+
+AgeKey = tuple[str, bool, ObjectKey]
+
+FROZEN: Final = "The zone stays served as it last was"
+
+
+def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDecision:
+    """Return the standing of a zone."""
+    match determine_phase(view, binding):
+        case ZoneUnitPhase.IGNORE:
+            return PublishDecision(PublishAction.IGNORE)
+        case ZoneUnitPhase.WAIT:
+            return PublishDecision(PublishAction.WAIT)
+        case ZoneUnitPhase.FINALIZE:
+            return PublishDecision(PublishAction.FINALIZE)
+    main = view.main
+    assert main is not None, "a ledger without it is not maintained"
+    return _decide_active(view, main, binding)
+
+
+def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -> PublishDecision:
+    evaluation = evaluate_unit_class(view, main, binding, evaluate_parameters)
+    accepted, parameters = evaluation.condition, evaluation.parameters
+    winner = _find_domain_owner(view, main, binding)
+    if winner is not None:
+        domain = main.spec.zone.domain_name
+        conflict = condition_false(
+            Reason.PROVIDER_CONFLICT,
+            f"Zone {winner} was there first with {domain}; a domain is served for one Zone only.",
+        )
+        return PublishDecision(PublishAction.CONFLICT, accepted, conflict)
+    if parameters is None:
+        return _freeze(
+            view, accepted, condition_unknown(Reason.RECONCILING, f"{FROZEN} until its ZoneClass can be followed.")
+        )
+    domain = Fqdn(main.spec.zone.domain_name)
+    missing_glue = [f"nameServers[{index}] {name}" for index, name in servers_without_addresses(parameters, domain)]
+    if missing_glue:
+        message = (
+            f"ZoneClass {main.spec.zone.zone_class_ref.key} gives no addresses to {', '.join(missing_glue)}, "
+            f"which cannot be found without them since it lies inside {domain}. {FROZEN}."
+        )
+        return _freeze(view, ACCEPTED, condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
+    header = build_header(parameters, domain)
+    return PublishDecision(PublishAction.SERVE, ACCEPTED, None, header, parameters.min_ready_servers)
+
+
+def _freeze(view: HostedView, accepted: ConditionResult, programmed: ConditionResult) -> PublishDecision:
+    """Deletions are published with the head that the zone has."""
+    return PublishDecision(PublishAction.FREEZE, accepted, programmed, _published_header(view))
+
+
+def _published_header(view: HostedView) -> ZoneHeader | None:
+    spec = view.manifest.spec if view.manifest is not None else None
+    if spec is None or spec.domain_name is None or spec.soa is None:
+        return None
+    return ZoneHeader(Fqdn(spec.domain_name), spec.soa, spec.name_servers, spec.transfer or Transfer())
+
+
+def _find_domain_owner(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -> ObjectKey | None:
+    """Return the Zone that has the domain, when it is another one: the oldest of those that are or can be published."""
+    own = _age_key(main, published=view.manifest is not None)
+    older = [age for age in _conflicting_zone_ages(view, binding) if age < own]
+    return min(older)[-1] if older else None
+
+
+def _conflicting_zone_ages(view: HostedView, binding: ProviderBinding) -> Iterator[AgeKey]:
+    for conflicting in view.conflicting_zones:
+        unit, zone_class = conflicting.unit, conflicting.zone_class
+        if not is_managed_unit(unit, zone_class, binding):
+            continue
+        publishable = (
+            zone_class is not None
+            and not unit.deleting
+            and evaluate_zone_class(
+                conflicting.stored_class or zone_class, view.provider, binding, evaluate_parameters
+            ).condition.accepted
+        )
+        if conflicting.published or publishable:
+            yield _age_key(unit, published=conflicting.published)
+
+
+def _age_key(unit: ZoneUnit, *, published: bool) -> AgeKey:
+    """Timestamps are whole seconds: of two ledgers of one second the published one counts as older."""
+    return unit.meta.creation_timestamp, not published, unit.spec.zone.ref.key

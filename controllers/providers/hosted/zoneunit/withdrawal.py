@@ -1,0 +1,254 @@
+"""Whether a published snapshot gives an address for a name, by whatever way: a record, an alias, a wildcard, or the class's own servers.
+
+Pure. Reads a snapshot as a name server does (RFC 1034 section 4.3.2, RFC 4592); aliases that leave the zone end the search.
+
+Proofs that hosted zones no longer give an address: the snapshot that every live server reports, and one query to each of them.
+
+Owns who is asked about which zone. A server that is behind with the snapshot has not answered, whatever it says: it is not known which
+zone it speaks of.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from datetime import datetime
+from ipaddress import ip_address
+from typing import Final
+
+from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawal, UnitWithdrawalStatus
+from controllers.api.zone_unit import ZoneUnit
+from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
+from controllers.providers.hosted.parameters import ZoneHeader
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntries, SnapshotHistory
+from controllers.providers.hosted.zoneunit.status import RolloutStatus
+from controllers.providers.hosted.zoneunit.view import HostedView
+from controllers.providers.shared.withdrawal import (
+    ServerObservation,
+    WithdrawalObservation,
+    build_observation,
+    build_withdrawal_statuses,
+    probe_key_for,
+)
+from kube.objects import ObjectKey
+from zonemodel.hosted_zone import HostedRecordSet, NameServer
+from zonemodel.name import Fqdn, NameTree, OwnerName, relative_to
+from zonemodel.record import RecordType
+
+MAX_CNAME_CHAIN: Final = 16
+WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedZone:
+    """A snapshot in the form that looking up names needs; `hosts` are the class's own servers in the zone."""
+
+    domain: Fqdn
+    entries: SnapshotEntries
+    hosts: Mapping[OwnerName, frozenset[str]]
+    tree: NameTree
+
+    @classmethod
+    def build(cls, domain: Fqdn, entries: SnapshotEntries, servers: tuple[NameServer, ...]) -> PublishedZone:
+        """Return the snapshot; `servers` are the class's, which have their addresses inside the zone or elsewhere."""
+        hosts = {
+            owner: frozenset(server.addresses)
+            for server in servers
+            if server.addresses and (owner := relative_to(Fqdn(server.name), domain)) is not None
+        }
+        owners = [*hosts, *(key.name for key in entries)]
+        return cls(domain, entries, hosts, NameTree.from_owners(owners))
+
+    def address_ttl(self, name: str, record_type: RecordType, address: str) -> int | None:
+        """Return the largest TTL on the way from a relative name to the address, None when the snapshot does not give it.
+
+        A wildcard is looked up as itself and as what it makes of a name that nobody has.
+        """
+        names = [name, f"{WILDCARD_PROBE_LABEL}{name[1:]}"] if name.startswith("*") else [name]
+        ttls_s = [ttl_s for each in names if (ttl_s := self._resolve(each, record_type, address)) is not None]
+        return max(ttls_s, default=None)
+
+    def _resolve(self, name: str, record_type: RecordType, address: str) -> int | None:
+        ttl_s = 0
+        for _ in range(MAX_CNAME_CHAIN):
+            source = self.tree.matching_owner(name)
+            if source is None:
+                return None
+            record = self._get_record(source, record_type)
+            if record is not None and address in _addresses(record):
+                return max(ttl_s, record.ttl)
+            if address in self.hosts.get(OwnerName(source), ()):
+                return ttl_s
+            alias = self._get_record(source, RecordType.CNAME)
+            target = relative_to(Fqdn(alias.cname.target), self.domain) if alias is not None and alias.cname else None
+            if alias is None or target is None:
+                return None
+            ttl_s, name = max(ttl_s, alias.ttl), target
+        return None
+
+    def _get_record(self, owner: str, record_type: RecordType) -> HostedRecordSet | None:
+        entry = self.entries.get(RecordKey(OwnerName(owner), record_type))
+        return entry.record if entry is not None else None
+
+
+def _addresses(record: HostedRecordSet) -> frozenset[str]:
+    texts = record.a.addresses if record.a is not None else record.aaaa.addresses if record.aaaa is not None else ()
+    return frozenset(str(ip_address(text)) for text in texts)
+
+
+CLOCK_ID_OCTETS: Final = 8
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedState:
+    """What is published of a zone, and how far the live servers have got with it; `head` is None while none is known."""
+
+    header: ZoneHeader | None
+    history: SnapshotHistory
+    rollout: RolloutStatus
+
+
+@dataclass(frozen=True, slots=True)
+class _ProbeTrigger:
+    """A round is for a class, for claims, and for those of them that the servers have got free of: a change asks for a round at once."""
+
+    zone_class: ClassBinding | None
+    claims: frozenset[str]
+    removed: frozenset[str]
+
+
+class WithdrawalObserver:
+    """Observes the withdrawals of hosted zones, during one leadership; `desk` asks the name servers."""
+
+    def __init__(self, scheduler: ProbeScheduler) -> None:
+        self._scheduler = scheduler
+        self._clock_id = secrets.token_hex(CLOCK_ID_OCTETS)
+        self._stale: dict[ObjectKey, frozenset[str]] = {}
+        self._removed: dict[ObjectKey, frozenset[str]] = {}
+        self._zones: dict[ObjectKey, tuple[SnapshotEntries, ZoneHeader, PublishedZone]] = {}
+
+    def observe(
+        self,
+        view: HostedView,
+        main: ZoneUnit,
+        published: PublishedState,
+        previous: Iterable[UnitWithdrawalStatus],
+        now: datetime,
+    ) -> tuple[UnitWithdrawalStatus, ...]:
+        """Return the results for all withdrawals of a zone."""
+        items = [item for item in main.spec.withdrawals if item.allowed]
+        if not items:
+            self.forget(view)
+            return build_withdrawal_statuses(main.spec.withdrawals, previous, _class_binding(view), {}, now)
+        previous = tuple(previous)
+        if view.key not in self._stale:
+            self._stale[view.key] = _stale_claims(previous, published.history.serial)
+        domain = Fqdn(main.spec.zone.domain_name)
+        zone = self._get_published_zone(view.key, domain, published)
+        ttls_s = {item.claim_uid: _address_ttl(item, zone) for item in items}
+        removed = self._removed[view.key] = self._removed_claims(
+            view.key, ttls_s, published.rollout, snapshot_known=zone is not None
+        )
+        trigger = _ProbeTrigger(_class_binding(view), frozenset(ttls_s), removed)
+        plan = ProbePlan(domain, tuple(dict.fromkeys(map(probe_key_for, items))), servers=view.endpoints, stamp=trigger)
+        probed = self._scheduler.request(view.key, plan) if view.endpoints else None
+        observations = {}
+        if probed is not None and _is_valid_evidence(probed, plan, trigger):
+            found = ((item, build_observation(item, probed.round)) for item in items)
+            observations = {
+                item.claim_uid: _with_snapshot(
+                    self._reset_clock_if_stale(view.key, item, observation),
+                    ttls_s[item.claim_uid],
+                    published,
+                    snapshot_known=zone is not None,
+                )
+                for item, observation in found
+                if observation is not None
+            }
+        return build_withdrawal_statuses(main.spec.withdrawals, previous, _class_binding(view), observations, now)
+
+    def forget(self, view: HostedView) -> None:
+        """Drop a zone: it is not asked about any more."""
+        self._scheduler.forget(view.key)
+        self._stale.pop(view.key, None)
+        self._removed.pop(view.key, None)
+        self._zones.pop(view.key, None)
+
+    def _reset_clock_if_stale(
+        self, zone: ObjectKey, item: UnitWithdrawal, observation: WithdrawalObservation
+    ) -> WithdrawalObservation:
+        """Return a sighting with a clock on which no half of a proof was begun that may have come to nothing before we led."""
+        if item.claim_uid not in self._stale[zone]:
+            return observation
+        return replace(observation, clock=f"{observation.clock} {self._clock_id}")
+
+    def _get_published_zone(self, key: ObjectKey, domain: Fqdn, published: PublishedState) -> PublishedZone | None:
+        """Return the snapshot in the form for lookups, made once for each; None when its content is not known."""
+        entries, header = published.history.entries, published.header
+        if entries is None or header is None or not published.history.digest:
+            return None
+        cached = self._zones.get(key)
+        if cached is None or cached[0] is not entries or cached[1] != header:
+            cached = self._zones[key] = entries, header, PublishedZone.build(domain, entries, header.name_servers)
+        return cached[2]
+
+    def _removed_claims(
+        self, zone: ObjectKey, ttls_s: Mapping[str, int | None], rollout: RolloutStatus, *, snapshot_known: bool
+    ) -> frozenset[str]:
+        """Return the claims whose address the snapshot does not give, since all servers have had such a snapshot once."""
+        previous = self._removed.get(zone, frozenset())
+        rolled_out = snapshot_known and not rollout.lagging
+        return frozenset(uid for uid, ttl_s in ttls_s.items() if ttl_s is None and (rolled_out or uid in previous))
+
+
+def _stale_claims(previous: Iterable[UnitWithdrawalStatus], serial: int | None) -> frozenset[str]:
+    """Return the claims whose last look was at another snapshot: those between may have given the address, and only their leader knew."""
+    data = ((each.claim_uid, each.provider.data) for each in previous if each.provider is not None)
+    return frozenset(uid for uid, evidence in data if evidence is not None and evidence.get("serial") != serial)
+
+
+def _is_valid_evidence(probed: ProbeResult, plan: ProbePlan, trigger: _ProbeTrigger) -> bool:
+    """A round under another class, or with other servers, proves nothing under this one."""
+    recorded = probed.plan.stamp
+    return (
+        isinstance(recorded, _ProbeTrigger)
+        and recorded.zone_class == trigger.zone_class
+        and probed.plan.has_same_servers(plan)
+    )
+
+
+def _address_ttl(item: UnitWithdrawal, zone: PublishedZone | None) -> int | None:
+    return zone.address_ttl(item.name, RecordType(item.type.value), item.address) if zone is not None else None
+
+
+def _with_snapshot(
+    observation: WithdrawalObservation, ttl_s: int | None, published: PublishedState, *, snapshot_known: bool
+) -> WithdrawalObservation:
+    """Return what was seen with what the snapshot says beside it."""
+    observations = tuple(_apply_snapshot(observation.servers, ttl_s, published.rollout, snapshot_known=snapshot_known))
+    return replace(observation, servers=observations, serial=published.history.serial)
+
+
+def _apply_snapshot(
+    observations: Iterable[ServerObservation], ttl_s: int | None, rollout: RolloutStatus, *, snapshot_known: bool
+) -> Iterator[ServerObservation]:
+    lagging = frozenset(rollout.lagging)
+    for observation in observations:
+        if ttl_s is not None:
+            yield ServerObservation(
+                observation.server,
+                observation.rcode,
+                observation.answered,
+                serves_address=True,
+                ttl_s=max(ttl_s, observation.ttl_s or 0),
+            )
+        elif not observation.serves_address and (not snapshot_known or observation.server.partition(" ")[0] in lagging):
+            yield ServerObservation(observation.server, "BEHIND", answered=False)
+        else:
+            yield observation
+
+
+def _class_binding(view: HostedView) -> ClassBinding | None:
+    meta = view.zone_class.meta if view.zone_class is not None else None
+    return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None

@@ -1,1 +1,0 @@
-"""Ownership markers in hosted zones."""

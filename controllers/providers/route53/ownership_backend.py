@@ -1,0 +1,224 @@
+"""A hosted zone as a place where ownership is kept: TXT values read, added and deleted one at a time.
+
+Owns what makes a write conditional: Route 53 deletes only what is named exactly, so that deleting the old record set and creating the new
+one in one batch does nothing when somebody was faster. Never decides what is written, never retries.
+
+The way to a hosted zone's ownership for a person at a terminal: with the credential that the AWS SDK finds, and no cluster.
+
+Owns the making and the closing. What is read and written goes the way of the controllers.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, contextmanager
+from datetime import UTC, datetime
+from typing import Final
+
+from controllers.providers.route53.client import Route53Api
+from controllers.providers.route53.codec import (
+    Change,
+    ChangeAction,
+    ObservedRecords,
+    RecordKey,
+    Route53Record,
+    build_record,
+    parse_value,
+    quote_octets,
+)
+from controllers.providers.route53.config import REQUESTS_PER_S
+from controllers.providers.route53.errors import (
+    BatchErrorKind,
+    BatchRejectedError,
+    Route53Error,
+    ServiceUnavailableError,
+)
+from controllers.providers.route53.identity.resource import IdentitySpec
+from controllers.providers.route53.ratelimit import AccountRateLimiter
+from controllers.providers.route53.session import CredentialChain, SessionCache
+from kube.objects import ObjectKey
+from ownership.backends.protocol import TxtRecord
+from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
+from ownership.naming import OwnerID, is_marker_name, state_hash
+from zonemodel.name import Fqdn
+
+TXT: Final = "TXT"
+TTL_S: Final = 300
+MAX_TXT_VALUE_BYTES: Final = 3800
+"""Route 53 takes 4,000 characters a value, with the quotes and spaces between its strings."""
+OWNERSHIP_KEY: Final = ObjectKey("", "ownership")
+
+
+class Route53Backend:
+    """`Backend` of the ownership package over one hosted zone."""
+
+    def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn, observed: ObservedRecords | None = None) -> None:
+        """`observed` is a listing that was made just now, if there is one: it serves as the first."""
+        self._client = client
+        self._zone_id = zone_id
+        self._initial_listing = observed
+        self._listed: ObservedRecords | None = None
+        self.zone = zone
+
+    @property
+    def txt_value_bytes(self) -> int:
+        return MAX_TXT_VALUE_BYTES
+
+    @property
+    def enumerates(self) -> bool:
+        return True
+
+    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
+        """Return every TXT value at every name of manifests, whoever's they are, from a listing of its own each time."""
+        self._listed, self._initial_listing = self._initial_listing, None
+        return await self._list(lambda name: state_hash(name, self.zone) is not None)
+
+    async def list_markers(self) -> Sequence[TxtRecord]:
+        """Return every TXT value at every name of markers."""
+        return await self._list(lambda name: is_marker_name(name, self.zone))
+
+    async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
+        """Return the TXT values of a name, out of the last listing where nothing was written since."""
+        if self._listed is not None:
+            return [
+                octets for record in self._listed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
+            ]
+        record = await self._get_txt_record(name)
+        return [octets for octets, _ in _parse_values(record)] if record is not None else []
+
+    async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
+        """Add a value beside those that were seen."""
+        record = await self._get_txt_record(name)
+        existing = [octets for octets, _ in _parse_values(record)] if record is not None else []
+        if value in existing:
+            return
+        if not set(existing) <= set(seen):
+            raise ConflictError(f"{name} has TXT values that were not there before")
+        await self._replace(name, record, [*_raw_values(record), quote_octets(value)])
+
+    async def delete_txt(self, name: Fqdn, value: bytes) -> None:
+        """Delete a value and leave those beside it."""
+        record = await self._get_txt_record(name)
+        if record is None or value not in {octets for octets, _ in _parse_values(record)}:
+            return
+        await self._replace(name, record, [text for octets, text in _parse_values(record) if octets != value])
+
+    async def _replace(self, name: Fqdn, record: Route53Record | None, texts: list[str]) -> None:
+        key = RecordKey(name, TXT)
+        self._listed = self._initial_listing = None
+        changes = [Change(ChangeAction.DELETE, record, OWNERSHIP_KEY)] if record is not None else []
+        if texts:
+            ttl_s = int(record.raw.get("TTL", TTL_S)) if record is not None else TTL_S
+            changes.append(Change(ChangeAction.CREATE, build_record(key, ttl_s, texts), OWNERSHIP_KEY))
+        try:
+            await self._client.submit_batch(self._zone_id, changes)
+        except BatchRejectedError as rejection:
+            if rejection.kind in {BatchErrorKind.STALE, BatchErrorKind.ALREADY_EXISTS}:
+                raise ConflictError(f"{name} has other TXT values meanwhile") from rejection
+            raise RejectedError(f"{name}: {rejection.message}") from rejection
+        except ServiceUnavailableError as failure:
+            if failure.outcome_unknown:
+                raise OutcomeUnknownError(f"{name}: {failure.message}") from failure
+            raise UnavailableError(f"{name}: {failure.message}") from failure
+        except Route53Error as failure:
+            raise RejectedError(f"{name}: {failure.message}") from failure
+
+    async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
+        with translate_read_errors():
+            records = await self._client.get_records(self._zone_id, RecordKey(name, TXT))
+        if len(records) > 1 or any("SetIdentifier" in record.raw for record in records):
+            raise RejectedError(f"{name} has TXT record sets with a routing policy, which ownership cannot share")
+        return records[0] if records else None
+
+    async def _list(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
+        if self._listed is None:
+            with translate_read_errors():
+                self._listed = await self._client.list_records(self._zone_id)
+        return extract_txt(self._listed, predicate)
+
+
+def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
+    """Return the TXT values at some names of a listing."""
+    return [
+        TxtRecord(Fqdn(key.name), octets)
+        for key, records in observed.items()
+        if key.type == TXT and predicate(Fqdn(key.name))
+        for record in records
+        for octets, _ in _parse_values(record)
+    ]
+
+
+class ListingBackend:
+    """A listing as a `Backend` that can only be read: what it tells holds for the moment of the listing."""
+
+    txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
+    enumerates: Final = True
+
+    def __init__(self, zone: Fqdn, observed: ObservedRecords) -> None:
+        self._observed = observed
+        self.zone = zone
+
+    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
+        """Return every TXT value at every name of manifests."""
+        return extract_txt(self._observed, lambda name: state_hash(name, self.zone) is not None)
+
+    async def list_markers(self) -> Sequence[TxtRecord]:
+        """Return every TXT value at every name of markers."""
+        return extract_txt(self._observed, lambda name: is_marker_name(name, self.zone))
+
+    async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
+        """Return the TXT values of a name."""
+        return [
+            octets for record in self._observed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
+        ]
+
+    async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
+        """Raises RefusedError."""
+        raise RejectedError(f"{name}: a listing cannot be written")
+
+    async def delete_txt(self, name: Fqdn, value: bytes) -> None:
+        """Raises RefusedError."""
+        raise RejectedError(f"{name}: a listing cannot be written")
+
+
+@contextmanager
+def translate_read_errors() -> Iterator[None]:
+    """Have a read that failed be one: nothing is known, nothing was written."""
+    try:
+        yield
+    except ServiceUnavailableError as failure:
+        raise UnavailableError(failure.message) from failure
+    except Route53Error as failure:
+        raise RejectedError(failure.message) from failure
+
+
+def _raw_values(record: Route53Record | None) -> list[str]:
+    """Return the values as Route 53 writes them: others' stay spelled as they are."""
+    return [str(each["Value"]) for each in record.raw.get("ResourceRecords", ())] if record is not None else []
+
+
+def _parse_values(record: Route53Record) -> Iterator[tuple[bytes, str]]:
+    """Yield each value in octets and as it is written."""
+    for text in _raw_values(record):
+        parsed = parse_value(TXT, text)
+        yield (parsed, text) if isinstance(parsed, bytes) else (text.encode(), text)
+
+
+DEFAULT_REGION: Final = "us-east-1"
+"""Where requests to Route 53, which knows no regions, are signed for unless the environment names one."""
+
+
+@asynccontextmanager
+async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
+    """Have a hosted zone as a backend. Raises UnavailableError and RefusedError when it cannot be looked at."""
+    region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
+    sessions = SessionCache(None, lambda: datetime.now(UTC))
+    limiter = AccountRateLimiter(REQUESTS_PER_S, time.monotonic)
+    with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
+        client = Route53Api(CredentialChain(OWNERSHIP_KEY, IdentitySpec(region=region)), sessions, limiter, executor)
+        with translate_read_errors():
+            zone = await client.get_zone(zone_id)
+        yield Route53Backend(client, zone.id, Fqdn(zone.name))

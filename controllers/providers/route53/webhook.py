@@ -1,0 +1,188 @@
+"""Whether an identity can be accepted as it is written, before anything is asked of AWS.
+
+Pure. One set of faults serves admission, which names all of them, and the controller, whose condition names them by the reason of the
+first. Messages tell shapes, never the values of ARNs and IDs.
+
+Admission of Route53Identity: every fault of its spec at once, and that a status speaks in the words of its kind.
+
+Pure. Whether the account exists, and the roles let themselves be assumed, is found out by the controller.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from pydantic import ValidationError
+
+from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus
+from controllers.core.providercontract.extension_kind import ExtensionKind
+from controllers.core.providercontract.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    describe_value,
+    require_integer,
+    validate_unique,
+)
+from controllers.providers.route53.identity.resource import (
+    IDENTITY_KIND,
+    IDENTITY_REASONS,
+    IdentityReason,
+    IdentitySpec,
+    Role,
+)
+
+ACCOUNT_ID: Final = re.compile(r"[0-9]{12}")
+REGION: Final = re.compile(r"[a-z]{2,4}(?:-[a-z]+)+-[0-9]{1,2}")
+ROLE_ARN: Final = re.compile(r"arn:aws[a-z-]*:iam::[0-9]{12}:role/[\x21-\x7e]{1,512}")
+EXTERNAL_ID: Final = re.compile(r"[\w+=,.@:/-]{2,1224}", re.ASCII)
+SESSION_NAME: Final = re.compile(r"[\w+=,.@-]{2,64}", re.ASCII)
+MAX_ROLE_CHAIN: Final = 10
+
+ACCOUNT_DESCRIPTION: Final = "an AWS account ID of 12 digits"
+
+
+@dataclass(frozen=True, slots=True)
+class IdentityFieldError:
+    """One thing that is wrong: the field, what is there, what is allowed, and the reason it is told with."""
+
+    field: str
+    found: str
+    allowed: str
+    reason: IdentityReason
+
+    def __str__(self) -> str:
+        return f"{self.field}: found {self.found}, allowed: {self.allowed}"
+
+
+def validate_syntax(spec: IdentitySpec) -> Iterator[IdentityFieldError]:
+    """Yield what is wrong whatever AWS and the platform say."""
+    source, chain = IdentityReason.INVALID_CREDENTIAL_SOURCE, IdentityReason.INVALID_ASSUME_ROLE_CHAIN
+    if not REGION.fullmatch(spec.region):
+        allowed = "the name of an AWS region, such as eu-central-1"
+        yield IdentityFieldError("spec.region", _format_value(spec.region), allowed, IdentityReason.INVALID_REGION)
+    if not ACCOUNT_ID.fullmatch(spec.account_id):
+        yield IdentityFieldError("spec.accountID", _format_length(spec.account_id), ACCOUNT_DESCRIPTION, source)
+    if spec.credentials.runtime is None:
+        yield IdentityFieldError("spec.credentials", "no source that is known", "runtime: {}", source)
+    if len(spec.assume_role_chain) > MAX_ROLE_CHAIN:
+        found, allowed = f"{len(spec.assume_role_chain)} roles", f"at most {MAX_ROLE_CHAIN}"
+        yield IdentityFieldError("spec.assumeRoleChain", found, allowed, chain)
+    for index, role in enumerate(spec.assume_role_chain):
+        yield from _validate_role(f"spec.assumeRoleChain[{index}]", role)
+
+
+def validate_identity(
+    spec: IdentitySpec, allowed_accounts: frozenset[str], is_region: Callable[[str], bool]
+) -> Iterator[IdentityFieldError]:
+    """Yield what is wrong without asking AWS.
+
+    `allowed_accounts` are the platform's, empty for all; `is_region` says whether the SDK knows the partition of a region.
+    """
+    errors = list(validate_syntax(spec))
+    yield from errors
+    if not any(error.reason is IdentityReason.INVALID_REGION for error in errors) and not is_region(spec.region):
+        allowed = "a region that the AWS SDK knows"
+        yield IdentityFieldError("spec.region", _format_value(spec.region), allowed, IdentityReason.INVALID_REGION)
+    if allowed_accounts and ACCOUNT_ID.fullmatch(spec.account_id) and spec.account_id not in allowed_accounts:
+        allowed = "one of those that the platform allows to the controller"
+        yield IdentityFieldError("spec.accountID", "an AWS account", allowed, IdentityReason.DENIED_BY_POLICY)
+    if allowed_accounts:
+        for index, role in enumerate(spec.assume_role_chain):
+            account = role.role_arn.split(":")[4:5]
+            if account and ACCOUNT_ID.fullmatch(account[0]) and account[0] not in allowed_accounts:
+                field = f"spec.assumeRoleChain[{index}].roleARN"
+                allowed = "roles of accounts that the platform allows to the controller"
+                yield IdentityFieldError(field, "another account's role", allowed, IdentityReason.DENIED_BY_POLICY)
+
+
+def format_identity_errors(errors: list[IdentityFieldError]) -> str:
+    """Return faults as the message of a condition."""
+    return "; ".join(map(str, errors))[:MAX_MESSAGE_CHARS]
+
+
+def _validate_role(path: str, role: Role) -> Iterator[IdentityFieldError]:
+    reason = IdentityReason.INVALID_ASSUME_ROLE_CHAIN
+    if not ROLE_ARN.fullmatch(role.role_arn):
+        allowed = "the ARN of an IAM role, arn:<partition>:iam::<account>:role/<name>"
+        yield IdentityFieldError(f"{path}.roleARN", _format_length(role.role_arn), allowed, reason)
+    if role.external_id is not None and not EXTERNAL_ID.fullmatch(role.external_id):
+        allowed = "2 to 1224 letters, digits and characters of _+=,.@:/-"
+        yield IdentityFieldError(f"{path}.externalID", _format_length(role.external_id), allowed, reason)
+    if role.session_name is not None and not SESSION_NAME.fullmatch(role.session_name):
+        allowed = "2 to 64 letters, digits and characters of _+=,.@-"
+        yield IdentityFieldError(f"{path}.sessionName", _format_length(role.session_name), allowed, reason)
+
+
+def _format_value(value: str) -> str:
+    return f'"{value[:40]}"' if value else "nothing"
+
+
+def _format_length(value: str) -> str:
+    return f"a text of {len(value)} characters" if value else "nothing"
+
+
+MAX_CHECK_MESSAGE_CHARS: Final = 2048
+CREDENTIAL_SOURCES: Final = ("runtime",)
+
+
+def validate_spec(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
+    """Return everything that is wrong with the spec of an identity; `old` makes no difference."""
+    spec = Field("", new).child("spec")
+    try:
+        parsed = IdentitySpec.model_validate(spec.value or {})
+    except ValidationError as error:
+        return [_schema_error(".".join(map(str, each["loc"])), each["msg"]) for each in error.errors(include_url=False)]
+    errors = [FieldError(each.field, each.found, each.allowed) for each in validate_syntax(parsed)]
+    credentials = spec.child("credentials")
+    unknown = [credentials.child(name) for name in credentials.names() if name not in CREDENTIAL_SOURCES]
+    return errors + [each.error(f"only {', '.join(CREDENTIAL_SOURCES)}", FieldErrorType.FORBIDDEN) for each in unknown]
+
+
+def validate_status(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
+    """Return everything that is wrong with the status of an identity; `old` makes no difference."""
+    root = Field("", new)
+    status, generation = root.child("status"), root.at("metadata.generation").integer or 0
+    errors: list[FieldError] = []
+    observed, account = status.child("observedGeneration"), status.child("accountID")
+    if observed.present:
+        errors += require_integer(observed, 0, generation)
+    if account.present and not ACCOUNT_ID.fullmatch(account.text or ""):
+        errors.append(account.error("an AWS account ID of 12 digits"))
+    conditions = list(status.child("conditions").items())
+    for condition in conditions:
+        errors += _validate_condition(condition, generation)
+    errors += validate_unique(conditions, lambda item: item.child("type").text, "condition type")
+    return errors
+
+
+IDENTITY: Final = ExtensionKind(IDENTITY_KIND, validate_spec, validate_status)
+
+
+def _validate_condition(condition: Field, generation: int) -> Iterator[FieldError]:
+    kind, status, reason = (condition.child(name) for name in ("type", "status", "reason"))
+    kinds = dict.fromkeys(name for name, _ in IDENTITY_REASONS)
+    if kind.text not in kinds:
+        yield kind.error(f"one of {', '.join(kinds)}", FieldErrorType.NOT_SUPPORTED)
+        return
+    found = next((each for each in ConditionStatus if each.value == status.text), None)
+    allowed = IDENTITY_REASONS.get((str(kind.text), found)) if found is not None else None
+    if allowed is None:
+        yield status.error("True or False", FieldErrorType.NOT_SUPPORTED)
+    elif reason.text not in {each.value for each in allowed}:
+        expected = f"with {kind.text}={status.text} one of {', '.join(sorted(allowed))}"
+        yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
+    if condition.child("observedGeneration").present:
+        yield from require_integer(condition.child("observedGeneration"), 0, generation)
+    message = condition.child("message")
+    if message.text is not None and len(message.text) > MAX_CHECK_MESSAGE_CHARS:
+        yield message.error(f"at most {MAX_CHECK_MESSAGE_CHARS} characters", FieldErrorType.TOO_LONG)
+
+
+def _schema_error(field: str, message: str) -> FieldError:
+    return FieldError(
+        f"spec.{field}", describe_value(message), "the type that the definition says", FieldErrorType.TYPE_INVALID
+    )

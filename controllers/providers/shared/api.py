@@ -1,0 +1,86 @@
+"""Which classes and ledgers a provider's controllers look after.
+
+Owns the names as one value; flags and environment variables are read elsewhere.
+
+Identities of providers: what the status of every kind of them has, and how it is read.
+
+Owns no kind: each provider has its own, with its own reasons.
+
+Policies of ZoneClasses whose providers make and delete the zones of others' services.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Annotated, Final, TypeVar
+
+from pydantic import Field
+
+from controllers.api.condition import Condition, Conditions, find_condition
+from controllers.api.meta import ApiObject, ProviderRef, SpecT
+from zonemodel.model import Model
+
+VERSION: Final = "v1alpha1"
+
+
+@dataclass(frozen=True, slots=True)
+class ProviderBinding:
+    """Classes with this controller name are ours; of them, those of this Provider and storage version can be followed."""
+
+    controller_name: str
+    provider_name: str
+    provider_version: str = VERSION
+
+    @classmethod
+    def for_provider(cls, provider_name: str) -> ProviderBinding:
+        """Return the binding that a provider has unless it is told otherwise."""
+        return cls(f"{provider_name}/controller", provider_name)
+
+    @property
+    def provider(self) -> ProviderRef:
+        return ProviderRef(name=self.provider_name, version=self.provider_version)
+
+
+READY: Final = "Ready"
+
+
+class IdentityStatus(Model):
+    """What the controller found out of the credential."""
+
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that was judged.")] = None
+    conditions: Conditions = ()
+    last_credential_check_time: Annotated[
+        str | None,
+        Field(description="When the credential was last checked.", json_schema_extra={"format": "date-time"}),
+    ] = None
+    next_credential_check_time: Annotated[
+        str | None,
+        Field(
+            description="When it will be checked again, about; absent when nothing is scheduled.",
+            json_schema_extra={"format": "date-time"},
+        ),
+    ] = None
+
+
+IdentityStatusT = TypeVar("IdentityStatusT", bound=IdentityStatus)
+
+
+def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_type: str) -> Condition | None:
+    """Return a condition that speaks of the identity as it is now, None while there is none."""
+    condition = find_condition(identity.status.conditions, condition_type)
+    return condition if condition is not None and condition.observed_generation == identity.meta.generation else None
+
+
+class CreationPolicy(StrEnum):
+    """Whether zones may be created at the provider."""
+
+    CREATE = "Create"
+    DENY = "Deny"
+
+
+class DeletionPolicy(StrEnum):
+    """What becomes of the zone at the provider when its Zone is deleted."""
+
+    DELETE = "Delete"
+    RETAIN = "Retain"

@@ -1,0 +1,445 @@
+"""One verdict over all targets of a ledger.
+
+Pure. Owns the rule that a ledger is as bad as its worst target.
+
+Results for a ledger: the status of each part, from what the provider found out about the zone and about each record set.
+
+Pure. Owns the contract with the composer:
+
+- An item's entry counts for the item's `observedGeneration`; conditions of the zone carry the Zone's generation.
+- An item whose deletion was asked for is deleted when its part's `status.observedGeneration` is the part's generation and
+  `status.recordSets` has no entry for it. As long as the records may still be there, that generation is not reported without an
+  entry. An entry that is missing otherwise, or is of another generation, says nothing.
+- Results that say no more than "not yet" are held back for a moment: see `Hold`. What they bring beyond that is not.
+- Public data and private state stay as they stand until a result says otherwise, so that what is known of a record outlives an outage.
+
+A part's status as a patch of what has changed in it.
+
+Pure. Entries are patched where they stand, each after a test that it still stands there, so that the composer's writes to the same
+object never get in the way and a stale view never hits the wrong entry.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Any, Final, Protocol, TypeVar
+
+from controllers.api.condition import (
+    ACCEPTED,
+    Condition,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    find_condition,
+    merge_conditions,
+)
+from controllers.api.patch import PatchOperation, diff
+from controllers.api.record_withdrawal import UnitWithdrawalStatus
+from controllers.api.zone_unit import (
+    PrivateProviderData,
+    UnitProviderStatus,
+    UnitRecordSet,
+    UnitRecordSetStatus,
+    UnitZoneStatus,
+    ZoneUnit,
+    ZoneUnitStatus,
+)
+from kube.objects import ObjectKey
+
+
+@dataclass(slots=True)
+class ConditionAggregator:
+    """Counts over all targets of the ledger, for its aggregate condition."""
+
+    targets: int = 0
+    false_count: int = 0
+    unknown_count: int = 0
+    first_failure: tuple[ObjectKey | None, ConditionResult] | None = None
+
+    def add(self, target: ObjectKey | None, condition: ConditionResult) -> None:
+        """Count one target: a RecordSet, or the zone itself for None."""
+        self.targets += 1
+        if condition.status is ConditionStatus.TRUE:
+            return
+        is_false = condition.status is ConditionStatus.FALSE
+        if self.first_failure is None or (is_false and not self.false_count):
+            self.first_failure = target, condition
+        self.false_count += is_false
+        self.unknown_count += not is_false
+
+    def result(self, zone: ConditionResult) -> ConditionResult:
+        """Return False when a target is False, else Unknown when one is Unknown, else True."""
+        if self.first_failure is None or zone.status is ConditionStatus.FALSE:
+            return zone
+        target, condition = self.first_failure
+        status = ConditionStatus.FALSE if self.false_count else ConditionStatus.UNKNOWN
+        name = f"RecordSet {target}" if target is not None else "the zone"
+        count = f"{self.false_count or self.unknown_count} of {self.targets} targets"
+        return ConditionResult(
+            status, condition.reason, f"{count}, first {name}: {condition.message or condition.reason}"
+        )
+
+
+ProviderFields = Mapping[str, Any]
+"""JSON object of a provider's own; None wherever it is asked for leaves what stands there, an empty one removes it."""
+
+TRANSIENT_REASONS: Final = frozenset({Reason.PROVIDER_CHANGE_PENDING, Reason.PROVIDER_UNAVAILABLE})
+
+
+class StatusDelay(Enum):
+    """Why a result is held back."""
+
+    PENDING = auto()  # the change is on its way
+    OUTAGE = auto()  # what was programmed before may be so again in a moment
+
+
+class ZoneUnitItem(Protocol):
+    """One item of the ledger as a provider holds it."""
+
+    @property
+    def source(self) -> UnitRecordSet: ...
+
+    @property
+    def key(self) -> ObjectKey: ...
+
+
+@dataclass(frozen=True, slots=True)
+class BasicItem:
+    """An item with nothing beside it."""
+
+    source: UnitRecordSet
+    key: ObjectKey
+
+
+def basic_items(parts: Iterable[ZoneUnit]) -> tuple[tuple[BasicItem, ...], ...]:
+    """Return each part's items in its order."""
+    return tuple(tuple(BasicItem(each, each.key) for each in part.spec.record_sets) for part in parts)
+
+
+@dataclass(frozen=True, slots=True)
+class ItemResult:
+    """What is so with an item; `gone` when its deletion is complete.
+
+    `data` is public and goes to the RecordSet's status.provider.data, `state` stays in the ledger.
+    """
+
+    programmed: ConditionResult
+    accepted: ConditionResult = ACCEPTED
+    deleted: bool = False
+    data: ProviderFields | None = None
+    state: ProviderFields | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneResult:
+    """What is so with the zone.
+
+    `data` is public and goes to the Zone's status.provider.data. `state` (about the zone) and `ledger_state` (about the ledger as a
+    whole, such as a change under way) stay in part 0. `name_servers` are left as they stand when None. Facts are written at once, even
+    beside a result that is held back, unless they `can_wait` since they are found out again at any time. `withdrawals` are the results
+    for all withdrawals, left as they stand when None, and never held back.
+    """
+
+    accepted: ConditionResult
+    programmed: ConditionResult
+    name_servers: tuple[str, ...] | None = None
+    data: ProviderFields | None = None
+    state: ProviderFields | None = None
+    unit_state: ProviderFields | None = None
+    deferrable: bool = False
+    withdrawals: tuple[UnitWithdrawalStatus, ...] | None = None
+
+
+@dataclass(slots=True)
+class StatusUpdate:
+    """The statuses to have now, by part, and what is held back."""
+
+    statuses: dict[int, ZoneUnitStatus] = field(default_factory=dict)
+    delays: set[StatusDelay] = field(default_factory=set)
+
+
+def compute_statuses(
+    parts: Sequence[ZoneUnit],
+    current: Sequence[ZoneUnitStatus],
+    zone: ZoneResult,
+    items: Sequence[Sequence[ZoneUnitItem]],
+    results: Sequence[Sequence[ItemResult]],
+    expired: frozenset[StatusDelay],
+    now: str,
+) -> StatusUpdate:
+    """Return the next status of each part; `release` names the holds that have lasted long enough."""
+    update = StatusUpdate()
+    total = ConditionAggregator()
+    total.add(None, zone.programmed)
+    for part_items, part_results in zip(items, results, strict=True):
+        for item, result in zip(part_items, part_results, strict=True):
+            if not result.deleted:
+                total.add(item.key, result.programmed)
+    # Part 0 comes last: its aggregate has to know of everything that is held back.
+    for unit, status, part_items, part_results in reversed(list(zip(parts, current, items, results, strict=True))):
+        part = _PartStatusBuilder(unit, status, expired, now)
+        part.set_items(part_items, part_results)
+        if unit.spec.part == 0:
+            part.set_zone(zone)
+            part.set_aggregate(total.result(zone.programmed), delayed=bool(update.delays | part.delays))
+        update.statuses[unit.spec.part] = part.build()
+        update.delays |= part.delays
+    return update
+
+
+class _PartStatusBuilder:
+    """The next status of one part in the making."""
+
+    def __init__(self, unit: ZoneUnit, status: ZoneUnitStatus, expired: frozenset[StatusDelay], now: str) -> None:
+        self._unit = unit
+        self._old = status
+        self._expired = expired
+        self._now = now
+        self._entries = status.record_sets
+        self._zone = status.zone
+        self._conditions = status.conditions
+        self._state = status.provider
+        self._withdrawals = status.withdrawals
+        self._pending_deletions: list[UnitRecordSetStatus] = []
+        self.delays: set[StatusDelay] = set()
+
+    def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult]) -> None:
+        """Enter the items' results; entries keep their places, so that a patch stays small."""
+        existing = {entry.key: entry for entry in self._old.record_sets}
+        next_entries: dict[ObjectKey, UnitRecordSetStatus] = {}
+        for item, result in zip(items, results, strict=True):
+            entry = existing.get(item.key)
+            if result.deleted:
+                continue
+            if entry is None or not _entry_matches(entry, item, result):
+                entry = self._next_entry(entry, item, result)
+            if entry is not None:
+                next_entries[item.key] = entry
+        entries = [next_entries[key] for key in existing if key in next_entries]
+        entries += [entry for key, entry in next_entries.items() if key not in existing]
+        changed = len(entries) != len(self._entries) or any(
+            old is not new for old, new in zip(self._entries, entries, strict=True)
+        )
+        if changed:
+            self._entries = tuple(entries)
+
+    def set_zone(self, zone: ZoneResult) -> None:
+        """Enter the zone's result."""
+        old = self._old.zone or UnitZoneStatus()
+        if zone.withdrawals is not None and zone.withdrawals != self._withdrawals:
+            self._withdrawals = zone.withdrawals
+        self._state = _merge_state(self._old.provider, zone.unit_state)
+        generation = self._unit.spec.zone.observed_generation
+        desired = [build_condition(ConditionType.ACCEPTED, zone.accepted, generation)]
+        previous = find_condition(old.conditions, ConditionType.PROGRAMMED)
+        unchanged = previous is not None and _condition_matches(previous, zone.programmed, generation)
+        provider_data = _merge_provider_data(old.provider, zone.data, zone.state)
+        urgent = provider_data is not old.provider and not zone.deferrable
+        current = (previous,) if previous is not None and previous.observed_generation == generation else ()
+        if unchanged or urgent or self._select_delay(zone.programmed, current) is None:
+            desired.append(build_condition(ConditionType.PROGRAMMED, zone.programmed, generation))
+        elif not old.conditions:
+            return
+        self._zone = UnitZoneStatus(
+            conditions=merge_conditions(old.conditions, desired, self._now),
+            name_servers=old.name_servers if zone.name_servers is None else zone.name_servers,
+            provider=provider_data,
+        )
+
+    def set_aggregate(self, result: ConditionResult, *, delayed: bool) -> None:
+        """Enter the aggregate over the whole ledger, unless it would only say what is held back."""
+        if delayed and result.reason in TRANSIENT_REASONS:
+            return
+        desired = build_condition(ConditionType.PROGRAMMED, result, self._unit.meta.generation)
+        self._conditions = merge_conditions(self._conditions, [desired], self._now)
+
+    def build(self) -> ZoneUnitStatus:
+        """Return the status. The generation moves when something else does, or when nothing is held back."""
+        old = self._old
+        changed = (
+            self._entries is not old.record_sets
+            or self._withdrawals is not old.withdrawals
+            or (self._zone, self._state) != (old.zone, old.provider)
+        )
+        if changed or not self.delays:
+            generation: int | None = self._unit.meta.generation
+            conditions = self._conditions
+        else:
+            generation, conditions = old.observed_generation, old.conditions
+        entries = self._entries
+        if generation != old.observed_generation:
+            entries = (*entries, *self._pending_deletions)
+        return ZoneUnitStatus(
+            observed_generation=generation,
+            conditions=conditions,
+            provider=self._state,
+            zone=self._zone,
+            record_sets=entries,
+            withdrawals=self._withdrawals,
+        )
+
+    def _next_entry(
+        self, entry: UnitRecordSetStatus | None, item: ZoneUnitItem, result: ItemResult
+    ) -> UnitRecordSetStatus | None:
+        """Return the entry to have now: the new one, or the old one (none, perhaps) while the new one is held back."""
+        current = entry is not None and entry.observed_generation == item.source.observed_generation
+        existing = entry.provider if entry is not None else None
+        if _merge_provider_data(existing, result.data, result.state) is not existing:
+            return _build_entry(item, result, entry, self._now)
+        if self._select_delay(result.programmed, entry.conditions if entry is not None and current else ()) is None:
+            return _build_entry(item, result, entry, self._now)
+        if entry is None and item.source.deletion_requested:
+            self._pending_deletions.append(_build_entry(item, result, None, self._now))
+        return entry
+
+    def _select_delay(self, result: ConditionResult, current: Iterable[Condition]) -> StatusDelay | None:
+        if result.reason not in TRANSIENT_REASONS:
+            return None
+        previous = find_condition(current, ConditionType.PROGRAMMED)
+        was_programmed = previous is not None and previous.status is ConditionStatus.TRUE
+        delay = StatusDelay.OUTAGE if was_programmed else StatusDelay.PENDING
+        if delay in self._expired:
+            return None
+        self.delays.add(delay)
+        return delay
+
+
+def build_condition(kind: ConditionType, result: ConditionResult, generation: int) -> Condition:
+    """Return a verdict as a condition; its transition time is set when it is merged."""
+    return Condition(
+        type=kind,
+        status=result.status,
+        observed_generation=generation,
+        reason=result.reason,
+        message=result.message,
+    )
+
+
+def invalid_item_result(error: str) -> ItemResult:
+    """Return the result of an item that cannot be served as it is written."""
+    return ItemResult(
+        condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{error}."),
+        condition_false(Reason.INVALID_PROVIDER_PAYLOAD, f"spec.{error}."),
+    )
+
+
+def _build_entry(
+    item: ZoneUnitItem, result: ItemResult, previous: UnitRecordSetStatus | None, now: str
+) -> UnitRecordSetStatus:
+    generation = item.source.observed_generation
+    desired = (
+        build_condition(ConditionType.ACCEPTED, result.accepted, generation),
+        build_condition(ConditionType.PROGRAMMED, result.programmed, generation),
+    )
+    return UnitRecordSetStatus(
+        record_set_namespace=item.key.namespace,
+        record_set_name=item.key.name,
+        observed_generation=generation,
+        conditions=merge_conditions(previous.conditions if previous is not None else (), desired, now),
+        provider=_merge_provider_data(previous.provider if previous is not None else None, result.data, result.state),
+    )
+
+
+def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemResult) -> bool:
+    """Say whether an entry holds a result already. Without making conditions: it is asked for every item each time."""
+    generation = item.source.observed_generation
+    if entry.observed_generation != generation or len(entry.conditions) != 2:
+        return False
+    accepted, programmed = entry.conditions
+    return (
+        accepted.type == ConditionType.ACCEPTED
+        and programmed.type == ConditionType.PROGRAMMED
+        and _condition_matches(accepted, result.accepted, generation)
+        and _condition_matches(programmed, result.programmed, generation)
+        and _merge_provider_data(entry.provider, result.data, result.state) is entry.provider
+    )
+
+
+def _condition_matches(actual: Condition, result: ConditionResult, generation: int) -> bool:
+    return (
+        actual.status is result.status
+        and actual.reason == result.reason
+        and actual.message == result.message
+        and actual.observed_generation == generation
+    )
+
+
+def _merge_provider_data(
+    old: PrivateProviderData | None, data: ProviderFields | None, state: ProviderFields | None
+) -> PrivateProviderData | None:
+    """Return a provider's facts with the new ones in place; the very same object when nothing is new."""
+    if data is None and state is None:
+        return old
+    previous = old or PrivateProviderData()
+    next_data = previous.data if data is None else dict(data) or None
+    next_state = previous.state if state is None else dict(state) or None
+    if (next_data, next_state) == (previous.data, previous.state):
+        return old
+    return PrivateProviderData(data=next_data, state=next_state) if next_data or next_state else None
+
+
+def _merge_state(old: UnitProviderStatus | None, state: ProviderFields | None) -> UnitProviderStatus | None:
+    if state is None:
+        return old
+    return UnitProviderStatus(state=dict(state)) if state else None
+
+
+EntryT = TypeVar("EntryT", UnitRecordSetStatus, UnitWithdrawalStatus)
+
+RECORD_SETS_PATH: Final = "/status/recordSets"
+WITHDRAWALS_PATH: Final = "/status/withdrawals"
+EMPTY_STATUS: Final = ZoneUnitStatus()
+
+
+def build_status_patch(old: ZoneUnitStatus, new: ZoneUnitStatus) -> list[PatchOperation]:
+    """Return the operations on the status subresource that turn `old` into `new`, none when they are equal."""
+    if old == new:
+        return []
+    if old == EMPTY_STATUS:
+        return [{"op": "add", "path": "/status", "value": new.dump()}]
+    without_entries: dict[str, Any] = {"record_sets": (), "withdrawals": ()}
+    operations = diff(old.model_copy(update=without_entries), new.model_copy(update=without_entries), "/status")
+    operations += _diff_entries(RECORD_SETS_PATH, old.record_sets, new.record_sets, _record_set_tests)
+    operations += _diff_entries(WITHDRAWALS_PATH, old.withdrawals, new.withdrawals, _withdrawal_tests)
+    return operations
+
+
+def _diff_entries(
+    path: str,
+    old: Sequence[EntryT],
+    new: Sequence[EntryT],
+    tests: Callable[[str, EntryT], Iterator[PatchOperation]],
+) -> Iterator[PatchOperation]:
+    if old is new or (not old and not new):
+        return
+    if not old:
+        yield {"op": "add", "path": path, "value": [entry.dump() for entry in new]}
+        return
+    desired: dict[ObjectKey, EntryT] = {entry.key: entry for entry in new}
+    removed = []
+    for index, entry in enumerate(old):
+        updated = desired.pop(entry.key, None)
+        if updated is None:
+            removed.append(index)
+        elif updated is not entry and updated != entry:
+            yield from tests(f"{path}/{index}", entry)
+            yield {"op": "replace", "path": f"{path}/{index}", "value": updated.dump()}
+    for index in reversed(removed):  # from the back, so that positions stay what they are
+        yield from tests(f"{path}/{index}", old[index])
+        yield {"op": "remove", "path": f"{path}/{index}"}
+    for entry in desired.values():
+        yield {"op": "add", "path": f"{path}/-", "value": entry.dump()}
+
+
+def _record_set_tests(path: str, entry: UnitRecordSetStatus) -> Iterator[PatchOperation]:
+    yield {"op": "test", "path": f"{path}/recordSetName", "value": entry.record_set_name}
+    yield {"op": "test", "path": f"{path}/recordSetNamespace", "value": entry.record_set_namespace}
+
+
+def _withdrawal_tests(path: str, entry: UnitWithdrawalStatus) -> Iterator[PatchOperation]:
+    yield {"op": "test", "path": f"{path}/claimName", "value": entry.claim_name}
+    yield {"op": "test", "path": f"{path}/claimNamespace", "value": entry.claim_namespace}

@@ -1,0 +1,97 @@
+"""Whether a ZoneClass that is bound to a provider's controller can be followed.
+
+Pure. Owns what is the same for every provider: whose class it is, and whether its Provider is the one that the controller runs. What the
+class itself has to say is the provider's own rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.provider import Provider
+from controllers.api.zone_class import ZoneClass
+from controllers.core.providercontract.contract import storage_version
+from controllers.core.providercontract.conversion_queue import ConvertedClass
+from controllers.core.providercontract.field import FieldError, format_errors
+from controllers.providers.shared.api import ProviderBinding
+
+P = TypeVar("P")
+
+ZoneClassRule = Callable[[ZoneClass], P | ConditionResult]
+"""A provider's own rule: the meaning of a class in the storage version, or the verdict that stands against it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneClassEvaluation(Generic[P]):
+    """The verdict on a class; `parameters` are what the provider's rule made of it, there exactly when it is accepted."""
+
+    condition: ConditionResult
+    parameters: P | None = None
+
+
+def is_managed_class(zone_class: ZoneClass, binding: ProviderBinding) -> bool:
+    """Say whether the class is bound to this controller; all others are somebody else's to speak of."""
+    return zone_class.spec.controller_name == binding.controller_name
+
+
+def evaluate_zone_class(
+    zone_class: ConvertedClass, provider: Provider | None, binding: ProviderBinding, rule: ZoneClassRule[P]
+) -> ZoneClassEvaluation[P]:
+    """Judge a class of ours in the storage version; `provider` is the Provider of our binding, None when it does not exist."""
+    if isinstance(zone_class, ConditionResult):
+        return ZoneClassEvaluation(zone_class)
+    for check in (_check_provider_ref, _check_storage_version):
+        if not (condition := check(zone_class, provider, binding)).accepted:
+            return ZoneClassEvaluation(condition)
+    result = rule(zone_class)
+    return ZoneClassEvaluation(result) if isinstance(result, ConditionResult) else ZoneClassEvaluation(ACCEPTED, result)
+
+
+def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
+    """Return the objection to a class that names an identity, for a provider that has none; None when there is none."""
+    if zone_class.spec.identity_ref is None:
+        return None
+    return condition_false(
+        Reason.INVALID_IDENTITY_REF,
+        f'spec.identityRef: found "{zone_class.spec.identity_ref.name}", allowed: nothing, since the provider has no identity.',
+    )
+
+
+def invalid_parameters(errors: Iterable[FieldError]) -> ConditionResult:
+    """Return the verdict on parameters with faults; all of them are told."""
+    return condition_false(Reason.INVALID_PARAMETERS, format_errors(errors))
+
+
+def _check_provider_ref(zone_class: ZoneClass, provider: Provider | None, binding: ProviderBinding) -> ConditionResult:
+    ref = zone_class.spec.provider
+    if ref == binding.provider:
+        return ACCEPTED
+    return condition_false(
+        Reason.INVALID_PROVIDER,
+        f"spec.provider: found {ref.name}/{ref.version}, allowed: {binding.provider_name}/{binding.provider_version}, "
+        f"which is what {binding.controller_name} runs.",
+    )
+
+
+def _check_storage_version(
+    zone_class: ZoneClass, provider: Provider | None, binding: ProviderBinding
+) -> ConditionResult:
+    if provider is None:
+        return condition_unknown(
+            Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED, f"Provider {binding.provider_name} does not exist yet."
+        )
+    storage = storage_version(provider)
+    if storage is None:
+        return condition_unknown(
+            Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED,
+            f"Provider {binding.provider_name} does not have exactly one storage version.",
+        )
+    if storage.name != binding.provider_version:
+        return condition_false(
+            Reason.INVALID_PROVIDER,
+            f"Provider {binding.provider_name} stores {storage.name}, this controller runs {binding.provider_version}.",
+        )
+    return ACCEPTED

@@ -1,1 +1,0 @@
-"""What is told of a running server over HTTP: health and metrics."""

@@ -1,0 +1,32 @@
+"""What every listener of a server works with, in one value."""
+
+from __future__ import annotations
+
+from concurrent.futures import Executor, ThreadPoolExecutor
+from dataclasses import dataclass, field
+from functools import partial
+
+from server.answer.matcher import Matcher
+from server.answer.rate_limit import ResponseRateLimiter
+from server.config import Limits
+from server.listening.connection_limit import ConnectionLimiter
+from server.observe.counters import Counters
+from server.observe.query_log import Observer
+from server.protocol.address import NetworkSet
+
+
+@dataclass(frozen=True, slots=True)
+class ListenerContext:
+    """The one matcher, and what is counted, bounded and told about its queries.
+
+    `limiter` is None where replies have no limit. `workshop` is where replies are made that take too long for the event loop.
+    """
+
+    matcher: Matcher
+    counters: Counters
+    limits: Limits
+    connection_limiter: ConnectionLimiter
+    limiter: ResponseRateLimiter | None = None
+    observers: tuple[Observer, ...] = ()
+    proxies: NetworkSet = field(default_factory=NetworkSet)
+    executor: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "dns-long-reply"))

@@ -1,0 +1,1 @@
+"""DNS wire format: queries, EDNS, cookies, TSIG and addresses."""

@@ -1,0 +1,131 @@
+"""EDNS options as octets (RFC 6891 section 6.1.2).
+
+Owns their numbers and their framing. Never gives them a meaning.
+
+Extended DNS errors (RFC 8914): the reason behind an RCODE, for people who debug.
+
+Owns the codes that this server gives. Never changes what a reply means.
+
+What the OPT record of a reply says back to the options of a query.
+
+Owns which options are known: NSID (RFC 5001), COOKIE (RFC 7873), edns-tcp-keepalive (RFC 7828) and Padding (RFC 7830). All others are
+ignored. Works in place, without objects, since resolvers send cookies with every query.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import IntEnum
+from typing import Final
+
+from server.protocol.cookie import ServerCookies
+from server.protocol.wire import Transport
+
+NSID: Final = 3
+COOKIE: Final = 10
+KEEPALIVE: Final = 11
+PADDING: Final = 12
+EXTENDED_ERROR: Final = 15
+
+OPTION_HEADER_BYTES: Final = 4
+
+
+def encode_option(code: int, data: bytes = b"") -> bytes:
+    """Return one option."""
+    return code.to_bytes(2, "big") + len(data).to_bytes(2, "big") + data
+
+
+def decode_options(octets: bytes) -> Iterator[tuple[int, bytes]]:
+    """Yield code and data of each option; raises ValueError when the last one is cut short."""
+    position = 0
+    while position < len(octets):
+        data_offset = position + OPTION_HEADER_BYTES
+        end = data_offset + int.from_bytes(octets[position + 2 : data_offset], "big")
+        if data_offset > len(octets) or end > len(octets):
+            raise ValueError("an EDNS option is cut short")
+        yield int.from_bytes(octets[position : position + 2], "big"), octets[data_offset:end]
+        position = end
+
+
+class EdeCode(IntEnum):
+    """INFO-CODEs (IANA DNS parameters)."""
+
+    NOT_READY = 14
+    PROHIBITED = 18
+    NOT_AUTHORITATIVE = 20
+    NOT_SUPPORTED = 21
+
+    def to_option(self) -> bytes:
+        """Return the option, without text: the code says it all."""
+        return encode_option(EXTENDED_ERROR, self.to_bytes(2, "big"))
+
+
+PADDING_BLOCK_BYTES: Final = 468
+"""What the length of a padded reply is a multiple of (RFC 8467 section 4.1)."""
+
+_NSID: Final = NSID.to_bytes(2, "big")
+_COOKIE: Final = COOKIE.to_bytes(2, "big")
+_COOKIE_HEADER: Final = encode_option(COOKIE, bytes(24))[:OPTION_HEADER_BYTES]
+_KEEPALIVE: Final = KEEPALIVE.to_bytes(2, "big")
+_PADDING: Final = PADDING.to_bytes(2, "big")
+_KEEPALIVE_UNITS_PER_S: Final = 10
+_MAX_KEEPALIVE: Final = 0xFFFF
+
+
+class OptionHandler:
+    """The options of one server's replies; `nsid` is empty where it has none, `idle_s` is how long a silent stream is kept."""
+
+    def __init__(self, cookies: ServerCookies | None = None, nsid: bytes = b"", idle_s: float = 10.0) -> None:
+        self.cookies = cookies or ServerCookies()
+        self._nsid = encode_option(NSID, nsid) if nsid else b""
+        self._keepalive = _keepalive_option(idle_s)
+
+    def disable_keepalive(self) -> None:
+        """Ask clients from now on to close their connections (RFC 7828 section 3.3.2)."""
+        self._keepalive = _keepalive_option(0)
+
+    def process(self, options: bytes, client: str, transport: Transport) -> tuple[bytes, bool]:
+        """Return the reply's options, and whether it is to be padded.
+
+        Raises ValueError for options that are cut short and for a cookie of a wrong form: both are FORMERR.
+        """
+        encoded, padded, cookie = b"", False, False
+        position, end = 0, len(options)
+        while position < end:
+            code, data_offset = options[position : position + 2], position + OPTION_HEADER_BYTES
+            position = data_offset + int.from_bytes(options[position + 2 : data_offset], "big")
+            if code == _COOKIE and not cookie:  # of several the first counts (RFC 7873 section 5.2)
+                answer = self.cookies.answer(options[data_offset:position], client)
+                if answer is None:
+                    raise ValueError("a cookie has a wrong length")
+                cookie = True
+                encoded += _COOKIE_HEADER + answer
+            elif code == _NSID and self._nsid not in encoded:
+                encoded += self._nsid
+            elif code == _KEEPALIVE and transport and self._keepalive not in encoded:
+                encoded += self._keepalive
+            elif code == _PADDING:
+                padded = transport is Transport.TLS  # in the clear it would only cost octets (RFC 7830 section 6)
+        if position != end:
+            raise ValueError("an EDNS option is cut short")
+        return encoded, padded
+
+    def has_valid_cookie(self, options: bytes, client: str) -> bool:
+        """Say whether the options prove that the client gets what is sent to its address."""
+        cookie = next((data for code, data in decode_options(options) if code == COOKIE), b"")
+        return self.cookies.is_valid(cookie, client)
+
+
+def _keepalive_option(idle_s: float) -> bytes:
+    units = min(int(idle_s * _KEEPALIVE_UNITS_PER_S), _MAX_KEEPALIVE)
+    return encode_option(KEEPALIVE, units.to_bytes(2, "big"))
+
+
+def has_cookie(options: bytes) -> bool:
+    """Say whether the options, which are whole, hold a cookie."""
+    return any(code == COOKIE for code, _ in decode_options(options))
+
+
+def padding_for(size_bytes: int) -> bytes:
+    """Return the option that makes a reply of this size, its OPT record included, end at a block's end."""
+    return encode_option(PADDING, bytes(-(size_bytes + OPTION_HEADER_BYTES) % PADDING_BLOCK_BYTES))

@@ -1,0 +1,193 @@
+"""TSIG keys (RFC 8945 section 6) from files, as an operator or a mounted Secret provides them.
+
+Owns the two spellings of a key and the errors for files that hold none. Never shows a secret, neither in errors nor in logs.
+
+The TSIG keys in use: read at the start, and again whenever their files change, as mounted Secrets do.
+
+Owns which keys hold now. A change that cannot be read keeps the keys as they were.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import binascii
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum
+from pathlib import Path
+from typing import Final
+
+import structlog
+
+from server.protocol.presentation import format_name
+from zonemodel.name import WireName, to_wire
+
+_KEY_SYNTAX: Final = (
+    'lines of ALGORITHM:NAME:BASE64 or statements of key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'
+)
+_STATEMENT: Final = re.compile(r'key\s+"?([^\s"{;]+)"?\s*\{([^}]*)\}\s*;?')
+_COMMENT: Final = re.compile(r"/\*.*?\*/|(?:(?<![^\s;{}])//|#)[^\n]*", re.DOTALL)
+"""Two slashes within a word are Base64."""
+_CLAUSE: Final = re.compile(r'(algorithm|secret)\s+"?([^\s";]+)"?\s*;')
+
+
+class KeyFileError(Exception):
+    """A key file that cannot be used; the message names it and what is allowed, never what a secret is."""
+
+
+class TsigAlgorithm(Enum):
+    """The algorithms of our keys: name on the wire, and the hash function."""
+
+    HMAC_SHA256 = (to_wire("hmac-sha256"), "sha256", 32)
+    HMAC_SHA384 = (to_wire("hmac-sha384"), "sha384", 48)
+    HMAC_SHA512 = (to_wire("hmac-sha512"), "sha512", 64)
+
+    def __init__(self, wire: WireName, hash_name: str, mac_bytes: int) -> None:
+        self.wire = wire
+        self.hash_name = hash_name
+        self.mac_bytes = mac_bytes
+
+
+_ALGORITHMS: Final = {f"hmac-{each.hash_name}": each for each in TsigAlgorithm}
+
+
+@dataclass(frozen=True, slots=True)
+class TsigKey:
+    """One shared secret; `name` is lowercase."""
+
+    name: WireName
+    algorithm: TsigAlgorithm
+    secret: bytes = field(repr=False)
+
+
+Keyring = Mapping[WireName, TsigKey]
+
+
+def read_keys(paths: Sequence[Path]) -> Keyring:
+    """Return the keys of all files, and of the files in all folders, by name; raises KeyFileError."""
+    keys: dict[WireName, TsigKey] = {}
+    origin: dict[WireName, Path] = {}
+    for path in list_key_files(paths):
+        for key in parse_keys(_read_key_file(path), str(path)):
+            if keys.setdefault(key.name, key) != key:
+                other = f"differs from that in {origin[key.name]}, allowed is one"
+                raise KeyFileError(f"{path}: the key {format_name(key.name)} {other}")
+            origin.setdefault(key.name, path)
+    return keys
+
+
+def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
+    """Yield the keys of a file; raises KeyFileError when it holds none, or something beside them."""
+    stripped = _COMMENT.sub(" ", text)
+    number = 0
+    for match in _STATEMENT.finditer(stripped):
+        clauses = dict(_CLAUSE.findall(match[2]))
+        number += 1
+        yield _parse_key(match[1], clauses.get("algorithm", ""), clauses.get("secret", ""), f"{source}: key {number}")
+    for line in _STATEMENT.sub(" ", stripped).split():
+        number += 1
+        algorithm, first, rest = line.partition(":")
+        name, second, secret = rest.partition(":")
+        if not first or not second:
+            raise KeyFileError(f"{source}: key {number} has another form, allowed are {_KEY_SYNTAX}")
+        yield _parse_key(name, algorithm, secret, f"{source}: key {number}")
+    if not number:
+        raise KeyFileError(f"{source}: found no key, allowed are {_KEY_SYNTAX}")
+
+
+def _parse_key(name: str, algorithm: str, secret: str, location: str) -> TsigKey:
+    parsed_algorithm = _ALGORITHMS.get(algorithm.lower().removesuffix("."))
+    if parsed_algorithm is None:
+        raise KeyFileError(f"{location} has the algorithm {algorithm!r}, allowed are {', '.join(_ALGORITHMS)}")
+    try:
+        octets = base64.b64decode(secret, validate=True)
+    except binascii.Error as error:
+        raise KeyFileError(f"{location} has a secret that is not Base64: {error}") from error
+    if not octets:
+        raise KeyFileError(f"{location} has an empty secret, at least one octet is needed")
+    try:
+        return TsigKey(parse_key_name(name), parsed_algorithm, octets)
+    except ValueError as error:
+        raise KeyFileError(f"{location} has a name that is none: {error}") from error
+
+
+def parse_key_name(text: str) -> WireName:
+    """Return the octets of a key's name, which is a domain name other than the root; raises ValueError."""
+    name = to_wire(text.lower())
+    if len(name) == 1:
+        raise ValueError("the name is empty")
+    return name
+
+
+def list_key_files(paths: Sequence[Path]) -> Iterator[Path]:
+    """Yield files; of a folder all but hidden ones, among which Kubernetes keeps earlier versions of a mount.
+
+    Raises KeyFileError for a folder that cannot be read.
+    """
+    for path in paths:
+        if path.is_dir():
+            try:
+                files = sorted(each for each in path.iterdir() if not each.name.startswith(".") and each.is_file())
+            except OSError as error:
+                raise KeyFileError(f"cannot read the key folder {path}: {error.strerror}") from error
+            yield from files
+        else:
+            yield path
+
+
+def _read_key_file(path: Path) -> str:
+    try:
+        return path.read_text(encoding="utf-8")
+    except (OSError, UnicodeDecodeError) as error:
+        reason = getattr(error, "strerror", None) or "it is not UTF-8 text"
+        raise KeyFileError(f"cannot read the key file {path}: {reason}") from error
+
+
+_POLL_INTERVAL_S: Final = 10.0
+
+log = structlog.get_logger(__name__)
+
+
+class KeyStore:
+    """The keys of files and folders."""
+
+    def __init__(self, paths: Sequence[Path] = ()) -> None:
+        self._paths = tuple(paths)
+        self._last_stamps: object = None
+        self.keyring: Keyring = {}
+
+    def load(self) -> None:
+        """Read all keys; raises KeyFileError, and the keys stay as they were."""
+        stamps = self._file_stamps()
+        self.keyring = read_keys(self._paths)
+        self._last_stamps = stamps
+
+    def get(self, name: WireName) -> TsigKey | None:
+        return self.keyring.get(name)
+
+    def reload(self) -> None:
+        """Read all keys again where that is possible."""
+        if not self._paths:
+            return
+        try:
+            self.load()
+        except KeyFileError as error:
+            log.error("keys stay as they were", reason=str(error))
+        else:
+            log.info("keys were read again", keys=len(self.keyring))
+
+    async def run(self) -> None:
+        """Notice changes until cancelled."""
+        while self._paths:
+            await asyncio.sleep(_POLL_INTERVAL_S)
+            if await asyncio.to_thread(self._file_stamps) != self._last_stamps:
+                self.reload()
+                self._last_stamps = self._file_stamps()  # what is broken is told once
+
+    def _file_stamps(self) -> object:
+        try:
+            return [(path, path.stat().st_mtime_ns, path.stat().st_size) for path in list_key_files(self._paths)]
+        except (OSError, KeyFileError):
+            return None

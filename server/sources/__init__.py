@@ -1,0 +1,1 @@
+"""Zone sources: master files and HostedZone objects."""

@@ -1,0 +1,228 @@
+"""HostedZone objects followed: every change assembled, served and reported, the last good snapshots kept on disk.
+
+Owns the order of these steps and which manifest has a domain: the oldest that can be served. An incomplete or invalid snapshot never
+replaces one that is served, and an API that is away takes nothing away.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections.abc import Callable, Iterator
+from typing import Final
+
+import structlog
+
+from kube.client import Client
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey
+from server.sources.hosted.cache import CacheWriter, SnapshotCache
+from server.sources.hosted.content import SnapshotContent
+from server.sources.hosted.manifest import (
+    HOSTED_ZONES,
+    IncompleteSnapshot,
+    Manifest,
+    PageObject,
+    RejectedSnapshot,
+    assemble,
+    decode,
+)
+from server.sources.hosted.status import StatusReport, StatusReporter
+from server.sources.hosted.store import SnapshotStore
+from server.work import WorkQueue
+from server.zone.catalog import Catalog
+from server.zone.validation import InvalidZoneError
+from zonemodel.hosted_zone import ServerState
+from zonemodel.name import Fqdn, WireName
+
+_DOMAIN_INDEX: Final = "domain"
+_CONTACT_INTERVAL_S: Final = 30.0
+
+log = structlog.get_logger(__name__)
+
+
+class HostedZoneWatcher:
+    """The zones of one API server; `other_source` tells which other source has an apex, if any."""
+
+    def __init__(
+        self,
+        client: Client,
+        namespace: str | None,
+        name: str,
+        catalog: Catalog,
+        other_source: Callable[[WireName], str | None],
+        cache: SnapshotCache | None,
+    ) -> None:
+        self.store = SnapshotStore(catalog, other_source)
+        self._catalog = catalog
+        self._cache = cache
+        self._cache_writer = None if cache is None else CacheWriter(cache)
+        self._informer: Informer[Manifest | PageObject] = Informer(client, HOSTED_ZONES, decode, namespace=namespace)
+        self._informer.add_index(_DOMAIN_INDEX, _index_by_domain)
+        self._informer.subscribe(self._on_change)
+        self._reporter = StatusReporter(client, name, self._get_manifest)
+        self._queue = WorkQueue("snapshot", self._reconcile)
+        self._cached_contact_s: float | None = None
+        self._synced = asyncio.Event()
+
+    def contact_age_s(self) -> float:
+        """Return how old the view of the API is: before the first contact, how old it was left by the last run; else infinite."""
+        age_s = self._informer.contact_age_s()
+        if age_s == math.inf and self._cached_contact_s is not None:
+            return max(time.time() - self._cached_contact_s, 0.0)
+        return age_s
+
+    async def load(self) -> None:
+        """Serve what the cache holds; raises CacheError when the cache cannot be used."""
+        if self._cache is None:
+            return
+        await asyncio.to_thread(self._cache.open)
+        self._cached_contact_s = await asyncio.to_thread(self._cache.last_contact)
+        for cached in await asyncio.to_thread(self._cache.load):
+            if self.store.other_source(cached.content.header.domain) is not None:
+                continue
+            try:
+                await self.store.replace(cached.key, cached.content)
+            except InvalidZoneError as error:
+                log.warning("cached snapshot is left out", zone=cached.content.header.domain, reason=str(error))
+        if len(self.store):
+            log.info("serving from cached snapshots", zones=len(self.store), age_s=round(self.contact_age_s(), 1))
+
+    async def run(self) -> None:
+        """Follow the API until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._informer.run())
+            group.create_task(self._queue.run(1))
+            group.create_task(self._reporter.run())
+            group.create_task(self._complete_initial_sync())
+            if self._cache_writer is not None:
+                group.create_task(self._cache_writer.run(self._page_digests))
+                group.create_task(self._record_contact_loop(self._cache_writer))
+
+    async def wait_for_initial_sync(self, timeout_s: float) -> None:
+        """Return once everything that the API has is served, once the API is found to be away, or after `limit_s`.
+
+        What the cache holds may be older than what was answered last, and who answers before this would go back in time.
+        """
+        try:
+            async with asyncio.timeout(timeout_s):
+                await self._informer.attempted.wait()
+                if self._informer.synced.is_set():
+                    await self._synced.wait()
+        except TimeoutError:
+            log.warning("the API server is slow to answer, beginning with cached snapshots", waited_s=timeout_s)
+
+    def close(self) -> None:
+        """Let another server have the cache; after `run` has ended."""
+        if self._cache is not None:
+            self._cache.close()
+
+    async def _complete_initial_sync(self) -> None:
+        await self._informer.synced.wait()
+        for served in self.store:
+            self._queue.add(served.key)  # one that came from the cache may be gone
+        await self._queue.idle.wait()
+        self._catalog.complete = True
+        self._synced.set()
+
+    async def _record_contact_loop(self, writer: CacheWriter) -> None:
+        await self._informer.synced.wait()
+        while True:
+            writer.record_contact(time.time() - self._informer.contact_age_s())
+            await asyncio.sleep(_CONTACT_INTERVAL_S)
+
+    def _on_change(self, change: Change[Manifest | PageObject]) -> None:
+        for obj in (change.old, change.new):
+            if isinstance(obj, PageObject):
+                self._queue.add(obj.zone)
+            elif isinstance(obj, Manifest):
+                self._queue.add(change.key)
+                for candidate in self._manifests_for_domain(obj.domain)[:1]:  # processing one processes them all
+                    self._queue.add(candidate.key)
+
+    async def _reconcile(self, key: ObjectKey) -> None:
+        manifest = self._get_manifest(key)
+        if manifest is None:
+            await self._handle_deletion(key)
+            return
+        # Oldest first, so a newer manifest is served only if no older one can be.
+        for item in self._manifests_for_domain(manifest.domain) or [manifest]:
+            await self._apply(item)
+
+    async def _apply(self, manifest: Manifest) -> None:
+        key = manifest.key
+        result = self._evaluate(manifest)
+        if isinstance(result, IncompleteSnapshot):
+            log.info("snapshot waits for its pages", object=str(key), missing=len(result.names))
+            return
+        rejection = result.message if isinstance(result, RejectedSnapshot) else ""
+        if isinstance(result, SnapshotContent):
+            try:
+                await self._serve(key, result)
+            except InvalidZoneError as error:
+                rejection = str(error)
+        self._report(manifest, rejection)
+
+    def _evaluate(self, manifest: Manifest) -> SnapshotContent | IncompleteSnapshot | RejectedSnapshot:
+        domain = manifest.domain
+        if domain is not None and manifest.header is not None:
+            if (source := self.store.other_source(domain)) is not None:
+                return RejectedSnapshot(f"{domain} is {source}, which goes before HostedZone objects")
+            served = self.store.at(domain)
+            owner = None if served is None else self._get_manifest(served.key)
+            if owner is not None and owner.domain == domain and owner.creation_key < manifest.creation_key:
+                return RejectedSnapshot(f"{domain} belongs to the older HostedZone {owner.key}")
+        return assemble(manifest, self._get_page)
+
+    async def _serve(self, key: ObjectKey, content: SnapshotContent) -> None:
+        before = self.store.get(key)
+        await self.store.replace(key, content)
+        if self._cache_writer is not None and (before is None or before.content != content):
+            self._cache_writer.store(key, content)
+
+    async def _handle_deletion(self, key: ObjectKey) -> None:
+        """End what a manifest that is gone served, handing the domain to the next oldest without a gap."""
+        served = self.store.get(key)
+        if served is not None:
+            for successor in self._manifests_for_domain(served.content.header.domain):
+                await self._apply(successor)
+            self.store.remove(key)
+        self._reporter.forget(key)
+        if self._cache_writer is not None:
+            self._cache_writer.delete(key)
+
+    def _report(self, manifest: Manifest, rejection: str) -> None:
+        served = self.store.get(manifest.key)
+        report = StatusReport(
+            manifest.generation,
+            served.content.header.serial if served else 0,
+            served.content.digest if served else "",
+            ServerState.REJECTED if rejection else ServerState.SERVING,
+            rejection,
+        )
+        if self._reporter.report(manifest.key, report) and rejection:
+            log.warning("snapshot is rejected", object=str(manifest.key), reason=rejection)
+
+    def _get_manifest(self, key: ObjectKey) -> Manifest | None:
+        cached = self._informer.get(key)
+        return cached if isinstance(cached, Manifest) else None
+
+    def _get_page(self, key: ObjectKey) -> PageObject | None:
+        cached = self._informer.get(key)
+        return cached if isinstance(cached, PageObject) else None
+
+    def _manifests_for_domain(self, domain: Fqdn | None) -> list[Manifest]:
+        """Return the manifests of a domain, oldest first."""
+        if domain is None:
+            return []
+        cached = self._informer.by_index(_DOMAIN_INDEX, domain)
+        return sorted((item for item in cached if isinstance(item, Manifest)), key=lambda item: item.creation_key)
+
+    def _page_digests(self) -> set[str]:
+        return {digest for served in self.store for digest in served.content.pages}
+
+
+def _index_by_domain(obj: Manifest | PageObject) -> Iterator[Fqdn]:
+    if isinstance(obj, Manifest) and obj.domain is not None:
+        yield obj.domain

@@ -1,0 +1,233 @@
+"""What differs between two versions of a zone: the unit of IXFR (RFC 1995 section 4) and of the journal.
+
+Owns finding, joining and storing differences. Pure; never looks at a serial's order.
+
+A difference applied to a version of a zone: what IXFR brings, and what a journal replays.
+
+Owns the strictness: each difference starts where the one before ended, and a record that goes must be there. Pure.
+
+A number that stands for a zone's content, whatever the order of its records, and that a difference moves in proportion to its size.
+
+Owns nothing but the sum. It guards files against mix-ups, not against people who would choose records to collide.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from hashlib import blake2b
+from struct import Struct, error
+from typing import Final
+
+from server.protocol.presentation import format_name, format_type
+from server.protocol.rdata import canonicalize_rdata
+from server.transfer.record import (
+    Record,
+    decode_records,
+    encode_record,
+    encode_records,
+    iter_records,
+    read_soa,
+    soa_record,
+    zone_records,
+    zone_serial,
+)
+from server.zone.index import ZoneChanges, ZoneIndex
+from zonemodel import rdtype
+from zonemodel.name import WireName
+from zonemodel.rrset import RRset
+
+_LENGTHS: Final = Struct("!III")
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneDiff:
+    """From the version of one SOA to that of another; the SOA records are not among `removed` and `added`."""
+
+    old_soa: Record
+    new_soa: Record
+    removed: tuple[Record, ...]
+    added: tuple[Record, ...]
+
+    @property
+    def from_serial(self) -> int:
+        """The serial that it starts from."""
+        return read_soa(self.old_soa.rdata).serial
+
+    @property
+    def to_serial(self) -> int:
+        """The serial that it leads to."""
+        return read_soa(self.new_soa.rdata).serial
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing differs, not even the SOA."""
+        return self.old_soa == self.new_soa and not self.removed and not self.added
+
+    def as_records(self) -> list[Record]:
+        """Return what stands for it in an IXFR reply."""
+        return [self.old_soa, *self.removed, self.new_soa, *self.added]
+
+
+def diff_zones(before: ZoneIndex, after: ZoneIndex, owners: Iterable[WireName] | None = None) -> ZoneDiff:
+    """Compare two versions of one zone; `owners` are the only ones that can differ, None when any can."""
+    removed: list[Record] = []
+    added: list[Record] = []
+    for owner in sorted(_changed_owners(before, after) if owners is None else owners):
+        old, new = (
+            dict.fromkeys(iter_records(before.rrsets_at(owner))),
+            dict.fromkeys(iter_records(after.rrsets_at(owner))),
+        )
+        removed += (record for record in old if record not in new and record.rdtype != rdtype.SOA)
+        added += (record for record in new if record not in old and record.rdtype != rdtype.SOA)
+    return ZoneDiff(soa_record(before), soa_record(after), tuple(removed), tuple(added))
+
+
+def _changed_owners(before: ZoneIndex, after: ZoneIndex) -> set[WireName]:
+    old, new = before.sets, after.sets
+    owners = {owner for owner, sets in new.items() if (previous := old.get(owner)) is not sets and previous != sets}
+    owners.update(owner for owner in old if owner not in new)
+    return owners
+
+
+def condense(diffs: Sequence[ZoneDiff]) -> ZoneDiff:
+    """Join differences that follow one another into one without steps between (RFC 1995 section 5)."""
+    removed: dict[Record, None] = {}
+    added: dict[Record, None] = {}
+    for diff in diffs:
+        _cancel_out(diff.removed, added, removed)
+        _cancel_out(diff.added, removed, added)
+    return ZoneDiff(diffs[0].old_soa, diffs[-1].new_soa, tuple(removed), tuple(added))
+
+
+def _cancel_out(records: Iterable[Record], opposite: dict[Record, None], same: dict[Record, None]) -> None:
+    for record in records:
+        if record in opposite:
+            del opposite[record]
+        else:
+            same[record] = None
+
+
+def encode_diff(diff: ZoneDiff) -> bytes:
+    """Return the form that `decode_difference` reads."""
+    parts = (encode_record(diff.old_soa), encode_record(diff.new_soa), encode_records(diff.removed))
+    return b"".join((_LENGTHS.pack(*map(len, parts)), *parts, encode_records(diff.added)))
+
+
+def decode_diff(octets: bytes) -> ZoneDiff:
+    """Raises ValueError for octets that `encode_difference` did not write."""
+    try:
+        lengths = _LENGTHS.unpack_from(octets)
+    except error as exc:
+        raise ValueError("a difference is cut short") from exc
+    parts, position = [], _LENGTHS.size
+    for length in lengths:
+        parts.append(tuple(decode_records(octets[position : position + length])))
+        position += length
+    (old_soa,), (new_soa,), removed = parts
+    return ZoneDiff(old_soa, new_soa, removed, tuple(decode_records(octets[position:])))
+
+
+class DiffMismatchError(ValueError):
+    """A difference that does not fit the version that it is applied to; the message says where."""
+
+
+@dataclass(slots=True)
+class _MutableRRset:
+    """A set while it changes, by the canonical form of its data."""
+
+    ttl_s: int | None
+    rdatas: dict[bytes, bytes] = field(default_factory=dict)
+
+
+def diffs_to_changes(index: ZoneIndex, diffs: Sequence[ZoneDiff]) -> ZoneChanges:
+    """Return what differences that follow one another do to a version; raises MismatchError."""
+    serial = zone_serial(index)
+    sets: dict[tuple[WireName, int], _MutableRRset] = {}
+    for diff in diffs:
+        if diff.from_serial != serial:
+            raise DiffMismatchError(f"a difference starts from serial {diff.from_serial}, the zone has {serial}")
+        serial = diff.to_serial
+        for record in diff.removed:
+            _remove_record(_get_mutable_rrset(sets, index, record), record)
+        for record in diff.added:
+            _add_record(_get_mutable_rrset(sets, index, record), record)
+    soa = diffs[-1].new_soa
+    upserted = [RRset(soa.owner, rdtype.SOA, soa.ttl_s, (soa.rdata,))]
+    upserted += (_freeze_rrset(*key, pending) for key, pending in sets.items() if pending.rdatas)
+    return ZoneChanges(tuple(upserted), tuple(key for key, pending in sets.items() if not pending.rdatas))
+
+
+def group_rrsets(records: Iterable[Record]) -> tuple[RRset, ...]:
+    """Return the sets of a whole zone's records: duplicates dropped, of several TTLs the lowest (RFC 2181 section 5.2)."""
+    sets: defaultdict[tuple[WireName, int], list[Record]] = defaultdict(list)
+    for record in records:
+        sets[record.owner, record.rdtype].append(record)
+    return tuple(_merge_records(pending) for pending in sets.values())
+
+
+def _merge_records(records: list[Record]) -> RRset:
+    owner, rrtype, ttl_s, rdata = records[0]
+    if len(records) == 1:
+        return RRset(owner, rrtype, ttl_s, (rdata,))
+    rdatas: dict[bytes, bytes] = {}
+    for record in records:
+        rdatas.setdefault(canonicalize_rdata(rrtype, record.rdata), record.rdata)
+    return _freeze_rrset(owner, rrtype, _MutableRRset(min(record.ttl_s for record in records), rdatas))
+
+
+def _get_mutable_rrset(
+    sets: dict[tuple[WireName, int], _MutableRRset], index: ZoneIndex, record: Record
+) -> _MutableRRset:
+    key = (record.owner, record.rdtype)
+    pending = sets.get(key)
+    if pending is None:
+        if record.rdtype == rdtype.SOA:
+            raise DiffMismatchError("a SOA record stands among those that go or come")
+        rrset = index.rrsets_at(record.owner).get(record.rdtype)
+        pending = sets[key] = _MutableRRset(None if rrset is None else rrset.ttl_s)
+        if rrset is not None:
+            pending.rdatas = {canonicalize_rdata(record.rdtype, rdata): rdata for rdata in rrset.rdatas}
+    return pending
+
+
+def _remove_record(pending: _MutableRRset, record: Record) -> None:
+    if pending.rdatas.pop(canonicalize_rdata(record.rdtype, record.rdata), None) is None:
+        raise DiffMismatchError(f"{_describe_record(record)} is to go and is not there")
+
+
+def _add_record(pending: _MutableRRset, record: Record) -> None:
+    """One that is there already stays: NSD 4.6 sends such records, and what is meant is clear."""
+    pending.ttl_s = min(pending.ttl_s, record.ttl_s) if pending.rdatas and pending.ttl_s is not None else record.ttl_s
+    pending.rdatas.setdefault(canonicalize_rdata(record.rdtype, record.rdata), record.rdata)
+
+
+def _freeze_rrset(owner: WireName, rrtype: int, pending: _MutableRRset) -> RRset:
+    return RRset(owner, rrtype, pending.ttl_s or 0, tuple(pending.rdatas[form] for form in sorted(pending.rdatas)))
+
+
+def _describe_record(record: Record) -> str:
+    return f"{format_name(record.owner)} {format_type(record.rdtype)}"
+
+
+FINGERPRINT_BYTES: Final = 16
+_MODULUS: Final = 1 << 8 * FINGERPRINT_BYTES
+
+
+def zone_fingerprint(index: ZoneIndex) -> int:
+    """Work through the whole zone, about a microsecond and a half a record."""
+    return (_sum_hashes(zone_records(index)) + _sum_hashes((soa_record(index),))) % _MODULUS
+
+
+def update_fingerprint(fingerprint: int, diff: ZoneDiff) -> int:
+    """Return the fingerprint of the version that a difference leads to."""
+    removed = _sum_hashes((diff.old_soa, *diff.removed))
+    return (fingerprint - removed + _sum_hashes((diff.new_soa, *diff.added))) % _MODULUS
+
+
+def _sum_hashes(records: Iterable[Record]) -> int:
+    return sum(
+        int.from_bytes(blake2b(encode_record(record), digest_size=FINGERPRINT_BYTES).digest(), "big")
+        for record in records
+    )

@@ -1,0 +1,452 @@
+"""The signature of a request judged (RFC 8945 section 5.2), and the signing of what is replied to it.
+
+Owns which fault is told in which way: key and MAC faults unsigned, those of time and length signed.
+
+What refusals of transfers and notices look like: the RCODE, and for people the reason (RFC 8914).
+
+Owns the reason of each RCODE. Never decides who is refused.
+
+Transfers that go out: what a request for AXFR or IXFR is answered (RFC 5936, RFC 1995).
+
+Owns the order of refusals, and the choice between differences and the whole zone. Each reply is made of one version of the zone, however
+long it takes. Never signs a reply of one message.
+
+What is more than a question for data: transfers, notices, and everything that is signed.
+
+Owns the order: the signature first, then what is asked, then the signature of the reply. Never reads zones itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import time
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, replace
+from typing import Final
+
+import structlog
+
+from server.answer.compose import (
+    FORMERR,
+    MAX_TCP_BYTES,
+    NOT_READY,
+    NOTIMP,
+    PROHIBITED,
+    ErrorResponse,
+    Rcode,
+    encode_opt,
+    max_response_bytes,
+)
+from server.answer.query import Query
+from server.answer.responder import DECLINED, Declined
+from server.observe.counters import TransferCounters
+from server.protocol.edns import EdeCode
+from server.protocol.keyring import Keyring, KeyStore, TsigKey
+from server.protocol.presentation import format_name
+from server.protocol.tsig import MacChain, Tsig, TsigRcode, append_tsig, new_tsig, read_tsig, strip_tsig, tsig_bytes
+from server.protocol.wire import NOTIFY, QUERY, DeferredReply, Question, Reply, StreamedReply, Transport, opcode
+from server.transfer.diff import ZoneDiff, condense
+from server.transfer.history import HistoryManager
+from server.transfer.journal import JournalEntry
+from server.transfer.message_reader import read_message
+from server.transfer.message_writer import TransferEncoder, pack
+from server.transfer.policy import TransferPolicies
+from server.transfer.quota import QuotaExceededError, TransferQuota
+from server.transfer.record import Record, is_newer, read_soa, soa_record, zone_serial
+from server.zone.catalog import Catalog
+from server.zone.index import ZoneIndex
+from zonemodel import rdtype
+from zonemodel.name import WireName
+
+_MIN_MAC_BYTES: Final = 10
+_TIME_BYTES: Final = 6
+_MAX_MESSAGE_BYTES: Final = 65535
+_TC_FLAG: Final = 0x02
+_HEADER_BYTES: Final = 12
+
+
+@dataclass(frozen=True, slots=True)
+class VerifiedRequest:
+    """A request whose signature holds; `plain` is the request without it."""
+
+    key: TsigKey
+    mac: bytes
+    unsigned: bytes
+
+    def sign(self, reply: bytes, question_end: int, limit_bytes: int, now_s: float) -> bytes:
+        """Return the signed reply; one that becomes too long is cut to its question, with TC set (RFC 8945 section 5.3)."""
+        if len(reply) + tsig_bytes(self.key) > limit_bytes:
+            flags = bytes((reply[2] | _TC_FLAG, reply[3] & 0xF0))
+            reply = reply[:2] + flags + reply[4:6] + bytes(6) + reply[_HEADER_BYTES:question_end]
+        return MacChain(self.key, self.mac).sign(reply, new_tsig(self.key, reply, now_s))
+
+    def stream_signer(self) -> StreamSigner:
+        """Return what signs the messages of a reply that is a stream."""
+        return StreamSigner(self)
+
+
+class StreamSigner:
+    """Signs the messages of one transfer, all of them but those that a signature makes too long (RFC 8945 section 5.3.1)."""
+
+    def __init__(self, request: VerifiedRequest) -> None:
+        self._key = request.key
+        self._chain = MacChain(request.key, request.mac)
+
+    def sign(self, message: bytes, now_s: float) -> bytes:
+        if len(message) + tsig_bytes(self._key) > _MAX_MESSAGE_BYTES:
+            self._chain.skip(message)
+            return message
+        return self._chain.sign(message, new_tsig(self._key, message, now_s))
+
+
+@dataclass(frozen=True, slots=True)
+class SignedPacket:
+    """A packet that is signed: where its question ends and its TSIG record begins, and the OPT record of replies, or nothing."""
+
+    packet: bytes
+    question_end: int
+    tsig_offset: int
+    opt: bytes = b""
+
+
+def verify_request(received: SignedPacket, keys: Keyring, now_s: float) -> VerifiedRequest | bytes:
+    """Return the request when its signature holds, else the reply that says why it does not."""
+    packet = received.packet
+    try:
+        tsig = read_tsig(packet, received.tsig_offset)
+    except ValueError:
+        return _empty_reply(received, Rcode.FORMERR)
+    key = keys.get(tsig.key_name)
+    if key is None or key.algorithm.wire != tsig.algorithm:
+        return _unsigned_error(received, tsig, TsigRcode.BADKEY)
+    full_mac_bytes = key.algorithm.mac_bytes
+    if not max(_MIN_MAC_BYTES, full_mac_bytes // 2) <= len(tsig.mac) <= full_mac_bytes:
+        return _empty_reply(received, Rcode.FORMERR)
+    unsigned = strip_tsig(packet, received.tsig_offset, tsig.original_id)
+    mac = MacChain(key).mac(unsigned, tsig)
+    if not hmac.compare_digest(mac[: len(tsig.mac)], tsig.mac):
+        return _unsigned_error(received, tsig, TsigRcode.BADSIG)
+    signed = VerifiedRequest(key, tsig.mac, packet[:2] + unsigned[2:])
+    if abs(now_s - tsig.time_s) > tsig.fudge_s:
+        return _signed_error(signed, received, tsig, TsigRcode.BADTIME, int(now_s).to_bytes(_TIME_BYTES, "big"))
+    if len(tsig.mac) < full_mac_bytes:
+        return _signed_error(signed, received, tsig, TsigRcode.BADTRUNC)
+    return signed
+
+
+def build_empty_reply(packet: bytes, question_end: int, opt: bytes, rcode: Rcode) -> bytes:
+    """Return a reply of header, question and OPT record."""
+    opcode_bits = packet[2] & 0x78
+    flags = bytes((0x80 | opcode_bits | (0 if opcode_bits else packet[2] & 1), rcode))
+    counts = packet[4:6] + bytes(5) + bytes((bool(opt),))
+    return packet[:2] + flags + counts + packet[_HEADER_BYTES:question_end] + opt
+
+
+def _empty_reply(received: SignedPacket, rcode: Rcode) -> bytes:
+    return build_empty_reply(received.packet, received.question_end, received.opt, rcode)
+
+
+def _error_tsig(received: SignedPacket, tsig: Tsig, error: TsigRcode, other: bytes = b"") -> Tsig:
+    return replace(tsig, mac=b"", original_id=received.packet[:2], error=error, other=other)
+
+
+def _unsigned_error(received: SignedPacket, tsig: Tsig, error: TsigRcode) -> bytes:
+    return append_tsig(_empty_reply(received, Rcode.NOTAUTH), _error_tsig(received, tsig, error))
+
+
+def _signed_error(
+    signed: VerifiedRequest, received: SignedPacket, tsig: Tsig, error: TsigRcode, other: bytes = b""
+) -> bytes:
+    """Return a fault that is signed; BADTIME repeats the time of the request (RFC 8945 section 5.2.3)."""
+    reply = _empty_reply(received, Rcode.NOTAUTH)
+    return MacChain(signed.key, signed.mac).sign(reply, _error_tsig(received, tsig, error, other))
+
+
+NOTAUTH: Final = ErrorResponse(Rcode.NOTAUTH, EdeCode.NOT_AUTHORITATIVE)
+
+_ERRORS_BY_RCODE: Final = {each.rcode: each for each in (FORMERR, NOTAUTH, NOTIMP, NOT_READY, PROHIBITED)}
+
+
+def build_error_reply(packet: bytes, question_end: int, opt: bytes, rcode: Rcode) -> bytes:
+    """Return a reply of header, question and OPT record, which tells the reason."""
+    return build_empty_reply(packet, question_end, _ERRORS_BY_RCODE[rcode].extend_opt(opt), rcode)
+
+
+_QR_AA_FLAGS: Final = 0x84
+"""QR and AA, in the first octet of flags."""
+
+_HISTORY_TIMEOUT_S: Final = 5.0
+"""How long a request waits for the newest step of the history before it gets the whole zone."""
+
+_LOG_INTERVAL_S: Final = 1.0
+
+_YIELD_AFTER_BYTES: Final = 64 * 1024
+"""What is sent before queries get their turn."""
+
+_MAX_INLINE_BYTES: Final = 64 * 1024
+"""Differences that are put together on the event loop; more of them go to a thread."""
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class TransferRequest:
+    """A request for a transfer; `packet` is without its signature, `opt` the OPT record of the reply or nothing."""
+
+    query: Query
+    question: Question
+    packet: bytes
+    opt: bytes
+    signed: VerifiedRequest | None
+
+    @property
+    def reply_header(self) -> bytes:
+        """ID and flags of replies that are given."""
+        return self.packet[:2] + bytes((_QR_AA_FLAGS | self.packet[2] & 1, 0))
+
+    @property
+    def question_octets(self) -> bytes:
+        return self.packet[12 : self.question.end]
+
+    def error_reply(self, rcode: Rcode) -> bytes:
+        return build_error_reply(self.packet, self.question.end, self.opt, rcode)
+
+    def single_reply(self, records: Iterable[Record]) -> bytes:
+        return next(pack(records, self.reply_header, self.question_octets, self.opt))
+
+
+class TransferSender:
+    """Answers requests for the zones of a catalog."""
+
+    def __init__(
+        self,
+        catalog: Catalog,
+        histories: HistoryManager,
+        policies: TransferPolicies,
+        quota: TransferQuota,
+        counters: TransferCounters,
+        encoder: TransferEncoder,
+    ) -> None:
+        self._catalog = catalog
+        self._histories = histories
+        self._policies = policies
+        self._quota = quota
+        self._counters = counters
+        self._encoder = encoder
+        self._next_log_s = 0.0
+
+    def answer(self, request: TransferRequest, limit_bytes: int) -> bytes | StreamedReply:
+        """Return the reply; over UDP it is one message of at most `limit_bytes`."""
+        rcode = self._authorize(request)
+        if rcode is not None:
+            self._record_rejection(request, rcode)
+            return request.error_reply(rcode)
+        if request.question.qtype == rdtype.AXFR:
+            if not request.query.transport:
+                return request.error_reply(Rcode.FORMERR)  # a zone never fits one message (RFC 5936 section 4.2)
+            return StreamedReply(self._stream(request, None))
+        return self._answer_ixfr(request, limit_bytes)
+
+    def _record_rejection(self, request: TransferRequest, rcode: Rcode) -> None:
+        """Count it, and log one a second at most: anybody can cause them."""
+        self._counters.refused += 1
+        now_s = time.monotonic()
+        if now_s < self._next_log_s:
+            return
+        self._next_log_s = now_s + _LOG_INTERVAL_S
+        zone = format_name(request.question.name)
+        log.info("transfer is refused", zone=zone, client=request.query.client, rcode=rcode.name)
+
+    def _authorize(self, request: TransferRequest) -> Rcode | None:
+        apex = request.question.name
+        if apex not in self._catalog.tables:
+            return Rcode.NOTAUTH if self._catalog.complete else Rcode.SERVFAIL
+        key = None if request.signed is None else request.signed.key.name
+        if not self._policies.for_zone(apex).acl.allows(request.query.client, key):
+            return Rcode.REFUSED
+        return Rcode.SERVFAIL if apex not in self._catalog.zones else None
+
+    def _answer_ixfr(self, request: TransferRequest, limit_bytes: int) -> bytes | StreamedReply:
+        serial = _client_serial(request.packet, request.question.name)
+        if serial is None:
+            return request.error_reply(Rcode.FORMERR)
+        index = self._catalog.zones[request.question.name].index
+        soa_reply = request.single_reply((soa_record(index),))
+        if not is_newer(zone_serial(index), serial):
+            return soa_reply
+        if request.query.transport:
+            return StreamedReply(self._stream(request, serial))
+        entries = self._histories.entries_since(index, serial)
+        if entries is None or sum(len(entry.octets) for entry in entries) > _MAX_INLINE_BYTES:
+            return soa_reply  # the client comes again over TCP (RFC 1995 section 2)
+        messages = pack(_ixfr_records(index, entries), request.reply_header, request.question_octets, request.opt)
+        reply = next(messages)
+        return reply if len(reply) <= limit_bytes and next(messages, None) is None else soa_reply
+
+    async def _stream(self, request: TransferRequest, serial: int | None) -> AsyncGenerator[bytes]:
+        """Yield the messages of a transfer; `serial` is the client's version where it asks for differences."""
+        signer = None if request.signed is None else request.signed.stream_signer()
+        try:
+            async with self._quota.acquire(request.query.client), aclosing(self._messages(request, serial)) as messages:
+                async for message in messages:
+                    yield message if signer is None else signer.sign(message, time.time())
+        except QuotaExceededError:
+            reply = request.error_reply(Rcode.SERVFAIL)
+            yield reply if signer is None else signer.sign(reply, time.time())
+
+    async def _messages(self, request: TransferRequest, serial: int | None) -> AsyncGenerator[bytes]:
+        apex = request.question.name
+        if serial is not None:
+            await self._wait_for_history(apex)
+        zone = self._catalog.zones.get(apex)
+        if zone is None:
+            yield request.error_reply(Rcode.SERVFAIL)
+            return
+        entries = None if serial is None else self._histories.entries_since(zone.index, serial)
+        records = None if entries is None else await _ixfr_if_smaller(zone.index, entries)
+        kind = "AXFR" if records is None else "IXFR"
+        started_s, sent, next_yield = time.monotonic(), 0, _YIELD_AFTER_BYTES
+        envelope = (request.reply_header, request.question_octets, request.opt)
+        messages = (
+            self._encoder.encode_zone(zone.index, *envelope)
+            if records is None
+            else self._encoder.encode_records(records, *envelope)
+        )
+        for message in messages:
+            yield message
+            sent += len(message)
+            if sent >= next_yield:
+                next_yield = sent + _YIELD_AFTER_BYTES
+                await asyncio.sleep(0)  # queries come first
+        self._counters.sent[kind] += 1
+        log.info(
+            "zone is transferred",
+            zone=format_name(apex),
+            client=request.query.client,
+            kind=kind,
+            serial=zone_serial(zone.index),
+            octets=sent,
+            duration_s=round(time.monotonic() - started_s, 3),
+        )
+
+    async def _wait_for_history(self, apex: WireName) -> None:
+        try:
+            async with asyncio.timeout(_HISTORY_TIMEOUT_S):
+                await self._histories.wait_until_synced(apex)
+        except TimeoutError:
+            log.debug("history is behind, the whole zone is transferred", zone=format_name(apex))
+
+
+def _client_serial(packet: bytes, apex: WireName) -> int | None:
+    """Return the serial of the version that an IXFR request starts from, None when it does not say one (RFC 1995 section 3)."""
+    try:
+        (soa,) = read_message(packet).authority
+        return read_soa(soa.rdata).serial if (soa.owner, soa.rdtype) == (apex, rdtype.SOA) else None
+    except ValueError:
+        return None
+
+
+async def _ixfr_if_smaller(index: ZoneIndex, entries: Sequence[JournalEntry]) -> list[Record] | None:
+    """Return the records of an IXFR reply, None when the whole zone is shorter."""
+    if sum(len(entry.octets) for entry in entries) <= _MAX_INLINE_BYTES:
+        records = _ixfr_records(index, entries)
+    else:
+        records = await asyncio.to_thread(_ixfr_records, index, entries)
+    return records if len(records) <= len(index.sets) or len(records) <= _count_records(index) else None
+
+
+def _ixfr_records(index: ZoneIndex, entries: Sequence[JournalEntry]) -> list[Record]:
+    soa = soa_record(index)
+    diff: ZoneDiff = condense([entry.to_diff() for entry in entries])
+    return [soa, *diff.as_records(), soa]
+
+
+def _count_records(index: ZoneIndex) -> int:
+    return sum(len(rrset.rdatas) for sets in index.sets.values() for rrset in sets.values())
+
+
+_CLASS_IN: Final = 1
+_AA_FLAG: Final = 0x04
+_TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
+
+QueryHandler = Callable[[bytes, str, Transport], Reply]
+"""Answers a packet as if there were neither transfers nor signatures."""
+
+NotifyHandler = Callable[[WireName, str, WireName | None], Rcode]
+"""Takes in a NOTIFY for an apex, from an address, signed with a key or None; returns what it is answered."""
+
+
+class TransferDelegate:
+    """The delegate of one server's answer policy."""
+
+    def __init__(
+        self,
+        keys: KeyStore,
+        outgoing: TransferSender,
+        on_notify: NotifyHandler,
+        answer_unsigned: QueryHandler,
+        payload_bytes: int,
+    ) -> None:
+        self._keys = keys
+        self._outgoing = outgoing
+        self._on_notify = on_notify
+        self._answer_unsigned = answer_unsigned
+        self._payload_bytes = payload_bytes
+
+    def handle(self, query: Query) -> Reply | Declined:
+        """Return the reply, or DECLINED for what is a question for data and not signed."""
+        question = query.question
+        if question is None or query.malformed:
+            return DECLINED
+        if query.tsig_offset is None:
+            return self._answer(query, question, query.packet, None)
+        received = SignedPacket(query.packet, question.end, query.tsig_offset, self._build_opt(query))
+        signed = verify_request(received, self._keys.keyring, time.time())
+        if isinstance(signed, bytes):
+            return signed
+        reply = self._answer(query, question, signed.unsigned, signed)
+        if isinstance(reply, Declined):
+            reply = self._answer_unsigned(signed.unsigned, query.client, query.transport)
+        if reply is None or isinstance(reply, StreamedReply):
+            return reply
+
+        def sign(reply: bytes) -> bytes:
+            return signed.sign(reply, question.end, self._limit_bytes(query), time.time())
+
+        return DeferredReply(lambda: sign(reply.compute())) if isinstance(reply, DeferredReply) else sign(reply)
+
+    def _answer(
+        self, query: Query, question: Question, packet: bytes, signed: VerifiedRequest | None
+    ) -> Reply | Declined:
+        if question.qclass != _CLASS_IN or (query.edns is not None and query.edns.version):
+            return DECLINED
+        if opcode(packet) == NOTIFY:
+            return self._handle_notify(query, question, packet, signed)
+        if opcode(packet) != QUERY or question.qtype not in _TRANSFER_TYPES:
+            return DECLINED
+        request = TransferRequest(query, question, packet, self._build_opt(query), signed)
+        remaining_bytes = self._limit_bytes(query) - (0 if signed is None else tsig_bytes(signed.key))
+        return self._outgoing.answer(request, remaining_bytes)
+
+    def _handle_notify(self, query: Query, question: Question, packet: bytes, signed: VerifiedRequest | None) -> bytes:
+        """RFC 1996 section 3: only notices of changed SOA records are known, and only from those who may send them."""
+        if question.qtype != rdtype.SOA:
+            return build_error_reply(packet, question.end, self._build_opt(query), Rcode.NOTIMP)
+        rcode = self._on_notify(question.name, query.client, None if signed is None else signed.key.name)
+        if rcode:
+            return build_error_reply(packet, question.end, self._build_opt(query), rcode)
+        reply = build_empty_reply(packet, question.end, self._build_opt(query), Rcode.NOERROR)
+        return reply[:2] + bytes((reply[2] | _AA_FLAG,)) + reply[3:]
+
+    def _build_opt(self, query: Query) -> bytes:
+        if query.edns is None:
+            return b""
+        return encode_opt(self._payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
+
+    def _limit_bytes(self, query: Query) -> int:
+        if query.transport:
+            return MAX_TCP_BYTES
+        advertised_bytes = None if query.edns is None else query.edns.payload_bytes
+        return max_response_bytes(advertised_bytes, self._payload_bytes, over_tcp=False)

@@ -1,0 +1,96 @@
+"""How many transfers go on at once, over all and for each peer; the others wait their turn.
+
+Owns the turns. Never knows what is transferred.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+
+class QuotaExceededError(Exception):
+    """More wait than may."""
+
+
+class TransferQuota:
+    """`most` at once, `most_per_peer` of them for one peer; no more than `most_waiting` wait, any number for None.
+
+    Peers get what is free in turn, and of one peer those who wait longest.
+    """
+
+    def __init__(self, limit: int, limit_per_peer: int, max_waiters: int | None = 1000) -> None:
+        self._limit = limit
+        self._limit_per_peer = limit_per_peer
+        self._max_waiters = max_waiters
+        self._in_use = 0
+        self._by_peer: dict[str, int] = {}
+        self._waiters: OrderedDict[str, OrderedDict[asyncio.Future[None], None]] = OrderedDict()
+        self._waiter_count = 0
+
+    @property
+    def in_use(self) -> int:
+        return self._in_use
+
+    @asynccontextmanager
+    async def acquire(self, peer: str) -> AsyncIterator[None]:
+        """Hold a slot; raises BusyError when too many wait already."""
+        if self._has_capacity(peer):
+            self._grant(peer)
+        else:
+            await self._wait(peer)
+        try:
+            yield
+        finally:
+            self._release(peer)
+
+    async def _wait(self, peer: str) -> None:
+        if self._max_waiters is not None and self._waiter_count >= self._max_waiters:
+            raise QuotaExceededError
+        waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiters.setdefault(peer, OrderedDict())[waiter] = None
+        self._waiter_count += 1
+        try:
+            await waiter
+        except asyncio.CancelledError:
+            if waiter.done() and not waiter.cancelled():
+                self._release(peer)  # the turn came, and nobody is left to use it
+            else:
+                self._remove_waiter(peer, waiter)
+            raise
+
+    def _has_capacity(self, peer: str) -> bool:
+        return self._in_use < self._limit and self._by_peer.get(peer, 0) < self._limit_per_peer
+
+    def _grant(self, peer: str) -> None:
+        self._in_use += 1
+        self._by_peer[peer] = self._by_peer.get(peer, 0) + 1
+
+    def _release(self, peer: str) -> None:
+        self._in_use -= 1
+        self._by_peer[peer] -= 1
+        if not self._by_peer[peer]:
+            del self._by_peer[peer]
+        self._wake_waiters()
+
+    def _wake_waiters(self) -> None:
+        """Give what is free to peers that wait and are within their own bound."""
+        while (
+            self._in_use < self._limit and (peer := next(filter(self._has_capacity, self._waiters), None)) is not None
+        ):
+            waiter = next(iter(self._waiters[peer]))
+            self._waiters.move_to_end(peer)
+            self._remove_waiter(peer, waiter)
+            if not waiter.cancelled():
+                self._grant(peer)
+                waiter.set_result(None)
+
+    def _remove_waiter(self, peer: str, waiter: asyncio.Future[None]) -> None:
+        """Take somebody out of the queue who may have been taken out already."""
+        if waiter in self._waiters.get(peer, ()):
+            del self._waiters[peer][waiter]
+            self._waiter_count -= 1
+            if not self._waiters[peer]:
+                del self._waiters[peer]

@@ -1,0 +1,421 @@
+"""When a primary is asked again, and when a zone has been without one for too long (RFC 1034 section 4.3.5).
+
+Owns the bounds on what a SOA record can ask for. Pure; never sleeps.
+
+The next version of a zone from what a primary sent, or from what was kept of it.
+
+Owns nothing but the steps. Pure, and for large zones slow: the caller takes it off the event loop.
+
+One zone that is pulled: refreshed in time or when there is news, kept, and served until it expires.
+
+Owns the state of the zone: what came last, and when a primary last said that it is the newest.
+
+All zones of a server that are pulled, and the notices that come for them.
+
+Owns who may send a notice (RFC 1996 section 3.10). Never asks a primary itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from ipaddress import ip_address
+from typing import Final
+
+import structlog
+
+from kube.ratelimit import Backoff
+from server.answer.compose import Rcode
+from server.observe.counters import TransferCounters
+from server.protocol.keyring import KeyStore
+from server.protocol.presentation import format_name
+from server.transfer.client import Ixfr, PrimaryClient, PrimaryError, SourceAddresses, TransferResult, UpToDate
+from server.transfer.config import SecondaryConfig
+from server.transfer.diff import (
+    ZoneDiff,
+    condense,
+    diffs_to_changes,
+    group_rrsets,
+    update_fingerprint,
+    zone_fingerprint,
+)
+from server.transfer.journal import JournalEntry, TransferStorage
+from server.transfer.quota import TransferQuota
+from server.transfer.record import Record, Soa, apex_soa, read_soa, zone_serial
+from server.zone.catalog import Catalog
+from server.zone.compile import Zone, compile_zone, recompile
+from server.zone.index import ZoneIndex
+from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
+from zonemodel.name import WireName, is_within
+from zonemodel.rrset import ZoneData
+
+_MIN_INTERVAL_S: Final = 1.0
+_MAX_REFRESH_S: Final = 28 * 86400.0
+_MAX_RETRY_S: Final = 14 * 86400.0
+_INITIAL_BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=60.0)
+
+
+def refresh_delay_s(soa: Soa | None, failures: int) -> float:
+    """Return how long to wait after so many failures in a row; spread out a little, so that zones do not come all at once.
+
+    Without a zone there are no timers yet: the first attempts follow one another quickly.
+    """
+    if soa is None:
+        return _INITIAL_BACKOFF.delay_s(failures - 1)
+    interval_s = _retry_s(soa) if failures else _refresh_s(soa)
+    return max(interval_s * random.uniform(0.9, 1.0), _MIN_INTERVAL_S)
+
+
+def time_to_expiry_s(soa: Soa, age_s: float) -> float:
+    """Return how long a zone may still be served that was last refreshed `age_s` ago; negative when it has expired.
+
+    It never expires before a refresh that was in time can have failed and been repeated once: values that do not fit together must not
+    end a zone whose primary is there (RFC 1912 section 2.2).
+    """
+    return max(soa.expire_s, _refresh_s(soa) + _retry_s(soa)) - age_s
+
+
+def _refresh_s(soa: Soa) -> float:
+    return min(max(soa.refresh_s, _MIN_INTERVAL_S), _MAX_REFRESH_S)
+
+
+def _retry_s(soa: Soa) -> float:
+    return min(max(soa.retry_s, _MIN_INTERVAL_S), _MAX_RETRY_S)
+
+
+log = structlog.get_logger(__name__)
+
+
+def compile_axfr(apex: WireName, records: list[Record]) -> Zone:
+    """Compile a zone from its records; raises UnservableError. Records of other zones are left out, as if they had not come."""
+    return compile_zone(_build_index(apex, records))
+
+
+def apply_ixfr(zone: Zone, diffs: list[ZoneDiff]) -> Zone:
+    """Compile the version that differences lead to; raises MismatchError or UnservableError, and the zone stays as it is."""
+    changes = diffs_to_changes(zone.index, diffs)
+    after = zone.index.with_changes(changes)
+    validate_changes(after, changes)
+    return recompile(zone, after, changes)
+
+
+@dataclass(frozen=True, slots=True)
+class StoredZone:
+    """A zone as the archive has it, and when it was last known to be what its primary has (Unix time)."""
+
+    zone: Zone
+    refreshed_s: float
+
+
+def load_stored_zone(apex: WireName, storage: TransferStorage) -> StoredZone | None:
+    """Return the zone from its copy and the journal behind it, None when there is none; raises ValueError for a broken copy."""
+    copy = storage.read_copy(apex)
+    if copy is None:
+        return None
+    index = _build_index(apex, copy.records)
+    if zone_fingerprint(index) != copy.fingerprint:
+        raise ValueError("the copy does not have the fingerprint that it is stored under")
+    diffs = _diffs_since_copy(storage.read_journal(apex), zone_serial(index), copy.fingerprint)
+    if diffs:
+        index = index.with_changes(diffs_to_changes(index, diffs))
+    return StoredZone(compile_zone(index), copy.refreshed_s)
+
+
+def _build_index(apex: WireName, records: list[Record]) -> ZoneIndex:
+    inside = [record for record in records if is_within(record.owner, apex)]
+    if len(inside) < len(records):
+        log.warning(
+            "records outside of the zone are left out", zone=format_name(apex), records=len(records) - len(inside)
+        )
+    return validate_zone(ZoneData(apex, group_rrsets(inside)))
+
+
+def _diffs_since_copy(entries: list[JournalEntry], serial: int, fingerprint: int) -> list[ZoneDiff]:
+    """Return what a journal tells from this version on; nothing when it does not lead on from it without a gap."""
+    starts = [number for number, entry in enumerate(entries) if entry.from_serial == serial]
+    for start in reversed(starts):
+        following = entries[start:]
+        diffs = [entry.to_diff() for entry in following]
+        if diffs and update_fingerprint(fingerprint, condense(diffs)) == following[-1].fingerprint:
+            return diffs
+    return []
+
+
+_REFRESH_PAUSE_S: Final = 0.1
+"""Between two refreshes, however much news there is."""
+
+_EXPIRY_RETRY_S: Final = 1.0
+"""When an expired zone is withheld again that could not be."""
+
+_REFRESH_TIMEOUT_S: Final = 7200.0
+"""How long a refresh may take in all."""
+
+
+@dataclass(frozen=True, slots=True)
+class SecondaryContext:
+    """What the zones of one server that are pulled have in common.
+
+    `asking` has turns for the question whether there is news, `slots` for transfers: neither the zones of a primary that is away nor
+    those of a slow one hold up those of others.
+    """
+
+    catalog: Catalog
+    storage: TransferStorage | None
+    soa_quota: TransferQuota
+    transfer_quota: TransferQuota
+    keys: KeyStore
+    sources: SourceAddresses
+    counters: TransferCounters
+
+
+class Secondary:
+    """Call `load` before anything is served, then `run`."""
+
+    def __init__(self, config: SecondaryConfig, context: SecondaryContext) -> None:
+        self.apex: WireName = config.origin
+        self._context = context
+        self._primaries = [
+            PrimaryClient(target, context.sources, context.keys) for target in dict.fromkeys(config.primaries)
+        ]
+        self._zone: Zone | None = None
+        self._refreshed_s = 0.0
+        self._failures = 0
+        self._refresh_requested = asyncio.Event()
+        self._expiry: asyncio.TimerHandle | None = None
+
+    def request_refresh(self) -> None:
+        """Have the primaries asked soon: one of them says that there is news."""
+        self._refresh_requested.set()
+
+    def is_primary(self, client: str, key: WireName | None) -> bool:
+        """Say whether a notice comes from a primary: from its address, or signed with its key."""
+        targets = [primary.target for primary in self._primaries]
+        if key is not None and any(target.key == key for target in targets):
+            return True
+        with suppress(ValueError):
+            return any(_parse_ip(target.host) == _parse_ip(client) for target in targets)
+        return False
+
+    async def load(self) -> None:
+        """Serve what was kept unless it has expired; without that, nothing is said but SERVFAIL."""
+        self._context.catalog.mark_unavailable(self.apex)
+        if self._context.storage is None:
+            return
+        try:
+            stored = await asyncio.to_thread(load_stored_zone, self.apex, self._context.storage)
+        except (OSError, ValueError) as error:
+            log.warning("kept zone is left out", zone=format_name(self.apex), reason=str(error))
+            return
+        if stored is not None:
+            self._restore(stored)
+
+    async def run(self) -> None:
+        """Refresh until cancelled."""
+        try:
+            while True:
+                self._refresh_requested.clear()
+                if await self._refresh():
+                    self._failures = 0
+                else:
+                    self._failures += 1
+                    self._context.counters.refresh_failures += 1
+                await asyncio.sleep(_REFRESH_PAUSE_S)
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(refresh_delay_s(self._soa, self._failures)):
+                        await self._refresh_requested.wait()
+        except asyncio.CancelledError:
+            if self._expiry is not None:
+                self._expiry.cancel()
+            raise
+
+    @property
+    def _soa(self) -> Soa | None:
+        return None if self._zone is None else read_soa(apex_soa(self._zone.index).rdatas[0])
+
+    def _schedule_expiry(self) -> None:
+        """Serve the zone no longer once its time is over, whatever is being waited for then."""
+        if self._expiry is not None:
+            self._expiry.cancel()
+        soa = self._soa
+        if soa is None or self.apex not in self._context.catalog.zones:
+            return
+        delay_s = time_to_expiry_s(soa, time.monotonic() - self._refreshed_s)
+        if delay_s > 0:
+            self._expiry = asyncio.get_running_loop().call_later(delay_s, self._schedule_expiry)
+            return
+        log.error("zone has expired, no primary could be asked", zone=format_name(self.apex), serial=soa.serial)
+        try:
+            self._context.catalog.mark_unavailable(self.apex)
+        except InvalidZoneError as error:  # a fault of native code
+            log.error("expired zone is still served", zone=format_name(self.apex), reason=str(error))
+            self._expiry = asyncio.get_running_loop().call_later(_EXPIRY_RETRY_S, self._schedule_expiry)
+
+    def _restore(self, stored: StoredZone) -> None:
+        self._zone = stored.zone
+        self._refreshed_s = time.monotonic() - max(time.time() - stored.refreshed_s, 0.0)
+        serial = zone_serial(stored.zone.index)
+        self._context.catalog.replace(stored.zone)
+        log.info("zone is served as it was kept", zone=format_name(self.apex), serial=serial)
+        self._schedule_expiry()
+
+    async def _refresh(self) -> bool:
+        """Ask one primary after the other until one of them could be asked, beginning with the one that answered last."""
+        for primary in list(self._primaries):
+            try:
+                async with asyncio.timeout(_REFRESH_TIMEOUT_S):
+                    await self._refresh_from(primary)
+            except (PrimaryError, InvalidZoneError, TimeoutError) as error:
+                log.warning(
+                    "primary could not be asked",
+                    zone=format_name(self.apex),
+                    primary=str(primary.target),
+                    reason=str(error) or type(error).__name__,
+                )
+                continue
+            self._primaries.sort(key=lambda each: each is not primary)
+            return True
+        return False
+
+    async def _refresh_from(self, primary: PrimaryClient) -> None:
+        """Raises PrimaryError, or UnservableError for what is no zone."""
+        context, host = self._context, primary.target.host
+        async with context.soa_quota.acquire(host):
+            started_s = time.monotonic()
+            serial = await primary.query_serial(self.apex)
+        if self._zone is not None and serial == zone_serial(self._zone.index):
+            await self._serve(self._zone)
+        else:
+            async with context.transfer_quota.acquire(host):
+                started_s = time.monotonic()  # the turn may have come late, and what comes now is as new
+                await self._transfer_from(primary, serial)
+        self._refreshed_s = started_s
+        self._schedule_expiry()
+        if context.storage is not None:
+            try:
+                await asyncio.to_thread(context.storage.record_refresh, self.apex, time.time())
+            except OSError as error:
+                log.warning("time of a refresh cannot be kept", zone=format_name(self.apex), error=str(error))
+
+    async def _transfer_from(self, primary: PrimaryClient, serial: int) -> None:
+        """Serve what a primary that has this serial has; raises as `_refresh_from` does."""
+        started_s = time.monotonic()
+        has_expired = self.apex not in self._context.catalog.zones
+        result = await primary.refresh(
+            self.apex, None if self._zone is None else self._zone.index, serial, has_expired=has_expired
+        )
+        if isinstance(result, Ixfr) and self._zone is not None:
+            try:
+                zone = await asyncio.to_thread(self._apply_ixfr, self._zone, result)
+            except ValueError as error:
+                log.warning(
+                    "differences do not fit, asking for the zone", zone=format_name(self.apex), reason=str(error)
+                )
+                result = await primary.fetch_axfr(self.apex)
+                zone = await self._compile_result(result)
+        else:
+            zone = await self._compile_result(result)
+        is_new = zone is not self._zone
+        await self._serve(zone)
+        if is_new:
+            self._context.counters.received["IXFR" if isinstance(result, Ixfr) else "AXFR"] += 1
+            log.info(
+                "zone was transferred",
+                zone=format_name(self.apex),
+                primary=str(primary.target),
+                serial=zone_serial(zone.index),
+                duration_s=round(time.monotonic() - started_s, 3),
+            )
+
+    async def _compile_result(self, result: TransferResult) -> Zone:
+        """Return the zone that an outcome other than differences stands for."""
+        if isinstance(result, UpToDate) and self._zone is not None:
+            return self._zone
+        if isinstance(result, UpToDate | Ixfr):
+            raise PrimaryError("it sent differences where the zone was asked for")
+        return await asyncio.to_thread(self._apply_axfr, result.records)
+
+    def _apply_axfr(self, records: list[Record]) -> Zone:
+        catalog = self._context.catalog
+        zone = catalog.load_records(self.apex, records) or compile_axfr(self.apex, records)
+        catalog.prepare(zone)
+        return zone
+
+    def _apply_ixfr(self, before: Zone, ixfr: Ixfr) -> Zone:
+        zone = apply_ixfr(before, ixfr.diffs)
+        self._context.catalog.prepare(zone)
+        return zone
+
+    async def _serve(self, zone: Zone) -> None:
+        catalog = self._context.catalog
+        is_served = self.apex in catalog.zones
+        if zone is self._zone and is_served:
+            return
+        if not is_served:
+            await asyncio.to_thread(catalog.prepare, zone)  # what there was of it went when it expired
+        catalog.replace(zone)
+        self._zone = zone
+
+
+def _parse_ip(text: str) -> object:
+    return ip_address(text.partition("%")[0])
+
+
+_RESTART_DELAY_S: Final = 60.0
+
+
+class SecondaryManager:
+    """Call `load` before anything is served, then `run`."""
+
+    def __init__(self, configs: Sequence[SecondaryConfig], context: SecondaryContext) -> None:
+        self._context = context
+        self._by_apex = {config.origin: Secondary(config, context) for config in configs}
+
+    @property
+    def apexes(self) -> Collection[WireName]:
+        return self._by_apex.keys()
+
+    @property
+    def unavailable_count(self) -> int:
+        return sum(apex not in self._context.catalog.zones for apex in self._by_apex)
+
+    async def load(self) -> None:
+        """Serve what was kept of each zone."""
+        for secondary in self._by_apex.values():
+            await secondary.load()
+
+    async def run(self) -> None:
+        """Keep all zones fresh until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            for secondary in self._by_apex.values():
+                group.create_task(_supervise(secondary))
+
+    def refresh(self) -> None:
+        """Have all primaries asked now."""
+        for secondary in self._by_apex.values():
+            secondary.request_refresh()
+
+    def handle_notify(self, apex: WireName, client: str, key: WireName | None) -> Rcode:
+        """Judge a notice, and take a good one as a hint: what it says of the zone is asked for, not believed."""
+        secondary = self._by_apex.get(apex)
+        if secondary is None:
+            return Rcode.REFUSED if apex in self._context.catalog.tables else Rcode.NOTAUTH
+        if not secondary.is_primary(client, key):
+            log.debug("notice is refused", zone=format_name(apex), client=client)
+            return Rcode.REFUSED
+        self._context.counters.notifies_received += 1
+        secondary.request_refresh()
+        return Rcode.NOERROR
+
+
+async def _supervise(secondary: Secondary) -> None:
+    """Go on with a zone whatever one refresh met."""
+    while True:
+        try:
+            await secondary.run()
+        except Exception:  # the edge of a worker: one zone's fault must not end the others
+            log.exception("refreshing a zone failed", zone=format_name(secondary.apex))
+            await asyncio.sleep(_RESTART_DELAY_S)

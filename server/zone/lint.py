@@ -1,0 +1,579 @@
+"""One remark about a master file.
+
+A master file as the rules see it: all records with their places, arranged as the server arranges a zone.
+
+Owns reading past what only the server refuses, so that one run tells all of it.
+
+Rules about a zone as a whole and about single sets: what may stand where, how often, with which TTL.
+
+Rules about name servers: those of the zone, those of its children, and what stands below a delegation.
+
+Rules about the names that records point to.
+
+Rules about times: those of the SOA, and those of signatures.
+
+Rules about what proves that names do not exist.
+
+Checks a master file by all rules, and at last the way the server loads it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import Enum
+from pathlib import Path
+from typing import Final
+
+from server.protocol.presentation import format_name, format_type
+from server.zone.compile import compile_zone
+from server.zone.index import WILDCARD_LABEL, ZoneIndex
+from server.zone.lookup import matching_rrsets, resolve
+from server.zone.validation import MAX_NSEC3_ITERATIONS, validate_zone
+from zonemodel import rdtype
+from zonemodel.name import WireName, is_within, wire_labels
+from zonemodel.rrset import MAX_ANSWER_OCTETS, RRset, ZoneData, answer_octets
+from zonemodel.zonefile.codec import read_zone_file
+from zonemodel.zonefile.reader import Location, ParsedRecord, ZoneFileError, ZoneReader, parse_origin, read_file
+
+
+class Severity(Enum):
+    """How bad it is."""
+
+    ERROR = "error"
+    WARNING = "warning"
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """Where, how bad, and what: found and allowed."""
+
+    severity: Severity
+    location: Location
+    message: str
+
+    def __str__(self) -> str:
+        return f"{self.location}: {self.severity.value}: {self.message}"
+
+
+def error(location: Location, message: str) -> Finding:
+    return Finding(Severity.ERROR, location, message)
+
+
+def warning(location: Location, message: str) -> Finding:
+    return Finding(Severity.WARNING, location, message)
+
+
+RRsetKey = tuple[WireName, int]
+
+
+@dataclass(frozen=True, slots=True)
+class ParsedZone:
+    """`sets` are in the order of the file, and their records too; `index` holds what lies within the apex `origin`."""
+
+    origin: WireName
+    sets: Mapping[RRsetKey, tuple[ParsedRecord, ...]]
+    index: ZoneIndex
+
+    def records_of_type(self, *types: int) -> Iterator[ParsedRecord]:
+        """Yield the records of some types."""
+        for (_, rrtype), records in self.sets.items():
+            if rrtype in types:
+                yield from records
+
+    def is_authoritative_for(self, name: WireName) -> bool:
+        """Say whether the name lies in the zone and in no child of it."""
+        return is_within(name, self.origin) and not self.is_delegated(name)
+
+    def is_delegated(self, name: WireName) -> bool:
+        """Say whether a child zone has the name."""
+        return self.index.is_cut(name) or self.index.barrier_above(name) is not None
+
+    def has_address(self, name: WireName) -> bool:
+        """Say whether a question for an address of a name of the zone is answered with one, or with glue."""
+        for rrtype in (rdtype.A, rdtype.AAAA):
+            if rrtype in matching_rrsets(self.index, name):
+                return True
+            if not self.is_delegated(name) and any(
+                rrset.rdtype == rrtype for rrset in resolve(self.index, name, rrtype).answer
+            ):
+                return True
+        return False
+
+
+def parse_zone(path: Path, origin: str | None) -> ParsedZone:
+    """Return the content of a file; raises ZoneFileError where it cannot be read on, or has no SOA to tell what it is about."""
+    text = read_file(path, str(path))
+    explicit_origin = None if origin is None else parse_origin(origin, Location(str(path), 1))
+    sets: dict[RRsetKey, list[ParsedRecord]] = {}
+    for record in ZoneReader(text, str(path), explicit_origin, path.parent).records():
+        sets.setdefault((record.owner, record.rdtype), []).append(record)
+    apex = _find_apex(
+        sets,
+        None if explicit_origin is None else WireName(explicit_origin.to_digestable()),
+        Location(str(path), text.count("\n") + 1),
+    )
+    within = tuple(_build_rrset(records) for (owner, _), records in sets.items() if is_within(owner, apex))
+    return ParsedZone(
+        apex, {key: tuple(records) for key, records in sets.items()}, ZoneIndex.from_zone(ZoneData(apex, within))
+    )
+
+
+def _find_apex(
+    sets: Mapping[RRsetKey, list[ParsedRecord]], explicit_origin: WireName | None, end: Location
+) -> WireName:
+    if explicit_origin is not None:
+        return explicit_origin
+    owner = next((owner for owner, rrtype in sets if rrtype == rdtype.SOA), None)
+    if owner is None:
+        raise ZoneFileError(
+            end.file, end.line, "found no SOA record up to the end, exactly one is needed (RFC 1035 section 5.2)"
+        )
+    return owner
+
+
+def _build_rrset(records: list[ParsedRecord]) -> RRset:
+    """Return what the server makes of the records of one set."""
+    first = records[0]
+    rdatas = {record.canonical: record.rdata for record in reversed(records)}
+    return RRset(first.owner, first.rdtype, min(record.ttl_s for record in records), tuple(rdatas.values()))
+
+
+_SINGLETON_TYPES: Final = (rdtype.SOA, rdtype.CNAME, rdtype.DNAME)
+_ALLOWED_WITH_CNAME: Final = frozenset({rdtype.CNAME, rdtype.RRSIG, rdtype.NSEC})
+_UNDEFINED_AT_WILDCARD: Final = frozenset({rdtype.NS, rdtype.DNAME, rdtype.DS})
+
+
+def check_out_of_zone(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 1035 section 5.2: a file holds one zone, and one SOA at its apex."""
+    for (owner, rrtype), records in zone.sets.items():
+        if not is_within(owner, zone.origin):
+            problem = f"{format_name(owner)} lies outside the zone {format_name(zone.origin)}"
+            yield warning(records[0].location, f"{problem}; it is left out")
+        elif rrtype == rdtype.SOA and owner != zone.origin:
+            allowed = f"allowed is one, at {format_name(zone.origin)}"
+            yield error(records[0].location, f"found an SOA record at {format_name(owner)}, {allowed}")
+
+
+def check_singleton_types(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 10.1, RFC 6672 section 2.4: one SOA, CNAME or DNAME at a name."""
+    for (owner, rrtype), records in zone.sets.items():
+        first = records[0]
+        for other in records[1:]:
+            if rrtype in _SINGLETON_TYPES and other.canonical != first.canonical:
+                problem = f"found a second {format_type(rrtype)} record at {format_name(owner)}"
+                yield error(other.location, f"{problem}, allowed is one; the first is at {first.location}")
+
+
+def check_cname_exclusive(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 10.1."""
+    for (owner, rrtype), records in zone.sets.items():
+        others = sorted(zone.index.rrsets_at(owner).keys() - _ALLOWED_WITH_CNAME)
+        if rrtype != rdtype.CNAME or not others:
+            continue
+        first = {other_type: zone.sets[owner, other_type][0] for other_type in others}
+        latest = max((records[0], *first.values()), key=lambda record: record.location.line)
+        problem = f"{format_name(owner)} has a CNAME record beside {', '.join(map(format_type, others))}"
+        where = ", ".join(f"{format_type(other_type)} at {record.location}" for other_type, record in first.items())
+        allowed = "allowed is nothing else (RFC 2181 section 10.1)"
+        yield error(latest.location, f"{problem}, {allowed}: CNAME at {records[0].location}, {where}")
+
+
+def check_rrset_size(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 1035 section 4.2.2: a set goes in one message, whole."""
+    for (owner, rrtype), records in zone.sets.items():
+        octets = answer_octets(tuple({record.canonical: record.rdata for record in records}.values()))
+        if octets > MAX_ANSWER_OCTETS:
+            problem = f"{format_name(owner)} {format_type(rrtype)} takes {octets} octets in a message"
+            yield error(records[0].location, f"{problem}, allowed are {MAX_ANSWER_OCTETS}")
+
+
+def check_below_dname(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 6672 section 2.4."""
+    dnames = {record.owner: record for record in zone.records_of_type(rdtype.DNAME)}
+    if not dnames:
+        return
+    for (owner, rrtype), records in zone.sets.items():
+        if not is_within(owner, zone.origin) or rrtype in {rdtype.NSEC3, rdtype.RRSIG}:
+            continue
+        above = next((name for name in zone.index.ancestors(owner) if name in dnames), None)
+        if above is not None:
+            problem = (
+                f"{format_name(owner)} {format_type(rrtype)} stands below the DNAME record of {format_name(above)}"
+            )
+            yield error(
+                records[0].location, f"{problem} at {dnames[above].location}, allowed is nothing (RFC 6672 section 2.4)"
+            )
+
+
+def check_duplicates(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 5: a set holds each record once."""
+    for (owner, rrtype), records in zone.sets.items():
+        seen = {records[0].canonical: records[0]}
+        for record in records[1:]:
+            if (first := seen.setdefault(record.canonical, record)) is not record:
+                problem = f"{format_name(owner)} {format_type(rrtype)} is written twice"
+                yield warning(record.location, f"{problem}, first at {first.location}; one counts")
+
+
+def check_ttl_consistency(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 5.2; each signature has the TTL of what it covers."""
+    for (owner, rrtype), records in zone.sets.items():
+        min_ttl_s = min(record.ttl_s for record in records)
+        for record in records if rrtype != rdtype.RRSIG else ():
+            if record.ttl_s != records[0].ttl_s:
+                problem = f"{format_name(owner)} {format_type(rrtype)} has the TTL {record.ttl_s}"
+                reason = (
+                    f"the records of one set must have the same TTL; {min_ttl_s} counts for all (RFC 2181 section 5.2)"
+                )
+                yield warning(record.location, f"{problem}, and {records[0].ttl_s} at {records[0].location}: {reason}")
+
+
+def check_wildcard_types(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 4592 sections 4.2 and 4.4: what these records mean at a wildcard is not defined."""
+    for (owner, rrtype), records in zone.sets.items():
+        if owner.startswith(WILDCARD_LABEL) and rrtype in _UNDEFINED_AT_WILDCARD:
+            problem = f"found {format_type(rrtype)} at the wildcard {format_name(owner)}"
+            yield warning(records[0].location, f"{problem}, whose meaning no standard defines (RFC 4592 section 4)")
+
+
+_ADDRESS_TYPES: Final = frozenset({rdtype.A, rdtype.AAAA})
+_ZONE_CUT_TYPES: Final = frozenset({rdtype.NS, rdtype.DS, rdtype.RRSIG, rdtype.NSEC})
+_MIN_NAME_SERVERS: Final = 2
+
+
+def check_apex_ns(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 1034 section 4.2.1; two of them so that one may fail (RFC 2182 section 5)."""
+    soa = zone.sets.get((zone.origin, rdtype.SOA))
+    if soa is None:
+        return
+    servers = zone.sets.get((zone.origin, rdtype.NS), ())
+    if not servers:
+        yield error(
+            soa[0].location,
+            f"{format_name(zone.origin)} has no NS records, at least one is needed (RFC 1034 section 4.2.1)",
+        )
+    elif len({record.canonical for record in servers}) < _MIN_NAME_SERVERS:
+        problem = f"{format_name(zone.origin)} has one name server"
+        yield warning(
+            servers[0].location, f"{problem}, two or more are needed to outlive the fault of one (RFC 2182 section 5)"
+        )
+
+
+def check_ns_not_cname(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 10.3."""
+    for record in zone.records_of_type(rdtype.NS):
+        target = WireName(record.rdata.lower())
+        if rdtype.CNAME in zone.index.rrsets_at(target):
+            alias = zone.sets[target, rdtype.CNAME][0]
+            problem = (
+                f"the name server {format_name(target)} of {format_name(record.owner)} is an alias, at {alias.location}"
+            )
+            yield error(
+                record.location, f"{problem}; allowed is a name with addresses of its own (RFC 2181 section 10.3)"
+            )
+
+
+def check_ns_addresses(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 1034 section 4.2.2, RFC 9471 section 3: nobody but this zone can tell addresses within it."""
+    for record in zone.records_of_type(rdtype.NS):
+        target = WireName(record.rdata.lower())
+        if not is_within(target, zone.origin) or rdtype.CNAME in zone.index.rrsets_at(target):
+            continue
+        if zone.has_address(target):
+            continue
+        owner = format_name(record.owner)
+        if record.owner != zone.origin and is_within(target, record.owner):
+            needed = f"glue is needed: A or AAAA records of {format_name(target)} (RFC 9471 section 3)"
+            yield error(
+                record.location,
+                f"{owner} is delegated to {format_name(target)}, which lies in it and has no address here; {needed}",
+            )
+        elif _find_zone_cut(zone, target) is None:
+            yield error(
+                record.location,
+                f"the name server {format_name(target)} of {owner} lies in this zone and has no address",
+            )
+        else:
+            problem = f"the name server {format_name(target)} of {owner} lies in another child of this zone"
+            yield warning(record.location, f"{problem}; without its address here resolvers have a step more to make")
+
+
+def check_occluded_records(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 2181 section 6.1: below a delegation this zone has no say, but for the addresses of name servers."""
+    servers = {WireName(record.rdata.lower()) for record in zone.records_of_type(rdtype.NS)}
+    for (owner, rrtype), records in zone.sets.items():
+        if not is_within(owner, zone.origin):
+            continue
+        cut = _find_zone_cut(zone, owner)
+        is_glue = rrtype in _ADDRESS_TYPES and owner in servers
+        if cut is None or is_glue or (owner == cut and rrtype in _ZONE_CUT_TYPES) or rrtype == rdtype.NSEC3:
+            continue
+        location = zone.sets[cut, rdtype.NS][0].location
+        problem = f"{format_name(owner)} {format_type(rrtype)} is hidden by the delegation of {format_name(cut)} at {location}"
+        yield warning(
+            records[0].location, f"{problem}; only addresses of name servers are of use there (RFC 2181 section 6.1)"
+        )
+
+
+def check_ds_at_delegation(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 4035 section 2.4."""
+    pktinfo: set[WireName] = set()
+    for record in zone.records_of_type(rdtype.DS):
+        if record.owner not in pktinfo and not _is_delegation(zone, record):
+            pktinfo.add(record.owner)
+            problem = f"{format_name(record.owner)} has a DS record and is not delegated"
+            yield error(
+                record.location, f"{problem}; allowed is DS beside the NS records of a child (RFC 4035 section 2.4)"
+            )
+
+
+def _is_delegation(zone: ParsedZone, record: ParsedRecord) -> bool:
+    return record.owner != zone.origin and rdtype.NS in zone.index.rrsets_at(record.owner)
+
+
+def _find_zone_cut(zone: ParsedZone, name: WireName) -> WireName | None:
+    """Return the topmost delegation at or above a name."""
+    cut = None
+    for candidate in (name, *zone.index.ancestors(name)):
+        if zone.index.is_cut(candidate):
+            cut = candidate
+    return cut
+
+
+_TARGET_OFFSETS: Final = {
+    rdtype.NS: 0,
+    rdtype.CNAME: 0,
+    rdtype.PTR: 0,
+    rdtype.DNAME: 0,
+    rdtype.MX: 2,
+    rdtype.SRV: 6,
+}
+"""By type: where the name begins that the record points to, and that ends the record data."""
+
+_HOST_TYPE_RFCS: Final = {rdtype.MX: "RFC 2181 section 10.3", rdtype.SRV: "RFC 2782"}
+"""Types that point to a name with addresses of its own."""
+
+_IPV4_LABELS: Final = 4
+
+
+def check_target_not_cname(zone: ParsedZone) -> Iterator[Finding]:
+    """The target of MX and SRV must not be an alias."""
+    for record, target in _targets(zone, *_HOST_TYPE_RFCS):
+        if rdtype.CNAME in zone.index.rrsets_at(target):
+            alias = zone.sets[target, rdtype.CNAME][0]
+            yield warning(
+                record.location,
+                f"{_describe_target(record, target)} is an alias, at {alias.location}, allowed is none ({_HOST_TYPE_RFCS[record.rdtype]})",
+            )
+
+
+def check_target_addresses(zone: ParsedZone) -> Iterator[Finding]:
+    """The target of MX and SRV, where it lies in the zone, has an address."""
+    for record, target in _targets(zone, *_HOST_TYPE_RFCS):
+        if (
+            zone.is_authoritative_for(target)
+            and not zone.has_address(target)
+            and rdtype.CNAME not in zone.index.rrsets_at(target)
+        ):
+            yield warning(record.location, f"{_describe_target(record, target)} lies in this zone and has no address")
+
+
+def check_cname_chains(zone: ParsedZone) -> Iterator[Finding]:
+    """An alias inside the zone leads to a name that exists, in a bounded number of steps."""
+    for record, target in _targets(zone, rdtype.CNAME):
+        chain, name = [record.owner], target
+        while (
+            zone.is_authoritative_for(name)
+            and name not in chain
+            and (next_name := _cname_target(zone, name)) is not None
+        ):
+            chain.append(name)
+            name = next_name
+        if name in chain:
+            if min(chain) == record.owner:  # told once for all names of a circle
+                yield error(
+                    record.location,
+                    f"{' -> '.join(map(format_name, [*chain, name]))}: a circle of aliases leads nowhere",
+                )
+        elif zone.is_authoritative_for(name) and not _exists(zone, name):
+            via = "" if name == target else f" by way of {format_name(target)}"
+            yield warning(
+                record.location,
+                f"{format_name(record.owner)} is an alias{via} of {format_name(name)}, which does not exist",
+            )
+
+
+def check_target_typos(zone: ParsedZone) -> Iterator[Finding]:
+    """A name that ends in the origin twice, or is an address in it, lacks the dot at its end or is none."""
+    labels = wire_labels(zone.origin)
+    if not labels:
+        return
+    for record, target in _targets(zone, *_TARGET_OFFSETS):
+        target_labels = wire_labels(target)
+        if target_labels[-2 * len(labels) :] == labels * 2:
+            shorter = format_name(target[: -len(zone.origin)] + b"\0")
+            yield warning(
+                record.location,
+                f"{_describe_target(record, target)} ends in the zone's name twice; if {shorter} is meant, a dot at its end is missing",
+            )
+        elif len(target_labels) == len(labels) + _IPV4_LABELS and all(
+            label.isdigit() for label in target_labels[:_IPV4_LABELS]
+        ):
+            address = b".".join(target_labels[:_IPV4_LABELS]).decode()
+            yield warning(
+                record.location,
+                f"{format_type(record.rdtype)} takes a name, and found is the address {address}, read as {format_name(target)}",
+            )
+
+
+def _targets(zone: ParsedZone, *types: int) -> Iterator[tuple[ParsedRecord, WireName]]:
+    for record in zone.records_of_type(*types):
+        yield record, WireName(record.rdata[_TARGET_OFFSETS[record.rdtype] :].lower())
+
+
+def _cname_target(zone: ParsedZone, name: WireName) -> WireName | None:
+    alias = zone.index.rrsets_at(name).get(rdtype.CNAME)
+    return None if alias is None else WireName(alias.rdatas[0].lower())
+
+
+def _exists(zone: ParsedZone, name: WireName) -> bool:
+    index = zone.index
+    return index.exists(name) or index.exists(WireName(b"\x01*" + index.closest_encloser(name)))
+
+
+def _describe_target(record: ParsedRecord, target: WireName) -> str:
+    return f"the {format_type(record.rdtype)} target {format_name(target)} of {format_name(record.owner)}"
+
+
+_DAY_S: Final = 86400
+_WEEK_S: Final = 7 * _DAY_S
+_EXPIRATION_OFFSET: Final = 8
+_SERIAL_HALF_RANGE: Final = 1 << 31
+
+
+def check_soa_timers(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 1912 section 2.2, RFC 2308 section 5."""
+    for record in zone.records_of_type(rdtype.SOA):
+        refresh_s, retry_s, expire_s, minimum_s = (
+            int.from_bytes(record.rdata[at : at + 4 or None], "big") for at in (-16, -12, -8, -4)
+        )
+        if retry_s >= refresh_s:
+            yield warning(record.location, f"SOA retry is {retry_s}, allowed is less than refresh, {refresh_s}")
+        if expire_s < refresh_s + retry_s:
+            yield warning(
+                record.location,
+                f"SOA expire is {expire_s}: secondaries drop the zone before a second try, at {refresh_s + retry_s}",
+            )
+        elif expire_s < _WEEK_S:
+            yield warning(record.location, f"SOA expire is {expire_s}, a week ({_WEEK_S}) or more outlives an outage")
+        if minimum_s > _DAY_S:
+            yield warning(
+                record.location,
+                f"SOA minimum is {minimum_s}: that names are missing is remembered for that long, a day ({_DAY_S}) is much",
+            )
+
+
+def check_signature_expiry(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 4034 section 3.1.5: after its expiration a signature makes its set bogus."""
+    now_s = int(time.time())
+    pktinfo: set[int] = set()
+    for record in zone.records_of_type(rdtype.RRSIG):
+        expires_s = int.from_bytes(record.rdata[_EXPIRATION_OFFSET : _EXPIRATION_OFFSET + 4], "big")
+        age_s = (now_s - expires_s) % (1 << 32)
+        if age_s < _SERIAL_HALF_RANGE and expires_s not in pktinfo:
+            pktinfo.add(expires_s)
+            covered = format_type(int.from_bytes(record.rdata[:2], "big"))
+            when = datetime.fromtimestamp(expires_s, UTC).isoformat()
+            yield error(
+                record.location,
+                f"the signature of {format_name(record.owner)} {covered} has expired at {when}: sign the zone again",
+            )
+
+
+def check_nsec3_iterations(zone: ParsedZone) -> Iterator[Finding]:
+    """RFC 9276 section 3.1, RFC 5155 section 10.3."""
+    for record in zone.records_of_type(rdtype.NSEC3PARAM):
+        iterations = int.from_bytes(record.rdata[2:4], "big")
+        problem = f"{format_name(record.owner)} has {iterations} NSEC3 iterations"
+        if iterations > MAX_NSEC3_ITERATIONS:
+            yield error(record.location, f"{problem}, allowed are {MAX_NSEC3_ITERATIONS} (RFC 5155 section 10.3)")
+        elif iterations:
+            yield warning(
+                record.location,
+                f"{problem}: resolvers may take the zone for unsigned; 0 is right (RFC 9276 section 3.1)",
+            )
+
+
+Rule = Callable[[ParsedZone], Iterator[Finding]]
+
+RULES: Final[tuple[Rule, ...]] = (
+    check_out_of_zone,
+    check_singleton_types,
+    check_cname_exclusive,
+    check_below_dname,
+    check_rrset_size,
+    check_duplicates,
+    check_ttl_consistency,
+    check_wildcard_types,
+    check_apex_ns,
+    check_ns_not_cname,
+    check_ns_addresses,
+    check_occluded_records,
+    check_ds_at_delegation,
+    check_target_not_cname,
+    check_target_addresses,
+    check_cname_chains,
+    check_target_typos,
+    check_soa_timers,
+    check_signature_expiry,
+    check_nsec3_iterations,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class LintReport:
+    """What was found, in the order of the file, and what the zone is where that could be read."""
+
+    findings: tuple[Finding, ...]
+    zone: str = ""
+    serial: int | None = None
+    record_sets: int = 0
+
+    @property
+    def errors(self) -> int:
+        return sum(each.severity is Severity.ERROR for each in self.findings)
+
+    @property
+    def warnings(self) -> int:
+        return sum(each.severity is Severity.WARNING for each in self.findings)
+
+
+def check_zone_file(path: Path, origin: str | None) -> LintReport:
+    """Check one file; `origin` is the apex, without it the owner of the SOA record is."""
+    try:
+        zone = parse_zone(path, origin)
+    except ZoneFileError as exc:
+        return LintReport((error(Location(exc.file, exc.line), exc.message),))
+    soa = zone.sets.get((zone.origin, rdtype.SOA))
+    findings = [finding for rule in RULES for finding in rule(zone)]
+    if all(each.severity is not Severity.ERROR for each in findings):
+        findings += _check_loadable(path, origin, Location(str(path), 1) if soa is None else soa[0].location)
+    serial = None if soa is None else int.from_bytes(soa[0].rdata[-20:-16], "big")
+    return LintReport(tuple(sorted(findings, key=_sort_key)), format_name(zone.origin), serial, len(zone.sets))
+
+
+def _check_loadable(path: Path, origin: str | None, zone_start: Location) -> Iterator[Finding]:
+    """What no line is to blame for is told where the zone begins."""
+    try:
+        compile_zone(validate_zone(read_zone_file(path, origin)))
+    except ZoneFileError as exc:
+        yield error(Location(exc.file, exc.line), exc.message)
+    except ValueError as exc:
+        yield error(zone_start, str(exc))
+
+
+def _sort_key(finding: Finding) -> tuple[str, int, str]:
+    return finding.location.file, finding.location.line, finding.message

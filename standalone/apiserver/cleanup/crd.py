@@ -1,0 +1,102 @@
+"""Deletes the instances of a CustomResourceDefinition that is being deleted, then lets it go.
+
+Owns the definition's clean-up finalizer. Instances that are held by finalizers are waited for.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from standalone.apiserver.cleanup.workqueue import WorkQueue, run_concurrently
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.kinds.crd import CRD_FINALIZER
+from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, has_condition
+from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
+from standalone.apiserver.status import ApiError
+from standalone.apiserver.write import store_or_delete
+from standalone.store.record import Event, EventType, Record
+
+JsonObject = dict[str, Any]
+
+TERMINATING = "Terminating"
+
+
+class CrdFinalizer:
+    """Follows every event; `run` does the work."""
+
+    def __init__(self, api: ApiContext) -> None:
+        self._api = api
+        self._terminating: set[str] = set()
+        self._queue = WorkQueue[str]("definition termination", self._finalize)
+
+    def start(self) -> None:
+        """Go on with definitions that were terminating when the last process ended."""
+        for record in self._api.store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key):
+            self._enqueue_if_terminating(record)
+
+    async def run(self) -> None:
+        await self._queue.run()
+
+    def on_event(self, event: Event) -> None:
+        """Note definitions that began to terminate, and instances that went."""
+        key = event.record.key
+        if (key.group, key.plural) == CUSTOM_RESOURCE_DEFINITION.storage_key:
+            if event.type is EventType.DELETED:
+                self._terminating.discard(key.name)
+            else:
+                self._enqueue_if_terminating(event.record)
+        elif event.type is EventType.DELETED and self._terminating and not self._api.store.size(key.group, key.plural):
+            name = f"{key.plural}.{key.group}"
+            if name in self._terminating:
+                self._queue.add(name)
+
+    def _enqueue_if_terminating(self, record: Record) -> None:
+        if record.terminating and record.key.name not in self._terminating:
+            self._terminating.add(record.key.name)
+            self._queue.add(record.key.name)
+
+    async def _finalize(self, name: str) -> None:
+        store = self._api.store
+        target = RequestTarget(CUSTOM_RESOURCE_DEFINITION, name=name)
+        record = store.get(target.key)
+        if record is None or not record.terminating:
+            return
+        spec = record.object()["spec"]
+        group, plural = spec["group"], spec["names"]["plural"]
+        await store.flush()  # creates that began before it was terminating end before the look at its instances
+        if instances := store.records(group, plural):
+            await self._set_terminating_condition(target)
+        await run_concurrently(instances, self._delete)
+        if store.size(group, plural):
+            return
+        async with store.locked(target.key) as record:
+            if record is None:
+                return
+            obj = record.object()
+            retained = [item for item in obj["metadata"].get("finalizers", ()) if item != CRD_FINALIZER]
+            obj["metadata"]["finalizers"] = retained
+            await store_or_delete(self._api, target, obj)
+
+    async def _set_terminating_condition(self, target: RequestTarget) -> None:
+        """Say in the definition's conditions that its instances go."""
+        async with self._api.store.locked(target.key) as record:
+            if record is None or has_condition(obj := record.object(), TERMINATING):
+                return
+            message = "CustomResource deletion is in progress"
+            condition = {"type": TERMINATING, "status": "True", "lastTransitionTime": self._api.now()}
+            condition |= {"reason": "InstanceDeletionInProgress", "message": message}
+            obj["status"]["conditions"] = [*obj["status"].get("conditions", ()), condition]
+            await self._api.store.put(target.key, obj)
+
+    async def _delete(self, instance: Record) -> None:
+        key = instance.key
+        resource = self._api.registry.lookup_stored(key.group, key.plural)
+        if instance.terminating or resource is None:
+            return
+        options = DeleteOptions(propagation=PropagationPolicy.BACKGROUND, uid=instance.uid)
+        try:
+            await delete(self._api, RequestTarget(resource, key.namespace, key.name), options, CRD_CONTROLLER)
+        except ApiError as error:
+            if error.code not in (404, 409):
+                raise

@@ -1,0 +1,224 @@
+"""How much a YAML body says once its aliases are written out: a few lines can stand for more than any machine holds.
+
+Owns the limit. Never builds the values.
+
+Decoded bodies as plain JSON values, as Kubernetes' decoders leave them.
+
+Owns which numbers are the same number, what a key that is no text is called, and which YAML scalars are texts. Never parses.
+
+Request bodies: JSON, YAML and, for the built-in kinds, Kubernetes' protobuf.
+
+Owns decoding and its refusals. Never looks inside an object.
+
+Fields that a JSON text names twice, which `fieldValidation` reports.
+
+The decoder in use keeps the last of them in silence, so this is a second and slower look at the text.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections import Counter
+from contextlib import suppress
+from typing import Any, Final
+
+import orjson
+import yaml
+
+from standalone.apiserver.status import bad_request, unsupported_media_type
+from standalone.protobuf.messages import decode
+from standalone.resource import Resource
+
+MAX_EXPANDED_YAML_SIZE: Final = 4 * 2**20
+"""Nodes and characters of a body with its aliases written out; more than any object of the API can hold."""
+
+
+def validate_yaml_aliases(content: bytes) -> str | None:
+    """Say why the aliases of a YAML body are refused, or None. Raises yaml.YAMLError for what is no YAML."""
+    if b"&" not in content or b"*" not in content:
+        return None
+    return _AliasExpansionCounter().validate(content)
+
+
+class _AliasExpansionCounter:
+    """One pass over the events of a body; `_sizes` are those of the nodes that are complete, by anchor."""
+
+    def __init__(self) -> None:
+        self._total = 0
+        self._sizes: dict[str, int] = {}
+        self._open: list[tuple[str | None, int]] = []
+
+    def validate(self, content: bytes) -> str | None:
+        for event in yaml.parse(content, Loader=yaml.CSafeLoader):
+            match event:
+                case yaml.AliasEvent(anchor=anchor):
+                    if anchor in {item for item, _ in self._open}:
+                        return f"the alias *{anchor} stands within what it stands for"
+                    self._total += self._sizes.get(anchor or "", 0)  # an unknown one is refused when it is read
+                case yaml.ScalarEvent(anchor=anchor, value=value):
+                    self._total += 1 + len(value)
+                    self._record_anchor(anchor, 1 + len(value))
+                case yaml.CollectionStartEvent(anchor=anchor):
+                    self._open.append((anchor, self._total))
+                    self._total += 1
+                case yaml.CollectionEndEvent():
+                    anchor, before = self._open.pop()
+                    self._record_anchor(anchor, self._total - before)
+            if self._total > MAX_EXPANDED_YAML_SIZE:
+                return f"with its aliases written out it is larger than {MAX_EXPANDED_YAML_SIZE} characters"
+        return None
+
+    def _record_anchor(self, anchor: str | None, size: int) -> None:
+        if anchor is not None:
+            self._sizes[anchor] = size
+
+
+_MAX_SAFE_INTEGER: Final = 2**53
+_INT64: Final = range(-(2**63), 2**64)
+_YAML_TAG_PREFIX: Final = "tag:yaml.org,2002:"
+_INTEGER: Final = re.compile(r"[-+]?(?:0b[01_]+|0[0-7_]+|0|[1-9][0-9_]*|0x[0-9a-fA-F_]+)\Z")
+_FLOAT: Final = re.compile(
+    r"[-+]?(?:(?:\.[0-9]+|[0-9]+\.[0-9]*)(?:[eE][-+]?[0-9]+)?|[0-9]+[eE][-+]?[0-9]+|\.(?:inf|Inf|INF))\Z|\.(?:nan|NaN|NAN)\Z"
+)
+
+
+class YamlLoader(yaml.CSafeLoader):
+    """Reads times of day and dates as the texts they are, and numbers with an exponent as numbers."""
+
+
+YamlLoader.yaml_implicit_resolvers = {
+    first: [
+        (tag, {f"{_YAML_TAG_PREFIX}int": _INTEGER, f"{_YAML_TAG_PREFIX}float": _FLOAT}.get(tag, pattern))
+        for tag, pattern in resolvers
+        if tag not in (f"{_YAML_TAG_PREFIX}timestamp", f"{_YAML_TAG_PREFIX}value")
+    ]
+    for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
+}
+
+
+def normalize_numbers(value: Any) -> Any:
+    """A JSON value with each whole number as an integer: `1.0` is stored as `1`, which decoders of typed clients take."""
+    if type(value) is dict:
+        return {name: normalize_numbers(member) for name, member in value.items()}
+    if type(value) is list:
+        return [normalize_numbers(item) for item in value]
+    return _normalize_float(value) if type(value) is float else value
+
+
+def to_json_value(value: Any) -> Any:
+    """What YAML decodes to, as a JSON value. Raises ValueError for what JSON cannot say."""
+    if type(value) is dict:
+        return {_to_json_key(name): to_json_value(member) for name, member in value.items()}
+    if type(value) is list:
+        return [to_json_value(item) for item in value]
+    if type(value) is int and value not in _INT64:
+        return float(value)
+    if type(value) is float:
+        if not math.isfinite(value):
+            raise ValueError(f"found the number {value}, which JSON has not")
+        return _normalize_float(value)
+    if value is None or type(value) in (str, int, bool):
+        return value
+    raise ValueError(f"found a value of type {type(value).__name__}, which JSON has not")
+
+
+def _normalize_float(value: float) -> float:
+    return int(value) if abs(value) <= _MAX_SAFE_INTEGER and value.is_integer() else value
+
+
+def _to_json_key(name: Any) -> str:
+    if type(name) is str:
+        return name
+    if type(name) is bool:
+        return "true" if name else "false"
+    if type(name) in (int, float):
+        return str(name)
+    raise ValueError(f"found the key {name!r}, a text is required")
+
+
+JSON = "application/json"
+YAML = "application/yaml"
+PROTOBUF = "application/vnd.kubernetes.protobuf"
+_FRACTION = re.compile(rb"[:\[,]\s*-?\d+(?:\.\d|[eE])")
+DEFAULT_MEDIA_TYPE = "application/octet-stream"
+"""What aiohttp says for a request that names no media type."""
+
+
+def decode_json(content: bytes) -> Any:
+    """Raises ApiError 400."""
+    try:
+        decoded = orjson.loads(content)
+    except ValueError as error:
+        raise bad_request(f"the body of the request is not valid JSON: {error}") from error
+    return normalize_numbers(decoded) if _FRACTION.search(content) else decoded
+
+
+def decode_yaml(content: bytes) -> Any:
+    """Raises ApiError 400."""
+    with suppress(orjson.JSONDecodeError):  # most clients send apply patches as JSON, which parses much faster
+        return to_json_value(orjson.loads(content))
+    try:
+        message = validate_yaml_aliases(content)
+        if message is None:
+            return to_json_value(yaml.load(content, Loader=YamlLoader))
+    except (yaml.YAMLError, ValueError) as error:
+        raise bad_request(f"the body of the request is not valid YAML: {error}") from error
+    raise bad_request(f"the body of the request is refused: {message}")
+
+
+def decode_object(content: bytes, media_type: str, resource: Resource | None) -> dict[str, Any]:
+    """Decode the object of a create or update. Raises ApiError 400 and 415."""
+    if media_type in (JSON, DEFAULT_MEDIA_TYPE):
+        decoded = decode_json(content)
+    elif media_type == YAML:
+        decoded = decode_yaml(content)
+    elif media_type == PROTOBUF and not (resource is not None and resource.custom):
+        decoded = _decode_protobuf(content)
+    else:
+        raise unsupported_media_type([JSON, YAML] if resource and resource.custom else [JSON, YAML, PROTOBUF])
+    if not isinstance(decoded, dict):
+        raise bad_request("the body of the request must be one object")
+    return decoded
+
+
+def _decode_protobuf(content: bytes) -> dict[str, Any]:
+    try:
+        return decode(content)
+    except ValueError as error:
+        raise bad_request(f"the body of the request is not valid protobuf: {error}") from error
+
+
+def find_duplicate_fields(content: bytes) -> list[str]:
+    """The paths of fields that a valid JSON text names more than once in one object.
+
+    The fast decoder keeps the last of them in silence, so this is a second and slower look.
+    """
+    paths: list[str] = []
+
+    def build_object(pairs: list[tuple[str, Any]]) -> _ObjectWithDuplicates:
+        counts = Counter(name for name, _ in pairs)
+        return _ObjectWithDuplicates(pairs, {name for name, count in counts.items() if count > 1})
+
+    _collect_duplicates(json.loads(content, object_pairs_hook=build_object), "", paths)
+    return paths
+
+
+class _ObjectWithDuplicates(dict[str, Any]):
+    """A decoded object that remembers which names came twice."""
+
+    def __init__(self, pairs: list[tuple[str, Any]], duplicates: set[str]) -> None:
+        super().__init__(pairs)
+        self.duplicates = duplicates
+
+
+def _collect_duplicates(value: Any, path: str, paths: list[str]) -> None:
+    if isinstance(value, _ObjectWithDuplicates):
+        prefix = f"{path}." if path else ""
+        paths.extend(f"{prefix}{name}" for name in sorted(value.duplicates))
+        for name, member in value.items():
+            _collect_duplicates(member, f"{prefix}{name}", paths)
+    elif isinstance(value, list):
+        for index, member in enumerate(value):
+            _collect_duplicates(member, f"{path}[{index}]", paths)

@@ -1,0 +1,277 @@
+"""HTTP responses: objects in the form the client wants, refusals as Status objects, warnings as headers.
+
+Owns status lines, headers and bodies of finished answers. Streams are in `verbs`.
+
+The verbs as HTTP: from a routed request to the verb's module and back to a response or a stream.
+
+Owns which method means which verb, and reading bodies and options. What a verb does is in the module of its name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from aiohttp import web
+
+from standalone.apiserver import delete, patch, read, watch, write
+from standalone.apiserver.context import ApiContext, WriteResult
+from standalone.apiserver.decoding import decode_json, decode_object, decode_yaml, find_duplicate_fields
+from standalone.apiserver.encoding import (
+    JSON,
+    YAML,
+    ResponseFormat,
+    encode_decoded,
+    encode_object,
+    encode_page,
+    negotiate,
+    serialize,
+)
+from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
+from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
+from standalone.apiserver.request import (
+    ADMIN,
+    FieldValidation,
+    ListOptions,
+    RequestTarget,
+    WriteOptions,
+    parse_bool,
+    parse_include_object,
+    parse_list_options,
+    parse_write_options,
+)
+from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, TimeSlice
+from standalone.apiserver.status import ApiError, method_not_allowed, not_acceptable
+from standalone.apiserver.virtual import VirtualResources, create_review, is_review
+from standalone.resource import Resource
+from standalone.store.record import Event
+
+
+def build_response(code: int, content: bytes, response_format: ResponseFormat) -> web.Response:
+    """An encoded answer in a form."""
+    return web.Response(status=code, body=content, headers={"Content-Type": response_format.media_type})
+
+
+def build_write_response(resource: Resource, result: WriteResult, response_format: ResponseFormat) -> web.Response:
+    """What a write came to; warnings travel as RFC 7234 `Warning` headers with code 299."""
+    if result.record is not None:
+        content = encode_object(resource, result.record, response_format)
+    elif result.obj.get("kind") == "Status":
+        content = serialize(result.obj, response_format)
+    else:
+        content = encode_decoded(resource, result.obj, response_format)
+    response = build_response(result.code, content, response_format)
+    _add_warnings(response, result.warnings)
+    return response
+
+
+def _add_warnings(response: web.Response, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        response.headers.add("Warning", f'299 - "{_escape_header_text(warning)}"')
+
+
+def _escape_header_text(text: str) -> str:
+    """Text fit for a quoted string in a header: what cannot be printed becomes a space."""
+    printable = "".join(character if character.isprintable() else " " for character in text)
+    return printable.replace("\\", "\\\\").replace('"', '\\"')
+
+
+def build_error_response(error: ApiError) -> web.Response:
+    """A refusal, always as JSON."""
+    headers = {"Content-Type": JSON}
+    if error.retry_after_s is not None:
+        headers["Retry-After"] = str(error.retry_after_s)
+    response = web.Response(status=error.code, body=serialize(error.status, ResponseFormat()), headers=headers)
+    _add_warnings(response, error.warnings)
+    return response
+
+
+@dataclass(frozen=True, slots=True)
+class RequestContext:
+    """A request, what it is about, and the form its answer is wanted in."""
+
+    request: web.BaseRequest
+    target: RequestTarget
+    response_format: ResponseFormat
+
+    @classmethod
+    def from_request(cls, request: web.BaseRequest, target: RequestTarget) -> RequestContext:
+        """Negotiates the form before anything is done. Raises ApiError 400, 406."""
+        response_format = negotiate(request.headers.get("Accept", ""), parse_include_object(request.query))
+        return cls(request, target, response_format)
+
+
+_OPTION_KINDS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
+
+VerbHandler = Callable[[RequestContext], Awaitable[web.StreamResponse]]
+
+
+class ResourceHandlers:
+    """The verbs of one API. `close` ends its open watches."""
+
+    def __init__(self, api: ApiContext, virtual_resources: VirtualResources | None = None) -> None:
+        self._api = api
+        self._virtual_resources = virtual_resources or VirtualResources()
+        self._watches: set[watch.Watch] = set()
+        self._object_handlers: dict[str, tuple[str, VerbHandler]] = {
+            "GET": ("get", self._get),
+            "PUT": ("update", self._update),
+            "PATCH": ("patch", self._patch),
+            "DELETE": ("delete", self._delete),
+        }
+        self._collection_handlers: dict[str, tuple[str, VerbHandler]] = {
+            "GET": ("list", self._list),
+            "POST": ("create", self._create),
+            "DELETE": ("deletecollection", self._delete_collection),
+        }
+
+    def close(self) -> None:
+        """End all watches, so that their connections can close."""
+        for stream in list(self._watches):
+            stream.subscription.close()
+
+    def on_event(self, event: Event) -> None:
+        """End the watches of resources that a change of their definition took away."""
+        key = event.record.key
+        if (key.group, key.plural) != CUSTOM_RESOURCE_DEFINITION.storage_key:
+            return
+        for stream in list(self._watches):
+            resource = stream.target.resource
+            if self._api.registry.lookup(resource.group, resource.version, resource.plural) is None:
+                stream.subscription.close()
+
+    async def dispatch(self, request: web.BaseRequest, target: RequestTarget) -> web.StreamResponse:
+        """Carry out a request on a served resource. Raises ApiError."""
+        verbs = self._object_handlers if target.name else self._collection_handlers
+        name, verb = verbs.get(request.method, ("", None))
+        across_namespaces = target.resource.namespaced and not target.namespace
+        allowed_verb = "update" if target.subresource == FINALIZE_SUBRESOURCE else name
+        unsupported = (
+            (across_namespaces and name != "list") or (target.subresource and name == "delete") or name != allowed_verb
+        )
+        if verb is None or name not in target.resource.verbs or unsupported:
+            raise method_not_allowed()
+        return await verb(RequestContext.from_request(request, target))
+
+    async def _get(self, context: RequestContext) -> web.StreamResponse:
+        target, options = context.target, parse_list_options(context.request.query)
+        record = read.get(self._api, target, options)
+        return build_response(
+            200, encode_object(target.resource, record, context.response_format), context.response_format
+        )
+
+    async def _list(self, context: RequestContext) -> web.StreamResponse:
+        options = parse_list_options(context.request.query)
+        if parse_bool(context.request.query, "watch"):
+            return await self._watch(context, options)
+        page = await read.list_page(self._api, context.target, options)
+        return await _send_page(context, page)
+
+    async def _watch(self, context: RequestContext, options: ListOptions) -> web.StreamResponse:
+        """Stream until the watch ends or the watcher goes; a start that is too old is told inside the stream."""
+        request = context.request
+        if context.response_format.media_type == YAML:
+            raise not_acceptable([JSON])  # its events would run into each other
+        response = web.StreamResponse(headers={"Content-Type": JSON, "Cache-Control": "no-cache, private"})
+        try:
+            stream = watch.start(self._api, context.target, options, context.response_format)
+        except ApiError as error:
+            if error.code != 410:
+                raise
+            await response.prepare(request)
+            await response.write(watch.encode_error_frame(error))
+            return response
+        self._watches.add(stream)
+        try:
+            await response.prepare(request)
+            time_slice = TimeSlice()
+            async for chunk in stream.chunks():
+                if request.transport is None:
+                    break
+                await response.write(chunk)
+                await time_slice.yield_if_expired()
+        except ConnectionError:
+            pass  # the watcher has gone: nobody is left to tell
+        finally:
+            self._watches.discard(stream)
+            stream.close()
+        return response
+
+    async def _create(self, context: RequestContext) -> web.StreamResponse:
+        obj, options = await self._read_object(context), await self._read_write_options(context)
+        if is_review(context.target):
+            result = create_review(self._api, context.target, obj, options)
+        elif self._virtual_resources.has(context.target.resource):
+            result = self._virtual_resources.create(self._api, context.target, obj, options)
+        else:
+            result = await write.create_object(self._api, context.target, obj, options, ADMIN)
+        return build_write_response(context.target.resource, result, context.response_format)
+
+    async def _update(self, context: RequestContext) -> web.StreamResponse:
+        obj, options = await self._read_object(context), await self._read_write_options(context)
+        result = await write.replace_object(self._api, context.target, obj, options, ADMIN)
+        return build_write_response(context.target.resource, result, context.response_format)
+
+    async def _patch(self, context: RequestContext) -> web.StreamResponse:
+        kind = patch.parse_patch_type(context.target.resource, context.request.content_type)
+        content = await context.request.read()
+        decode = decode_yaml if kind is patch.PatchType.APPLY else decode_json
+        decoded = await self._api.executor.run(len(content), lambda: decode(content))
+        options = await self._read_write_options(context)
+        result = await patch.patch(self._api, context.target, kind, decoded, options, ADMIN)
+        return build_write_response(context.target.resource, result, context.response_format)
+
+    async def _delete(self, context: RequestContext) -> web.StreamResponse:
+        options = await _read_delete_options(context)
+        result = await delete.delete(self._api, context.target, options, ADMIN)
+        return build_write_response(context.target.resource, result, context.response_format)
+
+    async def _read_object(self, context: RequestContext) -> dict[str, object]:
+        request, content = context.request, await context.request.read()
+        return await self._api.executor.run(
+            len(content), lambda: decode_object(content, request.content_type, context.target.resource)
+        )
+
+    async def _read_write_options(self, context: RequestContext) -> WriteOptions:
+        """The options; the body is searched for fields named twice only when the client asked for that."""
+        request, content = context.request, await context.request.read()
+        options = parse_write_options(
+            request.query, request.headers.get("User-Agent", ""), _OPTION_KINDS[request.method]
+        )
+        options = replace(options, body_bytes=len(content))
+        validation_requested = (
+            "fieldValidation" in request.query and options.field_validation is not FieldValidation.IGNORE
+        )
+        if not validation_requested or request.content_type != JSON:
+            return options
+        duplicates = await self._api.executor.run(len(content), lambda: tuple(find_duplicate_fields(content)))
+        return replace(options, duplicate_fields=duplicates)
+
+    async def _delete_collection(self, context: RequestContext) -> web.StreamResponse:
+        target, options = context.target, await _read_delete_options(context)
+        page = await read.list_page(self._api, target, parse_list_options(context.request.query))
+        await delete.delete_collection(self._api, target, page.records, options, ADMIN)
+        return await _send_page(context, page)
+
+
+async def _send_page(context: RequestContext, page: read.Page) -> web.StreamResponse:
+    """A list as an answer; a large one is sent while it is made, and others have their turn meanwhile."""
+    chunks = encode_page(context.target.resource, page, context.response_format)
+    if len(page.records) <= MAX_BATCH_ITEMS and sum(len(record.body) for record in page.records) <= MAX_BATCH_BYTES:
+        return build_response(200, b"".join(chunks), context.response_format)
+    response = web.StreamResponse(headers={"Content-Type": context.response_format.media_type})
+    await response.prepare(context.request)
+    time_slice = TimeSlice()
+    with suppress(ConnectionError):  # the client has gone: nobody is left to tell
+        for chunk in chunks:
+            await response.write(chunk)
+            await time_slice.yield_if_expired()
+    return response
+
+
+async def _read_delete_options(context: RequestContext) -> delete.DeleteOptions:
+    request = context.request
+    content = await request.read()
+    body = decode_object(content, request.content_type, None) if content else None
+    return delete.parse_delete_options(body, request.query)

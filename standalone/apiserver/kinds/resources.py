@@ -1,0 +1,249 @@
+"""The resources that exist without a CustomResourceDefinition.
+
+Owns their names and scopes. Their schemas are in openapi/builtin.
+
+Built-in objects as the decoder of kube-apiserver reads them: what it takes for what is left open.
+
+Owns the two places where decoding into typed values changes them: text that is null is empty, and base64 may be empty
+and have line ends in it. Custom resources are read as they are.
+
+The resources a CustomResourceDefinition (apiextensions.k8s.io/v1) stands for.
+
+Owns the reading of a stored, valid definition. Never decides whether a definition is accepted.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from standalone.openapi.builtin import get_builtin_schema
+from standalone.resource import STANDARD_VERBS, PrinterColumn, Resource
+from standalone.schema.errors import FieldError, type_invalid
+from standalone.schema.node import SchemaNode
+
+REVIEW_VERBS = ("create",)
+_NAMESPACE_VERBS = tuple(verb for verb in STANDARD_VERBS if verb != "deletecollection")
+_EVENT_FIELDS = ("reason", "type", "source", "reportingComponent")
+_REFERENCE_FIELDS = ("kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath")
+
+
+def _build_builtin_resource(api_version: str, kind: str, plural: str, *, namespaced: bool, **options: Any) -> Resource:
+    group, _, version = api_version.rpartition("/")
+    return Resource(
+        group=group,
+        version=version,
+        plural=plural,
+        singular=kind.lower(),
+        kind=kind,
+        list_kind=f"{kind}List",
+        namespaced=namespaced,
+        schema=get_builtin_schema(group, version, kind),
+        **options,
+    )
+
+
+CUSTOM_RESOURCE_DEFINITION = _build_builtin_resource(
+    "apiextensions.k8s.io/v1",
+    "CustomResourceDefinition",
+    "customresourcedefinitions",
+    namespaced=False,
+    short_names=("crd", "crds"),
+    categories=("api-extensions",),
+    has_status=True,
+    has_generation=True,
+    printer_columns=(PrinterColumn("Created At", "date", ".metadata.creationTimestamp"),),
+)
+NAMESPACE = _build_builtin_resource(
+    "v1",
+    "Namespace",
+    "namespaces",
+    namespaced=False,
+    short_names=("ns",),
+    has_status=True,
+    verbs=_NAMESPACE_VERBS,
+    selectable_fields=("status.phase",),
+)
+EVENT = _build_builtin_resource(
+    "v1",
+    "Event",
+    "events",
+    namespaced=True,
+    short_names=("ev",),
+    selectable_fields=(*(f"involvedObject.{name}" for name in _REFERENCE_FIELDS), *_EVENT_FIELDS),
+)
+
+BUILTIN_RESOURCES: tuple[Resource, ...] = (
+    NAMESPACE,
+    EVENT,
+    _build_builtin_resource("v1", "ConfigMap", "configmaps", namespaced=True, short_names=("cm",)),
+    _build_builtin_resource("v1", "Secret", "secrets", namespaced=True, selectable_fields=("type",)),
+    _build_builtin_resource(
+        "v1",
+        "Service",
+        "services",
+        namespaced=True,
+        short_names=("svc",),
+        categories=("all",),
+        has_status=True,
+        selectable_fields=("spec.clusterIP", "spec.type"),
+    ),
+    _build_builtin_resource("v1", "ServiceAccount", "serviceaccounts", namespaced=True, short_names=("sa",)),
+    _build_builtin_resource(
+        "events.k8s.io/v1",
+        "Event",
+        "events",
+        namespaced=True,
+        short_names=("ev",),
+        storage_group="",
+        selectable_fields=(
+            *(f"regarding.{name}" for name in _REFERENCE_FIELDS),
+            "reason",
+            "type",
+            "reportingController",
+        ),
+    ),
+    _build_builtin_resource("coordination.k8s.io/v1", "Lease", "leases", namespaced=True),
+    _build_builtin_resource(
+        "discovery.k8s.io/v1", "EndpointSlice", "endpointslices", namespaced=True, has_generation=True
+    ),
+    CUSTOM_RESOURCE_DEFINITION,
+    _build_builtin_resource(
+        "apiregistration.k8s.io/v1",
+        "APIService",
+        "apiservices",
+        namespaced=False,
+        categories=("api-extensions",),
+        has_status=True,
+    ),
+    _build_builtin_resource(
+        "admissionregistration.k8s.io/v1",
+        "ValidatingWebhookConfiguration",
+        "validatingwebhookconfigurations",
+        namespaced=False,
+        categories=("api-extensions",),
+        has_generation=True,
+    ),
+    _build_builtin_resource(
+        "authorization.k8s.io/v1",
+        "SelfSubjectAccessReview",
+        "selfsubjectaccessreviews",
+        namespaced=False,
+        verbs=REVIEW_VERBS,
+    ),
+    _build_builtin_resource(
+        "authorization.k8s.io/v1",
+        "SelfSubjectRulesReview",
+        "selfsubjectrulesreviews",
+        namespaced=False,
+        verbs=REVIEW_VERBS,
+    ),
+    _build_builtin_resource(
+        "authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False, verbs=REVIEW_VERBS
+    ),
+)
+
+
+_GO_BYTES_FORMAT = "go-bytes"
+
+
+def with_go_bytes_format(schema: Any) -> Any:
+    """A built-in kind's schema with a format of its own for base64, of which nothing is a value, too."""
+    if isinstance(schema, Mapping):
+        return {
+            name: _GO_BYTES_FORMAT if (name, value) == ("format", "byte") else with_go_bytes_format(value)
+            for name, value in schema.items()
+        }
+    return [with_go_bytes_format(item) for item in schema] if isinstance(schema, list) else schema
+
+
+def coerce_value(node: SchemaNode, value: Any, field: str, errors: list[FieldError]) -> Any:
+    """The value as it is read; what is not base64 is appended to `faults`. Parts that stay the same are shared."""
+    if node.format == _GO_BYTES_FORMAT and isinstance(value, str):
+        return _coerce_bytes(value, field, errors)
+    if isinstance(value, dict):
+        return {name: _coerce_property(node, name, member, field, errors) for name, member in value.items()}
+    if isinstance(value, list) and node.items is not None:
+        return [coerce_value(node.items, item, f"{field}[{index}]", errors) for index, item in enumerate(value)]
+    return value
+
+
+def _coerce_property(node: SchemaNode, name: str, member: Any, field: str, errors: list[FieldError]) -> Any:
+    child = node.properties.get(name) or node.additional
+    if child is None:
+        return member
+    if member is None:
+        return "" if node.additional is child and child.types == ("string",) else None
+    return coerce_value(child, member, f"{field}.{name}" if field else name, errors)
+
+
+def _coerce_bytes(text: str, field: str, errors: list[FieldError]) -> str:
+    packed = text.replace("\n", "").replace("\r", "")
+    try:
+        base64.b64decode(packed, validate=True)
+    except (binascii.Error, ValueError):
+        errors.append(type_invalid(field, "<value omitted>", "illegal base64 data"))
+    return packed
+
+
+Crd = Mapping[str, Any]
+
+AGE_COLUMN = PrinterColumn("Age", "date", ".metadata.creationTimestamp")
+
+
+def has_condition(crd: Crd, condition_type: str) -> bool:
+    """Whether a status condition of the definition is True."""
+    conditions = crd.get("status", {}).get("conditions", ())
+    return any(item["type"] == condition_type and item["status"] == "True" for item in conditions)
+
+
+def list_served_resources(crd: Crd) -> Iterable[Resource]:
+    """One resource for each served version; none until the definition is established."""
+    if not has_condition(crd, "Established"):
+        return
+    for version in crd["spec"]["versions"]:
+        if version["served"]:
+            yield _build_custom_resource(crd, version)
+
+
+def _build_custom_resource(crd: Crd, version: Mapping[str, Any]) -> Resource:
+    spec = crd["spec"]
+    names = crd["status"]["acceptedNames"]
+    return Resource(
+        group=spec["group"],
+        version=version["name"],
+        plural=names["plural"],
+        singular=names.get("singular", names["kind"].lower()),
+        kind=names["kind"],
+        list_kind=names.get("listKind", f"{names['kind']}List"),
+        namespaced=spec["scope"] == "Namespaced",
+        short_names=tuple(names.get("shortNames", ())),
+        categories=tuple(names.get("categories", ())),
+        has_status="status" in version.get("subresources", {}),
+        schema=version.get("schema", {}).get("openAPIV3Schema"),
+        printer_columns=_parse_printer_columns(version),
+        custom=True,
+        annotations=crd["metadata"].get("annotations", {}),
+        has_generation=True,
+        selectable_fields=tuple(item["jsonPath"].lstrip(".") for item in version.get("selectableFields", ())),
+    )
+
+
+def _parse_printer_columns(version: Mapping[str, Any]) -> tuple[PrinterColumn, ...]:
+    """The declared columns, or the age alone when there are none."""
+    columns = version.get("additionalPrinterColumns")
+    if not columns:
+        return (AGE_COLUMN,)
+    return tuple(
+        PrinterColumn(
+            name=column["name"],
+            type=column["type"],
+            json_path=column["jsonPath"],
+            format=column.get("format", ""),
+            description=column.get("description", ""),
+            priority=column.get("priority", 0),
+        )
+        for column in columns
+    )

@@ -1,0 +1,280 @@
+"""The fields of ObjectMeta and their types: unknown ones are dropped, wrong types are refused.
+
+Owns the table of fields and the wording of a type that does not fit, which is that of a Go JSON decoder.
+
+Which object a request is about, and the metadata that only the server sets.
+
+Owns names, uid and timestamps on create, and what an update carries over from the stored object.
+
+`metadata.generation`: the count of changes to what an object asks for.
+
+Owns what counts as such a change.
+"""
+
+from __future__ import annotations
+
+import random
+import uuid
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+
+from standalone.apiserver.request import RequestTarget
+from standalone.apiserver.status import bad_request, invalid_object
+from standalone.schema.equality import json_equal
+from standalone.schema.errors import FieldError, FieldErrorType
+
+JsonObject = dict[str, Any]
+
+
+class MetadataTypeError(ValueError):
+    """A value of the wrong JSON type; the message says where and what is expected."""
+
+
+def prune_metadata(metadata: JsonObject) -> list[str]:
+    """Drop unknown fields in place and return their paths. Raises MetadataTypeError."""
+    unknown = [name for name in metadata if name not in _FIELDS]
+    for name in unknown:
+        del metadata[name]
+    for name, value in metadata.items():
+        if value is not None:
+            _FIELDS[name](value, f"ObjectMeta.metadata.{name}")
+    return [f"metadata.{name}" for name in sorted(unknown)]
+
+
+def _check_string(value: Any, field: str) -> None:
+    _expect(isinstance(value, str), value, field, "string")
+
+
+def _check_integer(value: Any, field: str) -> None:
+    _expect(isinstance(value, int) and not isinstance(value, bool), value, field, "int64")
+
+
+def _check_boolean(value: Any, field: str) -> None:
+    _expect(isinstance(value, bool), value, field, "bool")
+
+
+def _check_string_map(value: Any, field: str) -> None:
+    _expect(isinstance(value, dict), value, field, "map[string]string")
+    for item in value.values():
+        if item is not None:
+            _check_string(item, field)
+
+
+def replace_null_strings(texts: JsonObject) -> JsonObject:
+    """Labels or annotations in which null is the empty text, as it is read into text."""
+    return {name: text or "" for name, text in texts.items()} if None in texts.values() else texts
+
+
+def _check_string_list(value: Any, field: str) -> None:
+    _expect(isinstance(value, list), value, field, "[]string")
+    for item in value:
+        _check_string(item, field)
+
+
+def _check_owner_references(value: Any, field: str) -> None:
+    _expect(isinstance(value, list), value, field, "[]v1.OwnerReference")
+    for item in value:
+        _expect(isinstance(item, dict), item, field, "v1.OwnerReference")
+        for name, member in item.items():
+            check = _OWNER_FIELDS.get(name)
+            if check is not None and member is not None:
+                check(member, f"OwnerReference.metadata.ownerReferences.{name}")
+
+
+def _check_managed_fields(value: Any, field: str) -> None:
+    _expect(isinstance(value, list), value, field, "[]v1.ManagedFieldsEntry")
+    for item in value:
+        _expect(isinstance(item, dict), item, field, "v1.ManagedFieldsEntry")
+
+
+def _expect(is_valid: bool, value: Any, field: str, expected: str) -> None:
+    if not is_valid:
+        raise MetadataTypeError(
+            f"json: cannot unmarshal {_json_type(value)} into Go struct field {field} of type {expected}"
+        )
+
+
+def _json_type(value: Any) -> str:
+    names: Iterator[str] = (name for kinds, name in _JSON_TYPES if isinstance(value, kinds))
+    return next(names, "null")
+
+
+_JSON_TYPES: tuple[tuple[type | tuple[type, ...], str], ...] = (
+    (bool, "bool"),
+    (str, "string"),
+    ((int, float), "number"),
+    (list, "array"),
+    (dict, "object"),
+)
+_OWNER_FIELDS: dict[str, Callable[[Any, str], None]] = {
+    "apiVersion": _check_string,
+    "kind": _check_string,
+    "name": _check_string,
+    "uid": _check_string,
+    "controller": _check_boolean,
+    "blockOwnerDeletion": _check_boolean,
+}
+_FIELDS: dict[str, Callable[[Any, str], None]] = {
+    "name": _check_string,
+    "generateName": _check_string,
+    "namespace": _check_string,
+    "selfLink": _check_string,
+    "uid": _check_string,
+    "resourceVersion": _check_string,
+    "generation": _check_integer,
+    "creationTimestamp": _check_string,
+    "deletionTimestamp": _check_string,
+    "deletionGracePeriodSeconds": _check_integer,
+    "labels": _check_string_map,
+    "annotations": _check_string_map,
+    "ownerReferences": _check_owner_references,
+    "finalizers": _check_string_list,
+    "managedFields": _check_managed_fields,
+}
+
+
+_GENERATED_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"  # no vowels: no words; nothing that reads as something else
+_MAX_GENERATED_PREFIX = 58
+_EMPTY: tuple[Any, ...] = (None, "", {}, [])
+
+
+def normalize_metadata(target: RequestTarget, obj: JsonObject) -> list[str]:
+    """Give `obj` a metadata of the right types without empty parts, in place; return the paths of unknown fields.
+
+    The metadata is a new mapping: the one that was there stays as it is. Raises ApiError 400.
+    """
+    metadata = obj.get("metadata") or {}
+    try:
+        if not isinstance(metadata, dict):
+            raise MetadataTypeError("metadata is not an object")
+        metadata = dict(metadata)
+        unknown = prune_metadata(metadata)
+    except MetadataTypeError as error:
+        kind = target.resource.kind
+        raise bad_request(
+            f'{kind} in version "{target.resource.version}" cannot be handled as a {kind}: {error}'
+        ) from error
+    obj["metadata"] = {
+        name: replace_null_strings(value) if name in ("labels", "annotations") else value
+        for name, value in metadata.items()
+        if value not in _EMPTY or name == "managedFields"
+    }
+    return unknown
+
+
+def check_identity(target: RequestTarget, obj: JsonObject) -> JsonObject:
+    """Hold apiVersion, kind and namespace against the URL and return the metadata. Raises ApiError 400, 422."""
+    resource = target.resource
+    if not resource.custom:
+        for name, known in (("apiVersion", resource.api_version), ("kind", resource.kind)):
+            obj[name] = obj.get(name) or known
+    version, kind = obj.get("apiVersion") or "", obj.get("kind") or ""
+    if not kind:
+        raise bad_request(
+            f"the object provided is unrecognized (must be of type {resource.kind}): Object 'Kind' is missing"
+        )
+    if version != resource.api_version:
+        raise bad_request(
+            f"the API version in the data ({version}) does not match the expected API version ({resource.api_version})"
+        )
+    if kind != resource.kind and resource.custom:
+        name = obj["metadata"].get("name", "")
+        raise invalid_object(
+            replace(resource, kind=kind),
+            name,
+            [FieldError(FieldErrorType.INVALID, "kind", kind, f"must be {resource.kind}")],
+        )
+    if kind != resource.kind:
+        raise bad_request(f"the kind in the data ({kind}) does not match the expected kind ({resource.kind})")
+    metadata: JsonObject = obj["metadata"]
+    if resource.namespaced:
+        if metadata.setdefault("namespace", target.namespace) != target.namespace:
+            raise bad_request("the namespace of the provided object does not match the namespace sent on the request")
+    else:
+        metadata.pop("namespace", None)
+    return metadata
+
+
+def prepare_create(target: RequestTarget, obj: JsonObject, now: str, is_in_use: Callable[[str], bool]) -> str:
+    """Give a new object its name and identity in place and return the name. Raises ApiError 400.
+
+    A generated name is one that `is_taken` does not know.
+    """
+    metadata = check_identity(target, obj)
+    if target.name:
+        _check_name(target, metadata)
+    elif get_resource_version(metadata):
+        raise bad_request("resourceVersion should not be set on objects to be created")
+    prefix = metadata.get("generateName")
+    if prefix and not metadata.get("name"):
+        metadata["name"] = generate_name(prefix, is_in_use)
+    for name in ("selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "resourceVersion", "generation"):
+        metadata.pop(name, None)
+    metadata["uid"] = str(uuid.uuid4())
+    metadata["creationTimestamp"] = now
+    if target.resource.has_generation:
+        metadata["generation"] = 1
+    final_name: str = metadata.get("name", "")
+    return final_name
+
+
+def generate_name(prefix: str, is_in_use: Callable[[str], bool]) -> str:
+    """`generateName` with five random characters."""
+    while True:
+        name = prefix[:_MAX_GENERATED_PREFIX] + "".join(random.choices(_GENERATED_CHARACTERS, k=5))
+        if not is_in_use(name):
+            return name
+
+
+def get_resource_version(metadata: JsonObject) -> str:
+    """The resourceVersion that a client wants to have read; "" for none, of which 0 is another way to say it."""
+    version: str = metadata.get("resourceVersion") or ""
+    return "" if version == "0" else version
+
+
+def _check_name(target: RequestTarget, metadata: JsonObject) -> None:
+    """Hold the name against the URL: an object without a name was not read from there (400)."""
+    name = metadata.get("name")
+    if not name:
+        detail = "was undeterminable: name must be provided"
+        raise bad_request(f"the name of the object ({target.name} based on URL) {detail}")
+    if name != target.name:
+        raise bad_request(f"the name of the object ({name}) does not match the name on the URL ({target.name})")
+
+
+def copy_system_fields(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> None:
+    """Put the fields that only the server sets from the stored object into an update, in place. Raises ApiError 400."""
+    metadata = check_identity(target, proposed)
+    stored = live["metadata"]
+    _check_name(target, metadata)
+    if not metadata.get("uid"):
+        metadata["uid"] = stored["uid"]
+    metadata["creationTimestamp"] = stored["creationTimestamp"]
+    metadata.pop("selfLink", None)
+    for name in ("generation", "resourceVersion"):
+        metadata.pop(name, None)
+    retained = ("generation", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds")
+    for name in retained:
+        if name in stored:
+            metadata.setdefault(name, stored[name])
+    deletion_timestamp = stored.get("deletionTimestamp", "")
+    if _is_same_instant(metadata.get("deletionTimestamp", ""), deletion_timestamp):
+        metadata["deletionTimestamp"] = deletion_timestamp
+
+
+def _is_same_instant(text: str, other: str) -> bool:
+    """Whether two texts are one time: clients that read times write them in forms of their own, such as with +00:00."""
+    try:
+        return text != other and datetime.fromisoformat(text) == datetime.fromisoformat(other)
+    except ValueError:
+        return False
+
+
+def update_generation(live: JsonObject, proposed: JsonObject, *, has_status: bool) -> None:
+    """Raise `metadata.generation` in place when anything but metadata (and a separate status) differs."""
+    ignored = ("metadata", "status", "apiVersion") if has_status else ("metadata", "apiVersion")
+    names = (live.keys() | proposed.keys()).difference(ignored)
+    if not all(json_equal(live.get(name), proposed.get(name)) for name in names):
+        proposed["metadata"]["generation"] = live["metadata"].get("generation", 0) + 1

@@ -1,0 +1,107 @@
+"""Brings a written object into the shape its schema gives it: unknown fields out, defaults in, faults named.
+
+Owns fieldValidation (api-concepts, "Field validation"). Works in place on the proposed object; never stores it.
+
+Field ownership on writes that are not server-side apply.
+
+Owns when ownership is recorded; how is the business of fields/.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.kinds.resources import coerce_value
+from standalone.apiserver.metadata.object_meta import normalize_metadata
+from standalone.apiserver.metadata.validation import (
+    collect_metadata_warnings,
+    validate_object_meta,
+    validate_object_meta_update,
+)
+from standalone.apiserver.request import FieldValidation, RequestTarget, WriteOptions
+from standalone.apiserver.status import bad_request, invalid_object
+from standalone.fields.apply import track_update
+from standalone.schema.errors import FieldError, FieldErrorType
+from standalone.schema.structural import StructuralSchema
+
+JsonObject = dict[str, Any]
+
+
+def normalize_object(
+    api: ApiContext, target: RequestTarget, obj: JsonObject, live: JsonObject | None, options: WriteOptions
+) -> list[str]:
+    """Prune and default in place; return warnings about dropped fields. Raises ApiError 400 when those are forbidden.
+
+    Gives `obj` a metadata mapping of its own. Sub-trees shared with `live` are left alone.
+    """
+    unknown = normalize_metadata(target, obj)
+    metadata_warnings = collect_metadata_warnings(
+        target.resource, obj["metadata"], live["metadata"] if live is not None else {}
+    )
+    schema = api.registry.schema(target.resource)
+    if schema is not None:
+        unknown += schema.prune(obj, live)
+        decode_errors = [] if target.resource.custom else _coerce_builtin(schema, obj)
+        schema.default(obj, live)  # which drops nulls: in a built-in kind they are of any type
+        if not target.resource.custom:
+            _check_types(target, schema, obj, decode_errors)
+    warnings = [f'duplicate field "{path}"' for path in options.duplicate_fields]
+    warnings += [f'unknown field "{path}"' for path in unknown]
+    if warnings and options.field_validation is FieldValidation.STRICT:
+        kind, version = target.resource.kind, target.resource.version
+        errors = ", ".join(warnings)
+        raise bad_request(
+            f'{kind} in version "{version}" cannot be handled as a {kind}: strict decoding error: {errors}'
+        )
+    return [*(warnings if options.field_validation is FieldValidation.WARN else []), *metadata_warnings]
+
+
+def _coerce_builtin(schema: StructuralSchema, obj: JsonObject) -> list[FieldError]:
+    """Read a built-in kind as the API's own decoder does, in place; return what it cannot read."""
+    errors: list[FieldError] = []
+    members = coerce_value(schema.root, {name: value for name, value in obj.items() if name != "metadata"}, "", errors)
+    obj.update(members)
+    return errors
+
+
+def _check_types(
+    target: RequestTarget, schema: StructuralSchema, obj: JsonObject, decode_errors: list[FieldError]
+) -> None:
+    """Refuse what could not be read, and wrong types, before the kind's rules, which rely on them (400)."""
+    errors = decode_errors + [error for error in schema.validate(obj) if error.kind is FieldErrorType.TYPE_INVALID]
+    if errors:
+        kind, detail = target.resource.kind, "; ".join(error.message for error in errors)
+        raise bad_request(f'{kind} in version "{target.resource.version}" cannot be handled as a {kind}: {detail}')
+
+
+def validate_object(api: ApiContext, target: RequestTarget, obj: JsonObject, live: JsonObject | None) -> None:
+    """Raise ApiError 422 with every fault of a finished object: metadata, schema and the kind's own rules."""
+    metadata = obj["metadata"]
+    errors = (
+        validate_object_meta(target, metadata)
+        if live is None
+        else validate_object_meta_update(target, metadata, live["metadata"])
+    )
+    schema = api.registry.schema(target.resource)
+    if schema is not None:
+        errors.extend(schema.validate(obj, live))
+    errors.extend(api.get_strategy(target.resource).validate(api.build_write_request(obj, live)))
+    if errors:
+        raise invalid_object(target.resource, target.name, errors)
+
+
+def update_managed_fields(
+    api: ApiContext, target: RequestTarget, live: JsonObject | None, obj: JsonObject, manager: str, now: str
+) -> None:
+    """Record in `obj` that `manager` wrote what differs from `live`."""
+    track_update(
+        live,
+        obj,
+        manager=manager,
+        schema=api.registry.schema(target.resource),
+        api_version=target.resource.api_version,
+        subresource=target.subresource,
+        now=now,
+        has_status=target.resource.has_status,
+    )

@@ -1,0 +1,190 @@
+"""What a request is about and who makes it: a served resource, a place in it, and a user.
+
+Plain values shared by all verbs.
+
+Query parameters of the API verbs as typed values.
+
+Owns their names, defaults and refusals (meta/v1 ListOptions, CreateOptions, UpdateOptions, PatchOptions). Never acts
+on them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Protocol
+
+from standalone.apiserver.status import bad_request, invalid_options
+from standalone.printing.table import IncludeObject
+from standalone.resource import Resource
+from standalone.schema.errors import FieldError, invalid, not_supported, too_long
+from standalone.store.record import Key
+
+
+@dataclass(frozen=True, slots=True)
+class RequestTarget:
+    """One resource, and the object or collection in it; `name` is "" for a collection."""
+
+    resource: Resource
+    namespace: str = ""
+    name: str = ""
+    subresource: str = ""
+
+    @property
+    def key(self) -> Key:
+        return Key(*self.resource.storage_key, self.namespace, self.name)
+
+
+@dataclass(frozen=True, slots=True)
+class UserInfo:
+    """An authenticated user as admission sees it (authentication.k8s.io/v1 UserInfo)."""
+
+    name: str
+    groups: tuple[str, ...] = field(default=("system:masters", "system:authenticated"))
+
+    @property
+    def info(self) -> dict[str, object]:
+        return {"username": self.name, "groups": list(self.groups)}
+
+
+ADMIN = UserInfo("system:admin")
+NAMESPACE_CONTROLLER = UserInfo("system:serviceaccount:kube-system:namespace-controller")
+GARBAGE_COLLECTOR = UserInfo("system:serviceaccount:kube-system:generic-garbage-collector")
+CRD_CONTROLLER = UserInfo("system:serviceaccount:kube-system:customresourcedefinition-controller")
+
+
+MAX_MANAGER_BYTES = 128
+
+
+class Query(Protocol):
+    """Query parameters; a name may be given more than once."""
+
+    def get(self, name: str, default: str, /) -> str: ...
+
+    def getall(self, name: str, default: list[str], /) -> list[str]: ...
+
+    def __contains__(self, name: object, /) -> bool: ...
+
+
+class FieldValidation(StrEnum):
+    """What happens to fields the schema does not know."""
+
+    IGNORE = "Ignore"
+    WARN = "Warn"
+    STRICT = "Strict"
+
+
+_FIELD_VALIDATIONS = ("", *sorted(FieldValidation))
+
+
+@dataclass(frozen=True, slots=True)
+class WriteOptions:
+    """How a create, update or patch is carried out; `manager` names the field manager."""
+
+    manager: str
+    explicit_manager: bool = True
+    """False when the manager is only guessed from the User-Agent."""
+    dry_run: bool = False
+    force: bool = False
+    field_validation: FieldValidation = FieldValidation.WARN
+    duplicate_fields: tuple[str, ...] = ()
+    """Paths of fields that the request body names twice; `field_validation` decides what comes of them."""
+    body_bytes: int = 0
+    """How large the request body is."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListOptions:
+    """What a list or watch asks for. `version` is None when unset, which is not the same as 0."""
+
+    label_selector: str = ""
+    field_selector: str = ""
+    limit: int = 0
+    continue_token: str = ""
+    version: int | None = None
+    version_match: str = ""
+    allow_bookmarks: bool = False
+    send_initial_events: bool | None = None
+    """Whether a watch begins with the state; None when the version decides."""
+    timeout_s: float | None = None
+
+
+def parse_write_options(query: Query, user_agent: str, kind: str) -> WriteOptions:
+    """The options of a write, whose kind is `CreateOptions`, `UpdateOptions` or `PatchOptions`. Raises ApiError 422."""
+    manager = query.get("fieldManager", "")
+    validation = query.get("fieldValidation", "")
+    errors = [*_validate_dry_run(query.getall("dryRun", [])), *_validate_manager(manager)]
+    if validation not in _FIELD_VALIDATIONS:
+        errors.append(not_supported("fieldValidation", validation, _FIELD_VALIDATIONS))
+    if errors:
+        raise invalid_options(kind, *errors)
+    return WriteOptions(
+        manager=manager or user_agent.partition("/")[0][:MAX_MANAGER_BYTES] or "unknown",
+        explicit_manager=bool(manager),
+        dry_run="dryRun" in query,
+        force=parse_bool(query, "force"),
+        field_validation=FieldValidation(validation or FieldValidation.WARN),
+    )
+
+
+def parse_list_options(query: Query) -> ListOptions:
+    """Raises ApiError 400 for values the API does not know."""
+    timeout = query.get("timeoutSeconds", "")
+    return ListOptions(
+        label_selector=query.get("labelSelector", ""),
+        field_selector=query.get("fieldSelector", ""),
+        limit=_parse_int(query, "limit") or 0,
+        continue_token=query.get("continue", ""),
+        version=_parse_int(query, "resourceVersion"),
+        version_match=query.get("resourceVersionMatch", ""),
+        allow_bookmarks=parse_bool(query, "allowWatchBookmarks"),
+        send_initial_events=parse_bool(query, "sendInitialEvents") if query.get("sendInitialEvents", "") else None,
+        timeout_s=_parse_int(query, "timeoutSeconds") if timeout else None,
+    )
+
+
+def parse_include_object(query: Query) -> IncludeObject:
+    """How much of an object a Table row carries (meta/v1 TableOptions). Raises ApiError 400."""
+    value = query.get("includeObject", "")
+    if value in ("", "Metadata"):
+        return "Metadata"
+    if value == "Object":
+        return "Object"
+    if value == "None":
+        return "None"
+    raise bad_request(f'includeObject: Unsupported value: "{value}": supported values: "Metadata", "Object", "None"')
+
+
+def parse_bool(query: Query, name: str) -> bool:
+    return query.get(name, "") in ("1", "true", "True", "TRUE")
+
+
+def parse_dry_run(directives: Sequence[str], kind: str) -> bool:
+    """`All` is the only directive there is; raises ApiError for others. `kind` is that of the options."""
+    if errors := _validate_dry_run(directives):
+        raise invalid_options(kind, *errors)
+    return bool(directives)
+
+
+def _validate_dry_run(directives: Sequence[str]) -> list[FieldError]:
+    return [not_supported("dryRun", list(directives), ["All"])] if set(directives) - {"All"} else []
+
+
+def _validate_manager(manager: str) -> list[FieldError]:
+    if len(manager.encode()) > MAX_MANAGER_BYTES:
+        return [too_long("fieldManager", MAX_MANAGER_BYTES)]
+    return [
+        invalid("fieldManager", manager, f"invalid character U+{ord(character):04X} (at position {position})")
+        for position, character in enumerate(manager)
+        if not character.isprintable()
+    ]
+
+
+def _parse_int(query: Query, name: str) -> int | None:
+    value = query.get(name, "")
+    if not value:
+        return None
+    if not value.isascii() or not value.isdigit():
+        raise bad_request(f'{name}: Invalid value: "{value}": must be a non-negative integer')
+    return int(value)

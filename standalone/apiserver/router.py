@@ -1,0 +1,256 @@
+"""Resource paths of the Kubernetes API: which group, version, resource, namespace, name and subresource a URL means.
+
+Pure parsing; never asks whether the resource exists.
+
+The documents that describe the API: discovery, version, health and OpenAPI, each made once per change of the registry.
+
+Owns the paths of these documents and their caching. What is in them is the business of discovery and openapi/.
+
+The HTTP face: one handler for every request.
+
+Owns authentication, routing and the last line of defence: whatever goes wrong, the client gets a Status object.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import unquote
+
+import orjson
+import structlog
+from aiohttp import HttpVersion11, web
+
+from standalone import discovery, openapi
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.handlers import ResourceHandlers, build_error_response
+from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
+from standalone.apiserver.kinds.resources import NAMESPACE
+from standalone.apiserver.request import RequestTarget
+from standalone.apiserver.status import (
+    ApiError,
+    bad_request,
+    body_too_large,
+    internal_error,
+    method_not_allowed,
+    object_too_large,
+    path_not_found,
+)
+from standalone.apiserver.virtual import VirtualResources
+from standalone.registry import Registry
+from standalone.resource import Resource
+from standalone.store.errors import CommitError, ObjectTooLargeError
+
+
+@dataclass(frozen=True, slots=True)
+class ResourcePath:
+    """A parsed path below `/api/VERSION` or `/apis/GROUP/VERSION`; absent parts are ""."""
+
+    group: str
+    version: str
+    plural: str
+    namespace: str = ""
+    name: str = ""
+    subresource: str = ""
+
+
+def parse_path(raw_path: str) -> ResourcePath | None:
+    """Read a percent-encoded path; None when it does not have the form of a resource path."""
+    segments = [unquote(segment) for segment in raw_path.strip("/").split("/")]
+    if segments[0] == "api":
+        group, rest = "", segments[1:]
+    elif segments[0] == "apis" and len(segments) > 1:
+        group, rest = segments[1], segments[2:]
+    else:
+        return None
+    if len(rest) < 2 or "" in rest:
+        return None
+    version, *rest = rest
+    if rest[0] == "namespaces" and len(rest) > 2 and not (len(rest) == 3 and rest[2] in ("status", "finalize")):
+        namespace, rest = rest[1], rest[2:]
+    else:
+        namespace = ""
+    if len(rest) > 3:
+        return None
+    plural, name, subresource = (*rest, "", "")[:3]
+    return ResourcePath(group, version, plural, namespace, name, subresource)
+
+
+JSON = "application/json"
+TEXT = "text/plain"
+AGGREGATED = "as=APIGroupDiscoveryList"
+
+_HEALTH_PATHS = ("/healthz", "/livez", "/readyz")
+_STATIC_ROUTES: dict[str, Callable[[Sequence[Resource]], dict[str, Any]]] = {
+    "/": lambda _: {"paths": sorted([*_HEALTH_PATHS, *_STATIC_ROUTES])},
+    "/api": discovery.build_api_versions,
+    "/apis": discovery.build_group_list,
+    "/openapi/v2": openapi.v2_document,
+    "/openapi/v3": openapi.v3_index,
+    "/version": lambda _: discovery.version_info(),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class DiscoveryDocument:
+    """An encoded document and its media type."""
+
+    content: bytes
+    content_type: str = JSON
+
+
+class DiscoveryCache:
+    """The described state of one registry."""
+
+    def __init__(self, registry: Registry) -> None:
+        self._registry = registry
+        self._generation = -1
+        self._cache: dict[tuple[str, str], DiscoveryDocument] = {}
+
+    def find(self, path: str, accept: str) -> DiscoveryDocument | None:
+        """The document at a path in the form a client accepts, or None when there is none."""
+        if self._generation != self._registry.generation:
+            self._cache.clear()
+            self._generation = self._registry.generation
+        path = path.rstrip("/") or "/"
+        media_type = _negotiate_media_type(path, accept)
+        document = self._cache.get((path, media_type))
+        if document is None:
+            document = _build_document(path, media_type, self._registry.resources())
+            if document is not None:  # unknown paths are not remembered: there is no end to them
+                self._cache[path, media_type] = document
+        return document
+
+
+def _negotiate_media_type(path: str, accept: str) -> str:
+    """The media type of the answer, of those the path offers."""
+    if (
+        path in ("/api", "/apis")
+        and AGGREGATED in accept
+        and "v=v2;" in f"{accept.replace(' ', '').replace(',', ';')};"
+    ):
+        return discovery.AGGREGATED_CONTENT_TYPE
+    if path == "/openapi/v2" and openapi.V2_PROTOBUF_ACCEPTED in accept:
+        return openapi.V2_PROTOBUF_CONTENT_TYPE
+    return TEXT if path in _HEALTH_PATHS else JSON
+
+
+def _build_document(path: str, media_type: str, resources: Sequence[Resource]) -> DiscoveryDocument | None:
+    if media_type == TEXT:
+        return DiscoveryDocument(b"ok", media_type)
+    if media_type == openapi.V2_PROTOBUF_CONTENT_TYPE:
+        return DiscoveryDocument(openapi.v2_protobuf(openapi.v2_document(resources)), media_type)
+    if media_type == discovery.AGGREGATED_CONTENT_TYPE:
+        return DiscoveryDocument(
+            orjson.dumps(discovery.build_aggregated_discovery(resources, core=path == "/api")), media_type
+        )
+    content = (
+        _STATIC_ROUTES[path](resources) if path in _STATIC_ROUTES else _build_group_version_document(path, resources)
+    )
+    return None if content is None else DiscoveryDocument(orjson.dumps(content))
+
+
+def _build_group_version_document(path: str, resources: Sequence[Resource]) -> dict[str, Any] | None:
+    match path.removeprefix("/").split("/"):
+        case ["api", version]:
+            return discovery.build_resource_list(resources, version)
+        case ["apis", group]:
+            return discovery.build_api_group(resources, group)
+        case ["apis", group, version]:
+            return discovery.build_resource_list(resources, f"{group}/{version}")
+        case ["openapi", "v3", "api", version]:
+            return openapi.v3_document(version, resources)
+        case ["openapi", "v3", "apis", group, version]:
+            return openapi.v3_document(f"{group}/{version}", resources)
+    return None
+
+
+log = structlog.get_logger()
+
+MAX_BODY_BYTES = 3 * 1024 * 1024
+STATUS = "status"
+
+
+class Router:
+    """Serves one API. `authenticate` runs before the body is read and raises ApiError to reject a request."""
+
+    def __init__(
+        self,
+        api: ApiContext,
+        authenticate: Callable[[web.BaseRequest], None],
+        virtual_resources: VirtualResources | None = None,
+    ) -> None:
+        self._registry = api.registry
+        self._documents = DiscoveryCache(api.registry)
+        self._handlers = ResourceHandlers(api, virtual_resources)
+        api.store.add_listener(self._handlers.on_event)
+        self._authenticate = authenticate
+
+    def close(self) -> None:
+        """End what would go on for ever."""
+        self._handlers.close()
+
+    async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Answer one request; refusals become Status objects."""
+        try:
+            return await self._route(request)
+        except ApiError as error:
+            return build_error_response(error)
+        except ObjectTooLargeError as error:
+            return build_error_response(object_too_large(error.size_bytes, error.limit_bytes))
+        except CommitError as error:
+            return build_error_response(internal_error(str(error)))
+        except web.HTTPRequestEntityTooLarge:
+            return build_error_response(body_too_large(MAX_BODY_BYTES))
+        except (ConnectionError, asyncio.CancelledError):
+            raise
+        except Exception as error:  # the socket edge: one broken request must not end the server
+            if _is_recursion_error(error):
+                return build_error_response(bad_request("the body of the request is nested too deeply"))
+            log.exception("request failed", method=request.method, path=request.path)
+            return build_error_response(internal_error(f"{type(error).__name__}: {error}"))
+
+    async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
+        self._authenticate(request)
+        await _send_continue(request)
+        path = parse_path(request.rel_url.raw_path)
+        resource = None if path is None else self._registry.lookup(path.group, path.version, path.plural)
+        if path is None or resource is None:
+            return self._serve_document(request)
+        _check_path(path, resource)
+        return await self._handlers.dispatch(
+            request, RequestTarget(resource, path.namespace, path.name, path.subresource)
+        )
+
+    def _serve_document(self, request: web.BaseRequest) -> web.Response:
+        document = self._documents.find(request.rel_url.path, request.headers.get("Accept", ""))
+        if document is None:
+            raise path_not_found()
+        if request.method not in ("GET", "HEAD"):
+            raise method_not_allowed()
+        return web.Response(body=document.content, headers={"Content-Type": document.content_type})
+
+
+def _is_recursion_error(error: Exception) -> bool:
+    """Whether a body went deeper than Python or the JSON encoder do, which raises a plain TypeError for it."""
+    return isinstance(error, RecursionError) or (type(error) is TypeError and str(error) == "Recursion limit reached")
+
+
+async def _send_continue(request: web.BaseRequest) -> None:
+    """Tell a client that waits with its body to send it (RFC 9110 section 10.1.1): some would wait for ever."""
+    if request.headers.get("Expect", "").lower() == "100-continue" and request.version == HttpVersion11:
+        await request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+        request.writer.output_size = 0  # that was not part of the answer
+
+
+def _check_path(path: ResourcePath, resource: Resource) -> None:
+    """Refuse paths that do not fit the resource's scope or name a subresource it has not got."""
+    unexpected_namespace = path.namespace and not resource.namespaced
+    missing_namespace = path.name and resource.namespaced and not path.namespace
+    has_status, is_namespace = resource.has_status, resource.storage_key == NAMESPACE.storage_key
+    known = {STATUS: has_status, FINALIZE_SUBRESOURCE: is_namespace}
+    unknown = path.subresource and not known.get(path.subresource)
+    if unexpected_namespace or missing_namespace or unknown:
+        raise path_not_found()

@@ -1,0 +1,143 @@
+"""Resources whose objects are answered at their creation and stored nowhere, as an aggregated API behind an API server would.
+
+Owns the handlers by resource. They get the object and return it with its status; what is wrong with one they say by ValueError.
+
+Answers what a client may do, and who it is (authorization.k8s.io/v1, authentication.k8s.io/v1).
+
+Owns the review answers. There is one user with every right: whoever reaches the loopback socket, or has the token.
+
+Reviews: kinds that are answered instead of stored (authorization.k8s.io, authentication.k8s.io).
+
+Owns the step from a posted review to its answer; the answers are those of access_review.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from standalone.apiserver.context import ApiContext, WriteResult
+from standalone.apiserver.metadata.object_meta import check_identity
+from standalone.apiserver.pipeline import normalize_object
+from standalone.apiserver.request import RequestTarget, WriteOptions
+from standalone.apiserver.status import invalid_object, method_not_allowed
+from standalone.resource import Resource
+from standalone.schema.errors import FieldError, FieldErrorType, invalid
+
+JsonObject = dict[str, Any]
+VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
+GroupVersionResource = tuple[str, str, str]
+
+VIRTUAL_VERBS = ("create",)
+
+
+@dataclass(frozen=True, slots=True)
+class VirtualResources:
+    """The handlers of one API."""
+
+    handlers: dict[GroupVersionResource, VirtualHandler] = field(default_factory=dict)
+
+    def register(self, resource: Resource, handler: VirtualHandler) -> None:
+        """Answer creations of a resource."""
+        self.handlers[_get_gvr(resource)] = handler
+
+    def has(self, resource: Resource) -> bool:
+        return _get_gvr(resource) in self.handlers
+
+    def create(self, api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions) -> WriteResult:
+        """The object with its status. Raises ApiError 400, 422."""
+        resource = target.resource
+        warnings = normalize_object(api, target, obj, None, options)
+        check_identity(target, obj)
+        schema = api.registry.schema(resource)
+        errors = schema.validate(obj) if schema is not None else []
+        if errors:
+            raise invalid_object(resource, "", errors)
+        try:
+            response = self.handlers[_get_gvr(resource)](obj)
+        except ValueError as error:
+            raise invalid_object(
+                resource, "", [FieldError(FieldErrorType.INVALID, "spec", None, str(error))]
+            ) from error
+        except KeyError:  # nobody answers it any more
+            raise method_not_allowed() from None
+        return WriteResult(201, response, None, tuple(warnings))
+
+
+def _get_gvr(resource: Resource) -> GroupVersionResource:
+    return resource.group, resource.version, resource.plural
+
+
+USER_NAME = "system:admin"
+GROUPS = ("system:masters", "system:authenticated")
+_REASON = "the one user of this API server has every right"
+
+
+def self_subject_access_review(review: Mapping[str, Any]) -> dict[str, Any]:
+    """The review with its answer; check it with `access_review_faults` before."""
+    return {**review, "status": {"allowed": True, "reason": _REASON}}
+
+
+def validate_access_review(review: Mapping[str, Any]) -> list[FieldError]:
+    """What is wrong with a SelfSubjectAccessReview: it has to ask about exactly one thing, and about nobody by name."""
+    spec = review.get("spec") or {}
+    resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
+    errors = []
+    if (resource is None) == (path is None):
+        detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
+        errors.append(invalid("spec", None, detail))
+    errors += _validate_metadata(review)
+    return errors
+
+
+def self_subject_rules_review(review: Mapping[str, Any]) -> dict[str, Any]:
+    """The review with the rules of its namespace; check it with `rules_review_faults` before."""
+    rules = {
+        "resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}],
+        "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
+        "incomplete": False,
+    }
+    return {**review, "status": rules}
+
+
+def validate_rules_review(review: Mapping[str, Any]) -> list[FieldError]:
+    """What is wrong with a SelfSubjectRulesReview: rules hold in a namespace, so it has to name one."""
+    if (review.get("spec") or {}).get("namespace"):
+        return []
+    return [FieldError(FieldErrorType.REQUIRED, "spec.namespace", "", "no namespace on request")]
+
+
+def self_subject_review(review: Mapping[str, Any]) -> dict[str, Any]:
+    """The review with who the caller is."""
+    return {**review, "status": {"userInfo": {"username": USER_NAME, "groups": list(GROUPS)}}}
+
+
+def _validate_metadata(review: Mapping[str, Any]) -> list[FieldError]:
+    """A review is not kept, so a name or a label would mean nothing; managedFields are the client library's doing."""
+    metadata = {key: value for key, value in (review.get("metadata") or {}).items() if key != "managedFields" and value}
+    return [invalid("metadata", metadata, "must be empty")] if metadata else []
+
+
+_ReviewHandler = Callable[[Mapping[str, Any]], JsonObject]
+_ReviewValidator = Callable[[Mapping[str, Any]], list[FieldError]]
+
+_REVIEWS: Mapping[str, tuple[_ReviewHandler, _ReviewValidator]] = {
+    "selfsubjectaccessreviews": (self_subject_access_review, validate_access_review),
+    "selfsubjectrulesreviews": (self_subject_rules_review, validate_rules_review),
+    "selfsubjectreviews": (self_subject_review, lambda review: []),
+}
+
+
+def is_review(target: RequestTarget) -> bool:
+    return target.resource.plural in _REVIEWS and not target.resource.custom
+
+
+def create_review(api: ApiContext, target: RequestTarget, review: JsonObject, options: WriteOptions) -> WriteResult:
+    """The review with its status; nothing is stored. Raises ApiError 400, 422."""
+    warnings = normalize_object(api, target, review, None, options)
+    check_identity(target, review)
+    respond, validate = _REVIEWS[target.resource.plural]
+    if errors := validate(review):
+        raise invalid_object(target.resource, "", errors)
+    return WriteResult(201, respond(review), None, tuple(warnings))

@@ -1,0 +1,243 @@
+"""The create verb.
+
+Owns the order in which a new object is named, shaped, judged, admitted and stored.
+
+The update verb, and the path that every change to a stored object takes.
+
+Owns optimistic concurrency, the isolation of status from the rest, the end of finalization, and that a change which
+changes nothing writes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any
+
+from standalone.apiserver.admission import Operation
+from standalone.apiserver.context import ApiContext, WriteResult
+from standalone.apiserver.conversion import decode_record
+from standalone.apiserver.metadata.object_meta import (
+    copy_system_fields,
+    get_resource_version,
+    prepare_create,
+    update_generation,
+)
+from standalone.apiserver.pipeline import normalize_object, update_managed_fields, validate_object
+from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
+from standalone.apiserver.status import (
+    already_exists,
+    attach_warnings,
+    conflict,
+    not_found,
+    version_conflict,
+    version_missing,
+)
+from standalone.schema.equality import json_equal
+from standalone.store.record import Record
+
+JsonObject = dict[str, Any]
+
+
+async def create_object(
+    api: ApiContext,
+    target: RequestTarget,
+    obj: JsonObject,
+    options: WriteOptions,
+    user: UserInfo,
+    *,
+    applied: bool = False,
+) -> WriteResult:
+    """Create `obj` in the collection of `target` and answer 201.
+
+    `applied` objects carry their field ownership already (server-side apply). Raises ApiError.
+    """
+    target, warnings = await api.run_validation(
+        target, options.body_bytes, lambda: _prepare_new_object(api, target, obj, options, applied=applied)
+    )
+    with attach_warnings(warnings):
+        warnings += await api.admission.review(Operation.CREATE, target, obj, None, options, user)
+        async with api.store.locked(target.key) as existing:
+            if existing is not None:
+                raise already_exists(target.resource, target.name, terminating=existing.terminating)
+            if options.dry_run:
+                return WriteResult(201, obj, None, tuple(warnings))
+            api.check_namespace(target)  # it may have begun to terminate while admission was asked
+            api.check_crd(target)
+            record = await api.store.put(target.key, obj)
+    return WriteResult(201, obj, record, tuple(warnings))
+
+
+def _prepare_new_object(
+    api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, *, applied: bool
+) -> tuple[RequestTarget, list[str]]:
+    """Name, complete and judge the object in place; return where it goes, and warnings. Raises ApiError."""
+    now = api.now()
+    warnings = normalize_object(api, target, obj, None, options)
+    with attach_warnings(warnings):
+        name = prepare_create(target, obj, now, lambda item: api.store.get(replace(target, name=item).key) is not None)
+        target = replace(target, name=name)
+        api.check_namespace(target)
+        api.check_crd(target)
+        if target.resource.has_status:
+            obj.pop("status", None)
+        api.get_strategy(target.resource).prepare(api.build_write_request(obj, None))
+        if not applied:
+            update_managed_fields(api, target, None, obj, options.manager, now)
+        validate_object(api, target, obj, None)
+    return target, warnings
+
+
+UpdateFunction = Callable[[JsonObject], JsonObject]
+
+
+async def replace_object(
+    api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, user: UserInfo
+) -> WriteResult:
+    """PUT: make the stored object equal to `obj`, in whose metadata a resourceVersion may guard against lost updates.
+
+    Raises ApiError.
+    """
+
+    def replaced(live: JsonObject) -> JsonObject:
+        _check_uid(target, live, obj)
+        if not api.get_strategy(target.resource).unconditional_update and not _get_requested_version(obj):
+            raise version_missing(target.resource, target.name)
+        return obj
+
+    return await update_object(api, target, replaced, options, user)
+
+
+async def update_object(
+    api: ApiContext,
+    target: RequestTarget,
+    edit: UpdateFunction,
+    options: WriteOptions,
+    user: UserInfo,
+    *,
+    applied: bool = False,
+) -> WriteResult:
+    """Run `edit` on the stored object and store what comes of it; answer 200.
+
+    `edit` returns a new object that may share sub-trees with the one it gets. `applied`: it also took care of field
+    ownership. Raises ApiError 404, 409, 422 and whatever `edit` raises.
+    """
+    async with api.store.locked(target.key) as record:
+        if record is None:
+            raise not_found(target.resource, target.name)
+        size_bytes = max(options.body_bytes, len(record.body))
+        prepared = await api.run_validation(
+            target,
+            size_bytes,
+            lambda: _prepare_update(
+                api, target, decode_record(target.resource, record), edit, options, applied=applied
+            ),
+        )
+        warnings = prepared.warnings
+        with attach_warnings(warnings):
+            warnings += await api.admission.review(Operation.UPDATE, target, prepared.obj, prepared.live, options, user)
+        if prepared.unchanged:
+            return WriteResult(200, prepared.live, record, tuple(warnings))
+        if options.dry_run:
+            return WriteResult(200, prepared.obj, None, tuple(warnings))
+        stored = await store_or_delete(api, target, prepared.obj)
+    return WriteResult(200, prepared.obj, stored, tuple(warnings))
+
+
+@dataclass(frozen=True, slots=True)
+class _PreparedUpdate:
+    """What an edit made of a stored object."""
+
+    live: JsonObject
+    obj: JsonObject
+    unchanged: bool
+    warnings: list[str]
+
+
+def _prepare_update(
+    api: ApiContext,
+    target: RequestTarget,
+    live: JsonObject,
+    edit: UpdateFunction,
+    options: WriteOptions,
+    *,
+    applied: bool,
+) -> _PreparedUpdate:
+    """The object that comes of an edit, complete and judged. Raises ApiError and whatever `edit` raises."""
+    proposed = dict(edit(live))
+    warnings = normalize_object(api, target, proposed, live, options)
+    with attach_warnings(warnings):
+        proposed = _apply_update_strategy(api, target, live, proposed)
+        if not applied:
+            update_managed_fields(api, target, live, proposed, options.manager, api.now())
+        unchanged = json_equal(proposed, live)
+        if not unchanged:
+            validate_object(api, target, proposed, live)
+    return _PreparedUpdate(live, proposed, unchanged, warnings)
+
+
+def _apply_update_strategy(
+    api: ApiContext, target: RequestTarget, live: JsonObject, proposed: JsonObject
+) -> JsonObject:
+    """The proposed object with all that a client may not set as the stored one has it. Raises ApiError 400, 409."""
+    _check_version(target, live, proposed)
+    copy_system_fields(target, live, proposed)
+    proposed = isolate_status(target, live, proposed)
+    api.get_strategy(target.resource).prepare(api.build_write_request(proposed, live, target.subresource))
+    if target.resource.has_generation:
+        update_generation(live, proposed, has_status=target.resource.has_status)
+    return proposed
+
+
+async def store_or_delete(api: ApiContext, target: RequestTarget, obj: JsonObject) -> Record:
+    """Store an object whose key the caller holds, or delete it when it is terminating and nothing holds it back."""
+    metadata = obj["metadata"]
+    finalizers = metadata.get("finalizers") or (
+        obj.get("spec", {}).get("finalizers") if _is_namespace(target) else None
+    )
+    if "deletionTimestamp" in metadata and not finalizers:
+        return await api.store.remove(target.key, obj)
+    return await api.store.put(target.key, obj)
+
+
+def isolate_status(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> JsonObject:
+    """Let `/status` change the status only, and everything else all but the status (api-concepts, "Status")."""
+    if not target.resource.has_status:
+        return proposed
+    if target.subresource == "status":
+        metadata = {name: value for name, value in live["metadata"].items() if name != "managedFields"}
+        if "managedFields" in proposed["metadata"]:
+            metadata["managedFields"] = proposed["metadata"]["managedFields"]
+        base = {**live, "metadata": metadata}
+        source = proposed
+    else:
+        base, source = dict(proposed), live
+    base.pop("status", None)
+    if "status" in source:
+        base["status"] = source["status"]
+    return base
+
+
+def _check_version(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> None:
+    """Refuse a stale resourceVersion (409)."""
+    version = get_resource_version(proposed["metadata"])
+    if version and version != live["metadata"]["resourceVersion"]:
+        raise version_conflict(target.resource, target.name)
+
+
+def _check_uid(target: RequestTarget, live: JsonObject, obj: JsonObject) -> None:
+    """Refuse to replace an object by what was read from an earlier one of its name (409)."""
+    metadata, stored = obj.get("metadata"), live["metadata"]["uid"]
+    uid = metadata.get("uid") if isinstance(metadata, dict) else None
+    if uid and uid != stored:
+        detail = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}"
+        raise conflict(target.resource, target.name, detail)
+
+
+def _get_requested_version(obj: JsonObject) -> str:
+    metadata = obj.get("metadata")
+    return get_resource_version(metadata) if isinstance(metadata, dict) else ""
+
+
+def _is_namespace(target: RequestTarget) -> bool:
+    return target.resource.storage_key == ("", "namespaces")

@@ -1,0 +1,286 @@
+"""Sets of field paths, kept in the FieldsV1 form they are stored in (meta/v1 ManagedFieldsEntry).
+
+A set is a dict from path element (`f:spec`, `k:{"name":"a"}`, `v:"x"`) to the set below it. An element is itself a
+member when the set below it is empty or holds `.`. Owns the algebra of such sets. Sets are values: no function here
+changes one it was given, and results share what did not change. The empty set is {}.
+
+Path elements of FieldsV1: how a list item is named, and how a path is shown to people.
+
+Owns the spelling of `f:`, `k:` and `v:` elements. Never walks objects.
+
+The set of fields a value holds.
+
+Owns the two readings of an object as a set: all of it (what a comparison adds or removes) and what an applied
+configuration claims. Never compares values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+import orjson
+
+from standalone.fields.merge_schema import DEDUCED, MergeSchema
+from standalone.schema import go_format
+from standalone.schema.node import ListType
+
+FieldSet = dict[str, "FieldSet"]
+
+SELF: Final = "."
+MEMBER: Final[FieldSet] = {}
+"""What stands below an element that is a member and has no members below it; never change it."""
+
+
+def is_member(subtree: FieldSet) -> bool:
+    """Return whether the element with `below` under it belongs to its set."""
+    return not subtree or SELF in subtree
+
+
+def union(left: FieldSet, right: FieldSet) -> FieldSet:
+    if not right or left is right:
+        return left
+    if not left:
+        return right
+    result = dict(left)
+    for element, subtree in right.items():
+        left_value = result.get(element)
+        result[element] = subtree if left_value is None else _union_subtrees(left_value, subtree)
+    return result
+
+
+def _union_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
+    if left is right or left == right:
+        return left
+    joined = union(_children(left), _children(right))
+    return _node(is_member(left) or is_member(right), joined)
+
+
+def difference(left: FieldSet, right: FieldSet) -> FieldSet:
+    """Return `left` without the members of `right`; members below a removed one stay."""
+    result: FieldSet | None = None
+    for element, right_value in right.items():
+        left_value = left.get(element)
+        if left_value is None or element == SELF:
+            continue
+        retained = _node_or_none(
+            is_member(left_value) and not is_member(right_value),
+            difference(_children(left_value), _children(right_value)),
+        )
+        if retained == left_value:
+            continue
+        result = dict(left) if result is None else result
+        _set_or_delete(result, element, retained)
+    return left if result is None else result
+
+
+def recursive_difference(left: FieldSet, right: FieldSet) -> FieldSet:
+    """Return `left` without the members of `right` and without everything below them."""
+    result: FieldSet | None = None
+    for element, right_value in right.items():
+        left_value = left.get(element)
+        if left_value is None or element == SELF:
+            continue
+        removed = is_member(right_value)
+        retained = (
+            None
+            if removed
+            else _node_or_none(is_member(left_value), recursive_difference(_children(left_value), right_value))
+        )
+        if retained == left_value:
+            continue
+        result = dict(left) if result is None else result
+        _set_or_delete(result, element, retained)
+    return left if result is None else result
+
+
+def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
+    if len(right) < len(left):
+        left, right = right, left
+    result: FieldSet = {}
+    for element, left_value in left.items():
+        right_value = right.get(element)
+        if right_value is None or element == SELF:
+            continue
+        both = is_member(left_value) and is_member(right_value)
+        shared = _node_or_none(both, intersection(_children(left_value), _children(right_value)))
+        if shared is not None:
+            result[element] = shared
+    return result
+
+
+def contains(superset: FieldSet, subset: FieldSet) -> bool:
+    """Return whether every member of `part` is a member of `whole`."""
+    if superset is subset:
+        return True
+    for element, subtree in subset.items():
+        if element == SELF:
+            continue
+        left_value = superset.get(element)
+        if left_value is None or (is_member(subtree) and not is_member(left_value)):
+            return False
+        if subtree and not contains(left_value, subtree):
+            return False
+    return True
+
+
+def has_path(fields: FieldSet, path: tuple[str, ...]) -> bool:
+    """Return whether the path is a member."""
+    subtree: FieldSet | None = fields
+    for element in path:
+        subtree = None if subtree is None else subtree.get(element)
+    return subtree is not None and is_member(subtree)
+
+
+def iter_paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield every member path, sorted, each before those below it."""
+    for element in sorted(fields):
+        if element == SELF:
+            continue
+        subtree = fields[element]
+        current_path = (*prefix, element)
+        if is_member(subtree):
+            yield current_path
+        yield from iter_paths(subtree, current_path)
+
+
+def _children(subtree: FieldSet) -> FieldSet:
+    if SELF not in subtree:
+        return subtree
+    return {element: descendants for element, descendants in subtree.items() if element != SELF}
+
+
+def _node(member: bool, children: FieldSet) -> FieldSet:
+    return {SELF: {}, **children} if member and children else children
+
+
+def _node_or_none(member: bool, children: FieldSet) -> FieldSet | None:
+    return _node(member, children) if member or children else None
+
+
+def _set_or_delete(result: FieldSet, element: str, subtree: FieldSet | None) -> None:
+    if subtree is None:
+        del result[element]
+    else:
+        result[element] = subtree
+
+
+def field_element(name: str) -> str:
+    return "f:" + name
+
+
+def item_element(merge_schema: MergeSchema, item: Any) -> str | None:
+    """Return the element that names an item of a set or map list; None for an item that cannot be named."""
+    if not merge_schema.keys:
+        return None if isinstance(item, dict | list) or item is None else "v:" + _encode_json(item)
+    if not isinstance(item, dict):
+        return None
+    found = {}
+    for key in merge_schema.keys:
+        if key in item:
+            found[key] = item[key]
+        elif key in merge_schema.key_defaults:
+            found[key] = merge_schema.key_defaults[key]
+    return "k:" + _encode_json(found) if found else None
+
+
+def _encode_json(value: Any) -> str:
+    text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()
+    if text.isascii() and not any(char in text for char in "<>&."):
+        return text
+    return go_format.format_json(value)
+
+
+def format_path(path: tuple[str, ...]) -> str:
+    """Return a path the way conflicts print it: `.spec.ports[port=80,protocol="TCP"].name`."""
+    return "".join(_format_element(element) for element in path)
+
+
+def _format_element(element: str) -> str:
+    kind, _, rest = element.partition(":")
+    if kind == "f":
+        return f".{rest}"
+    if kind == "v":
+        return f"[={rest}]"
+    if kind == "k":
+        keys = orjson.loads(rest)
+        return "[" + ",".join(f"{name}={go_format.format_json(keys[name])}" for name in sorted(keys)) + "]"
+    return f"[{rest}]"
+
+
+def is_atomic(merge_schema: MergeSchema, value: Any) -> bool:
+    """Return whether a value is owned as a whole: scalars, nulls, empty containers, atomic maps and lists."""
+    if isinstance(value, dict):
+        return not value or merge_schema.atomic_map or not merge_schema.allows_map
+    if isinstance(value, list):
+        return not value or merge_schema.list_type is ListType.ATOMIC
+    return True
+
+
+def group_items(merge_schema: MergeSchema, items: list[Any]) -> Iterator[tuple[str, list[Any]]]:
+    """Yield each path element of a list once, in order, with the items it names: more than one are duplicates."""
+    found: dict[str, list[Any]] = {}
+    for item in items:
+        element = item_element(merge_schema, item)
+        if element is not None:
+            found.setdefault(element, []).append(item)
+    yield from found.items()
+
+
+def collect_all_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
+    """Return the set below a position with every field of `value`, containers included and the position itself."""
+    if is_atomic(merge_schema, value):
+        return MEMBER
+    if isinstance(value, dict):
+        return {SELF: MEMBER, **collect_member_fields(merge_schema, value)}
+    subtree: FieldSet = {SELF: MEMBER}
+    for element, duplicates in group_items(merge_schema, value):
+        subtree[element] = collect_all_fields(merge_schema.item, duplicates[0]) if len(duplicates) == 1 else MEMBER
+    return subtree
+
+
+def collect_member_fields(merge_schema: MergeSchema, value: dict[str, Any]) -> FieldSet:
+    """Return the whole of every member of a map."""
+    return {
+        "f:" + name: collect_all_fields(merge_schema.member(name) or DEDUCED, member) for name, member in value.items()
+    }
+
+
+def collect_applied_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
+    """Return the set below a position that applying `value` claims.
+
+    Containers with a name in the schema are not claimed by what is in them, so that several managers can fill them;
+    list items and entries of free maps are, so that they disappear when no one applies them.
+    """
+    if is_atomic(merge_schema, value):
+        return MEMBER if value != [] or merge_schema.list_type is ListType.ATOMIC else {}
+    subtree: FieldSet = {}
+    if isinstance(value, dict):
+        for name, member in value.items():
+            _add_applied_field(
+                subtree,
+                "f:" + name,
+                merge_schema.member(name) or DEDUCED,
+                member,
+                owned=name not in merge_schema.fields,
+            )
+        return subtree
+    for element, duplicates in group_items(merge_schema, value):
+        if len(duplicates) > 1:
+            subtree[element] = MEMBER
+        else:
+            _add_applied_field(subtree, element, merge_schema.item, duplicates[0], owned=True)
+    return subtree
+
+
+def _add_applied_field(subtree: FieldSet, element: str, merge_schema: MergeSchema, value: Any, *, owned: bool) -> None:
+    if is_atomic(merge_schema, value):
+        # An empty list that is owned item by item claims nothing of its own.
+        if owned or value != [] or merge_schema.list_type is ListType.ATOMIC:
+            subtree[element] = MEMBER
+        return
+    descendants = collect_applied_fields(merge_schema, value)
+    if owned:
+        subtree[element] = {SELF: MEMBER, **descendants} if descendants else MEMBER
+    elif descendants:
+        subtree[element] = descendants

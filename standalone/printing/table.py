@@ -1,0 +1,150 @@
+"""One cell: a value found by a printer column, as the column's type wants it shown.
+
+Owns the conversions of the column types `string`, `integer`, `number`, `boolean` and `date`. A value of another type
+than its column's is an empty cell, as in Kubernetes.
+
+Server-side printing: objects as a `Table` of meta.k8s.io/v1, for clients that ask with `as=Table`.
+
+Owns columns and rows. Never decides which objects are shown, and never stores anything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
+from functools import lru_cache
+from typing import Any, Literal
+
+from standalone.printing.age import format_age
+from standalone.printing.columns import BUILTIN_COLUMNS, DEFAULT_COLUMNS, NAME, Column
+from standalone.printing.json_path import JsonPathError, compile_path
+from standalone.resource import PrinterColumn, Resource
+from standalone.schema import go_format
+
+
+def format_cell(column_type: str, value: Any, now: datetime) -> Any:
+    """The cell for `value` in a column of `column_type`; None is an empty cell."""
+    if column_type == "string":
+        return format_value(value)
+    if column_type == "date":
+        return format_age(value, now) if isinstance(value, str) else None
+    if column_type == "boolean":
+        return value if isinstance(value, bool) else None
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return None
+    if column_type == "integer" or (column_type == "number" and value == int(value)):
+        return int(value)  # a whole number has no point in JSON
+    return value if column_type == "number" else None
+
+
+def format_value(value: Any) -> str:
+    """A value as text: lists and objects as JSON with sorted keys, numbers in their shortest form."""
+    match value:
+        case None:
+            return "<no value>"
+        case str():
+            return value
+        case bool():
+            return "true" if value else "false"
+        case int() | float():
+            return go_format.format_number(value)
+        case _:
+            return go_format.format_json(value)
+
+
+IncludeObject = Literal["Metadata", "Object", "None"]
+
+INCLUDE_OBJECT_POLICIES: tuple[IncludeObject, ...] = ("Metadata", "Object", "None")
+"""What the query parameter `includeObject` may say; absent or empty means Metadata."""
+
+
+def build_table(
+    resource: Resource,
+    objects: Iterable[Mapping[str, Any]],
+    *,
+    include_object: IncludeObject = "Metadata",
+    list_metadata: Mapping[str, Any] | None = None,
+    with_columns: bool = True,
+    now: datetime | None = None,
+) -> dict[str, Any]:
+    """The Table of `objects`, with the given list metadata (resourceVersion, continue, remainingItemCount).
+
+    `with_columns=False` leaves the column definitions out, as the second and later events of a watch do.
+    Ages count from `now`, the present moment unless given.
+    """
+    columns = _get_columns(resource)
+    document: dict[str, Any] = {
+        "kind": "Table",
+        "apiVersion": "meta.k8s.io/v1",
+        "metadata": dict(list_metadata or {}),
+        "columnDefinitions": [_build_column_definition(column) for column in columns] if with_columns else [],
+        "rows": build_rows(resource, objects, include_object=include_object, now=now),
+    }
+    return document
+
+
+def build_rows(
+    resource: Resource,
+    objects: Iterable[Mapping[str, Any]],
+    *,
+    include_object: IncludeObject = "Metadata",
+    now: datetime | None = None,
+) -> list[dict[str, Any]]:
+    """The rows of a Table alone."""
+    columns, instant = _get_columns(resource), now or datetime.now(UTC)
+    return [_build_row(columns, obj, include_object, instant) for obj in objects]
+
+
+def partial_metadata(obj: Mapping[str, Any]) -> dict[str, Any]:
+    """An object reduced to its metadata: PartialObjectMetadata of meta.k8s.io/v1."""
+    return {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj.get("metadata", {})}
+
+
+def _build_row(
+    columns: tuple[Column, ...], obj: Mapping[str, Any], include_object: IncludeObject, now: datetime
+) -> dict[str, Any]:
+    row: dict[str, Any] = {"cells": [column.cell(obj, now) for column in columns]}
+    if include_object != "None":
+        row["object"] = obj if include_object == "Object" else partial_metadata(obj)
+    return row
+
+
+def _build_column_definition(column: Column) -> dict[str, Any]:
+    return {
+        "name": column.name,
+        "type": column.type,
+        "format": column.format,
+        "description": column.description,
+        "priority": column.priority,
+    }
+
+
+def _get_columns(resource: Resource) -> tuple[Column, ...]:
+    return _build_columns(resource.group, resource.kind, resource.custom, resource.printer_columns)
+
+
+@lru_cache(maxsize=512)
+def _build_columns(group: str, kind: str, custom: bool, declared: tuple[PrinterColumn, ...]) -> tuple[Column, ...]:
+    if not custom and (group, kind) in BUILTIN_COLUMNS:
+        return BUILTIN_COLUMNS[group, kind]
+    if not declared:
+        return DEFAULT_COLUMNS
+    return (NAME, *(_compile_printer_column(column) for column in declared))
+
+
+def _compile_printer_column(column: PrinterColumn) -> Column:
+    description = column.description or f"Custom resource definition column (in JSONPath format): {column.json_path}"
+    try:
+        find = compile_path(column.json_path).find
+    except JsonPathError:
+        return Column(column.name, column.type, description, _empty_cell, column.format, column.priority)
+
+    def read(obj: Mapping[str, Any], now: datetime) -> Any:
+        found = find(obj)
+        return format_cell(column.type, found[0], now) if found else None
+
+    return Column(column.name, column.type, description, read, column.format, column.priority)
+
+
+def _empty_cell(_obj: Mapping[str, Any], _now: datetime) -> None:
+    """The cell of a path that cannot be read: Kubernetes takes any definition whose paths begin with a dot."""

@@ -1,0 +1,373 @@
+"""Field numbers of meta.k8s.io/v1.
+
+Field numbers of the core group's kinds.
+
+Field numbers of the named groups' kinds: coordination, discovery, events, and the self reviews.
+
+The envelope around every Kubernetes protobuf object: a magic number, the type, and the object's own bytes.
+
+Owns the choice of the description by apiVersion and kind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from standalone.protobuf.wire import (
+    Field,
+    MessageDescriptor,
+    base64_bytes,
+    boolean,
+    decode_message,
+    int_or_string,
+    integer,
+    json_object,
+    map_entry,
+    message,
+    micro_time,
+    seconds_time,
+    string,
+)
+
+_OWNER_REFERENCE = {
+    1: Field("kind", string),
+    3: Field("name", string),
+    4: Field("uid", string),
+    5: Field("apiVersion", string),
+    6: Field("controller", boolean, optional=True),
+    7: Field("blockOwnerDeletion", boolean, optional=True),
+}
+
+_MANAGED_FIELDS_ENTRY = {
+    1: Field("manager", string),
+    2: Field("operation", string),
+    3: Field("apiVersion", string),
+    4: Field("time", seconds_time),
+    6: Field("fieldsType", string),
+    7: Field("fieldsV1", json_object),
+    8: Field("subresource", string),
+}
+
+OBJECT_META = {
+    1: Field("name", string),
+    2: Field("generateName", string),
+    3: Field("namespace", string),
+    4: Field("selfLink", string),
+    5: Field("uid", string),
+    6: Field("resourceVersion", string),
+    7: Field("generation", integer),
+    8: Field("creationTimestamp", seconds_time),
+    9: Field("deletionTimestamp", seconds_time),
+    10: Field("deletionGracePeriodSeconds", integer, optional=True),
+    11: Field("labels", map_entry(string), is_map=True),
+    12: Field("annotations", map_entry(string), is_map=True),
+    13: Field("ownerReferences", message(_OWNER_REFERENCE), repeated=True),
+    14: Field("finalizers", string, repeated=True),
+    17: Field("managedFields", message(_MANAGED_FIELDS_ENTRY), repeated=True),
+}
+METADATA = Field("metadata", message(OBJECT_META))
+
+CONDITION = {
+    1: Field("type", string),
+    2: Field("status", string),
+    3: Field("observedGeneration", integer),
+    4: Field("lastTransitionTime", seconds_time),
+    5: Field("reason", string),
+    6: Field("message", string),
+}
+
+SELECTOR_REQUIREMENT = {
+    1: Field("key", string),
+    2: Field("operator", string),
+    3: Field("values", string, repeated=True),
+}
+
+_PRECONDITIONS = {
+    1: Field("uid", string, optional=True),
+    2: Field("resourceVersion", string, optional=True),
+}
+
+DELETE_OPTIONS = {
+    1: Field("gracePeriodSeconds", integer, optional=True),
+    2: Field("preconditions", message(_PRECONDITIONS), optional=True),
+    3: Field("orphanDependents", boolean, optional=True),
+    4: Field("propagationPolicy", string, optional=True),
+    5: Field("dryRun", string, repeated=True),
+    6: Field("ignoreStoreReadErrorWithClusterBreakingPotential", boolean, optional=True),
+}
+
+
+_NAMESPACE_CONDITION = {
+    1: Field("type", string),
+    2: Field("status", string),
+    4: Field("lastTransitionTime", seconds_time),
+    5: Field("reason", string),
+    6: Field("message", string),
+}
+_NAMESPACE_STATUS = {
+    1: Field("phase", string),
+    2: Field("conditions", message(_NAMESPACE_CONDITION), repeated=True),
+}
+NAMESPACE = {
+    1: METADATA,
+    2: Field("spec", message({1: Field("finalizers", string, repeated=True)})),
+    3: Field("status", message(_NAMESPACE_STATUS)),
+}
+
+SECRET = {
+    1: METADATA,
+    2: Field("data", map_entry(base64_bytes), is_map=True),
+    3: Field("type", string),
+    4: Field("stringData", map_entry(string), is_map=True),
+    5: Field("immutable", boolean, optional=True),
+}
+
+CONFIG_MAP = {
+    1: METADATA,
+    2: Field("data", map_entry(string), is_map=True),
+    3: Field("binaryData", map_entry(base64_bytes), is_map=True),
+    4: Field("immutable", boolean, optional=True),
+}
+
+OBJECT_REFERENCE = {
+    1: Field("kind", string),
+    2: Field("namespace", string),
+    3: Field("name", string),
+    4: Field("uid", string),
+    5: Field("apiVersion", string),
+    6: Field("resourceVersion", string),
+    7: Field("fieldPath", string),
+}
+
+SERVICE_ACCOUNT = {
+    1: METADATA,
+    2: Field("secrets", message(OBJECT_REFERENCE), repeated=True),
+    3: Field("imagePullSecrets", message({1: Field("name", string)}), repeated=True),
+    4: Field("automountServiceAccountToken", boolean, optional=True),
+}
+
+EVENT_SOURCE = {1: Field("component", string), 2: Field("host", string)}
+EVENT_SERIES = {1: Field("count", integer), 2: Field("lastObservedTime", micro_time)}
+EVENT = {
+    1: METADATA,
+    2: Field("involvedObject", message(OBJECT_REFERENCE)),
+    3: Field("reason", string),
+    4: Field("message", string),
+    5: Field("source", message(EVENT_SOURCE)),
+    6: Field("firstTimestamp", seconds_time),
+    7: Field("lastTimestamp", seconds_time),
+    8: Field("count", integer),
+    9: Field("type", string),
+    10: Field("eventTime", micro_time),
+    11: Field("series", message(EVENT_SERIES), optional=True),
+    12: Field("action", string),
+    13: Field("related", message(OBJECT_REFERENCE), optional=True),
+    14: Field("reportingComponent", string),
+    15: Field("reportingInstance", string),
+}
+
+_SERVICE_PORT = {
+    1: Field("name", string),
+    2: Field("protocol", string),
+    3: Field("port", integer),
+    4: Field("targetPort", int_or_string),
+    5: Field("nodePort", integer),
+    6: Field("appProtocol", string, optional=True),
+}
+_CLIENT_IP = {1: Field("timeoutSeconds", integer, optional=True)}
+_SERVICE_SPEC = {
+    1: Field("ports", message(_SERVICE_PORT), repeated=True),
+    2: Field("selector", map_entry(string), is_map=True),
+    3: Field("clusterIP", string),
+    4: Field("type", string),
+    5: Field("externalIPs", string, repeated=True),
+    7: Field("sessionAffinity", string),
+    8: Field("loadBalancerIP", string),
+    9: Field("loadBalancerSourceRanges", string, repeated=True),
+    10: Field("externalName", string),
+    11: Field("externalTrafficPolicy", string),
+    12: Field("healthCheckNodePort", integer),
+    13: Field("publishNotReadyAddresses", boolean),
+    14: Field(
+        "sessionAffinityConfig",
+        message({1: Field("clientIP", message(_CLIENT_IP), optional=True)}),
+        optional=True,
+    ),
+    17: Field("ipFamilyPolicy", string, optional=True),
+    18: Field("clusterIPs", string, repeated=True),
+    19: Field("ipFamilies", string, repeated=True),
+    20: Field("allocateLoadBalancerNodePorts", boolean, optional=True),
+    21: Field("loadBalancerClass", string, optional=True),
+    22: Field("internalTrafficPolicy", string, optional=True),
+    23: Field("trafficDistribution", string, optional=True),
+}
+_PORT_STATUS = {
+    1: Field("port", integer),
+    2: Field("protocol", string),
+    3: Field("error", string, optional=True),
+}
+_INGRESS = {
+    1: Field("ip", string),
+    2: Field("hostname", string),
+    3: Field("ipMode", string, optional=True),
+    4: Field("ports", message(_PORT_STATUS), repeated=True),
+}
+_SERVICE_STATUS = {
+    1: Field("loadBalancer", message({1: Field("ingress", message(_INGRESS), repeated=True)})),
+    2: Field("conditions", message(CONDITION), repeated=True),
+}
+SERVICE = {
+    1: METADATA,
+    2: Field("spec", message(_SERVICE_SPEC)),
+    3: Field("status", message(_SERVICE_STATUS)),
+}
+
+
+_LEASE_SPEC = {
+    1: Field("holderIdentity", string, optional=True),
+    2: Field("leaseDurationSeconds", integer, optional=True),
+    3: Field("acquireTime", micro_time),
+    4: Field("renewTime", micro_time),
+    5: Field("leaseTransitions", integer, optional=True),
+    6: Field("strategy", string, optional=True),
+    7: Field("preferredHolder", string, optional=True),
+}
+LEASE = {1: METADATA, 2: Field("spec", message(_LEASE_SPEC))}
+
+_ENDPOINT_CONDITIONS = {
+    1: Field("ready", boolean, optional=True),
+    2: Field("serving", boolean, optional=True),
+    3: Field("terminating", boolean, optional=True),
+}
+_NAMED = {1: Field("name", string)}
+_HINTS = {
+    1: Field("forZones", message(_NAMED), repeated=True),
+    2: Field("forNodes", message(_NAMED), repeated=True),
+}
+_ENDPOINT = {
+    1: Field("addresses", string, repeated=True),
+    2: Field("conditions", message(_ENDPOINT_CONDITIONS)),
+    3: Field("hostname", string, optional=True),
+    4: Field("targetRef", message(OBJECT_REFERENCE), optional=True),
+    5: Field("deprecatedTopology", map_entry(string), is_map=True),
+    6: Field("nodeName", string, optional=True),
+    7: Field("zone", string, optional=True),
+    8: Field("hints", message(_HINTS), optional=True),
+}
+_ENDPOINT_PORT = {
+    1: Field("name", string, optional=True),
+    2: Field("protocol", string, optional=True),
+    3: Field("port", integer, optional=True),
+    4: Field("appProtocol", string, optional=True),
+}
+ENDPOINT_SLICE = {
+    1: METADATA,
+    2: Field("endpoints", message(_ENDPOINT), repeated=True),
+    3: Field("ports", message(_ENDPOINT_PORT), repeated=True),
+    4: Field("addressType", string),
+}
+
+EVENTS_V1_EVENT = {
+    1: METADATA,
+    2: Field("eventTime", micro_time),
+    3: Field("series", message(EVENT_SERIES), optional=True),
+    4: Field("reportingController", string),
+    5: Field("reportingInstance", string),
+    6: Field("action", string),
+    7: Field("reason", string),
+    8: Field("regarding", message(OBJECT_REFERENCE)),
+    9: Field("related", message(OBJECT_REFERENCE), optional=True),
+    10: Field("note", string),
+    11: Field("type", string),
+    12: Field("deprecatedSource", message(EVENT_SOURCE)),
+    13: Field("deprecatedFirstTimestamp", seconds_time),
+    14: Field("deprecatedLastTimestamp", seconds_time),
+    15: Field("deprecatedCount", integer),
+}
+
+_SELECTOR_ATTRIBUTES = {
+    1: Field("rawSelector", string),
+    2: Field("requirements", message(SELECTOR_REQUIREMENT), repeated=True),
+}
+_RESOURCE_ATTRIBUTES = {
+    1: Field("namespace", string),
+    2: Field("verb", string),
+    3: Field("group", string),
+    4: Field("version", string),
+    5: Field("resource", string),
+    6: Field("subresource", string),
+    7: Field("name", string),
+    8: Field("fieldSelector", message(_SELECTOR_ATTRIBUTES), optional=True),
+    9: Field("labelSelector", message(_SELECTOR_ATTRIBUTES), optional=True),
+}
+_ACCESS_REVIEW_SPEC = {
+    1: Field("resourceAttributes", message(_RESOURCE_ATTRIBUTES), optional=True),
+    2: Field("nonResourceAttributes", message({1: Field("path", string), 2: Field("verb", string)}), optional=True),
+}
+# The status of a review is the server's answer: what a client may have put there is not read.
+SELF_SUBJECT_ACCESS_REVIEW = {1: METADATA, 2: Field("spec", message(_ACCESS_REVIEW_SPEC))}
+SELF_SUBJECT_RULES_REVIEW = {1: METADATA, 2: Field("spec", message({1: Field("namespace", string)}))}
+SELF_SUBJECT_REVIEW = {1: METADATA}
+
+
+MAGIC = b"k8s\x00"
+
+_TYPE_META = {1: Field("apiVersion", string), 2: Field("kind", string)}
+_TYPE, _RAW, _ENCODING, _CONTENT_TYPE = "typeMeta", "raw", "contentEncoding", "contentType"
+
+
+def _require_bytes(value: int | bytes) -> bytes:
+    if isinstance(value, int):
+        raise ValueError(f"expected bytes, found the number {value}")
+    return value
+
+
+_UNKNOWN: MessageDescriptor = {
+    1: Field(_TYPE, message(_TYPE_META)),
+    2: Field(_RAW, _require_bytes, optional=True),
+    3: Field(_ENCODING, string),
+    4: Field(_CONTENT_TYPE, string),
+}
+
+_KINDS: Mapping[tuple[str, str], MessageDescriptor] = {
+    ("v1", "ConfigMap"): CONFIG_MAP,
+    ("v1", "Event"): EVENT,
+    ("v1", "Namespace"): NAMESPACE,
+    ("v1", "Secret"): SECRET,
+    ("v1", "Service"): SERVICE,
+    ("v1", "ServiceAccount"): SERVICE_ACCOUNT,
+    ("authentication.k8s.io/v1", "SelfSubjectReview"): SELF_SUBJECT_REVIEW,
+    ("authorization.k8s.io/v1", "SelfSubjectAccessReview"): SELF_SUBJECT_ACCESS_REVIEW,
+    ("authorization.k8s.io/v1", "SelfSubjectRulesReview"): SELF_SUBJECT_RULES_REVIEW,
+    ("coordination.k8s.io/v1", "Lease"): LEASE,
+    ("discovery.k8s.io/v1", "EndpointSlice"): ENDPOINT_SLICE,
+    ("events.k8s.io/v1", "Event"): EVENTS_V1_EVENT,
+}
+
+
+def decode(body: bytes) -> dict[str, Any]:
+    """The JSON-shaped object in a request body, with apiVersion and kind as the envelope names them.
+
+    Raises ValueError when the body is no such envelope, names a kind that has no description here, or is damaged; the
+    text says what was found.
+    """
+    if not body.startswith(MAGIC):
+        raise ValueError(f"protobuf body: expected it to start with {MAGIC!r}, found {body[: len(MAGIC)]!r}")
+    envelope = _decode_part("envelope", _UNKNOWN, body[len(MAGIC) :])
+    type_meta = envelope.get(_TYPE, {})
+    api_version, kind = type_meta.get("apiVersion", ""), type_meta.get("kind", "")
+    if encoding := envelope.get(_ENCODING):
+        raise ValueError(f"protobuf body: content encoding {encoding!r} is not supported")
+    # DeleteOptions belong to every group version: clients name the one of the object that is to go.
+    descriptor = DELETE_OPTIONS if kind == "DeleteOptions" else _KINDS.get((api_version, kind))
+    if descriptor is None:
+        raise ValueError(f"protobuf body: no decoder for {api_version}, kind {kind!r}; send it as application/json")
+    return {"apiVersion": api_version, "kind": kind, **_decode_part(kind, descriptor, envelope.get(_RAW, b""))}
+
+
+def _decode_part(label: str, descriptor: MessageDescriptor, body: bytes) -> dict[str, Any]:
+    try:
+        return decode_message(descriptor, body)
+    except ValueError as error:
+        raise ValueError(f"protobuf body: {label}: {error}") from None

@@ -1,0 +1,140 @@
+"""Drops fields a structural schema does not know, in place, and says which.
+
+Owns pruning, including what `x-kubernetes-preserve-unknown-fields` and embedded resources keep. Never validates.
+
+Fills in defaults and drops nulls the schema does not admit, in place, as Kubernetes does while decoding.
+
+Owns the two walks over an object. Never validates: a default that violates the schema is refused with the schema.
+"""
+
+from __future__ import annotations
+
+import copy
+from typing import Any, Final
+
+from standalone.schema.equality import json_equal
+from standalone.schema.node import ABSENT, SchemaNode
+
+TYPE_AND_OBJECT_META: Final = frozenset({"apiVersion", "kind", "metadata"})
+_EMPTY_SCHEMA: Final = SchemaNode()
+
+
+def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> list[str]:
+    """Prune a whole object and return the paths of what was dropped, sorted, as fieldValidation reports them.
+
+    `old`, when given, is an object already pruned by the same schema: sub-trees equal to it are left alone.
+    """
+    dropped: list[str] = []
+    previous = old if isinstance(old, dict) else {}
+    if root.preserve_unknown:
+        _prune_known_members(root, obj, previous, "", dropped, is_resource=True)
+    else:
+        _prune_members(root, obj, previous, "", dropped, is_resource=True)
+    return sorted(dropped)
+
+
+def prune_value(node: SchemaNode, value: Any) -> None:
+    """Prune a value at some position of a schema, in place."""
+    _prune(node, value, ABSENT, "", [])
+
+
+def _prune(node: SchemaNode, value: Any, old: Any, path: str, dropped: list[str]) -> None:
+    if old is not ABSENT and json_equal(value, old):
+        return
+    if isinstance(value, dict):
+        previous = old if isinstance(old, dict) else {}
+        if node.preserve_unknown:
+            _prune_known_members(node, value, previous, path, dropped, is_resource=node.embedded)
+        else:
+            _prune_members(node, value, previous, path, dropped, is_resource=node.embedded)
+    elif isinstance(value, list):
+        _prune_items(node, value, old if isinstance(old, list) else [], path, dropped)
+
+
+def _prune_members(
+    node: SchemaNode, value: dict[str, Any], old: dict[str, Any], path: str, dropped: list[str], *, is_resource: bool
+) -> None:
+    unknown: list[str] = []
+    for name, member in value.items():
+        if is_resource and name in TYPE_AND_OBJECT_META:
+            continue
+        child = node.properties.get(name)
+        if child is None:
+            if not node.additional_declared:
+                unknown.append(name)
+                continue
+            child = node.additional or _EMPTY_SCHEMA
+        if type(member) is dict or type(member) is list:
+            _prune(child, member, old.get(name, ABSENT), _join_path(path, name), dropped)
+    for name in unknown:
+        del value[name]
+        dropped.append(_join_path(path, name))
+
+
+def _prune_known_members(
+    node: SchemaNode, value: dict[str, Any], old: dict[str, Any], path: str, dropped: list[str], *, is_resource: bool
+) -> None:
+    """Keep every member, but prune inside those the schema specifies."""
+    for name, member in value.items():
+        if is_resource and name in TYPE_AND_OBJECT_META:
+            continue
+        child = node.properties.get(name, node.additional)
+        if child is not None:
+            _prune(child, member, old.get(name, ABSENT), _join_path(path, name), dropped)
+
+
+def _prune_items(node: SchemaNode, value: list[Any], old: list[Any], path: str, dropped: list[str]) -> None:
+    if node.items is None and node.preserve_unknown:
+        return
+    child_node = node.items or _EMPTY_SCHEMA
+    for index, item in enumerate(value):
+        if type(item) is dict or type(item) is list:
+            _prune(child_node, item, old[index] if index < len(old) else ABSENT, f"{path}[{index}]", dropped)
+
+
+def _join_path(path: str, name: str) -> str:
+    return f"{path}.{name}" if path else name
+
+
+def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
+    """Set what is missing below `value`.
+
+    `old`, when given, is an object already defaulted by the same schema: sub-trees equal to it are left alone, so the
+    cost follows the size of the change.
+    """
+    if old is not ABSENT and json_equal(value, old):
+        return
+    if isinstance(value, dict):
+        _default_members(node, value, old if isinstance(old, dict) else {})
+    elif isinstance(value, list):
+        _default_items(node, value, old if isinstance(old, list) else [])
+
+
+def _default_members(node: SchemaNode, value: dict[str, Any], old: dict[str, Any]) -> None:
+    if node.has_nested_defaults:
+        for name, child in node.properties.items():
+            if child.default is not ABSENT and _needs_default(child, value.get(name, ABSENT)):
+                value[name] = copy.deepcopy(child.default)
+    for name, member in list(value.items()):
+        child_node = node.properties.get(name, node.additional)
+        if child_node is None:
+            continue
+        if member is None:
+            if not child_node.nullable:
+                del value[name]
+        elif type(member) is dict or type(member) is list:
+            apply_defaults(child_node, member, old.get(name, ABSENT))
+
+
+def _needs_default(child: SchemaNode, member: Any) -> bool:
+    return member is ABSENT or (member is None and not child.nullable)
+
+
+def _default_items(node: SchemaNode, value: list[Any], old: list[Any]) -> None:
+    if node.items is None:
+        return
+    for index, item in enumerate(value):
+        if item is None and not node.items.nullable and node.items.default is not ABSENT:
+            value[index] = copy.deepcopy(node.items.default)
+        else:
+            apply_defaults(node.items, item, old[index] if index < len(old) else ABSENT)

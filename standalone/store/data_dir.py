@@ -1,0 +1,91 @@
+"""The data directory: that it can be written, and that this process alone uses it.
+
+Owns the lock file. Never touches the database inside.
+
+Creates and repairs files that only their owner may access.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import stat
+from contextlib import suppress
+from pathlib import Path
+
+from standalone.store.errors import DataDirInUseError, DataDirUnusableError
+
+LOCK_NAME = "lock"
+
+
+class DataDir:
+    """A directory held for this process from `open` to `close`. The kernel releases it when the process dies."""
+
+    def __init__(self, path: Path, lock_fd: int) -> None:
+        self.path = path
+        self._lock_fd = lock_fd
+
+    @classmethod
+    def open(cls, path: Path) -> DataDir:
+        """Create the directory when missing and lock it. Raises DataDirUnusableError or DataDirInUseError."""
+        lock_path = path / LOCK_NAME
+        try:
+            path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            lock_fd = os.open(lock_path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        except OSError as error:
+            raise DataDirUnusableError(
+                f"data directory {path} cannot be used: {error.strerror}; choose a writable directory with --data-dir"
+            ) from error
+        try:
+            fcntl.flock(lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            holder = os.pread(lock_fd, 32, 0).decode(errors="replace").strip() or "unknown"
+            os.close(lock_fd)
+            raise DataDirInUseError(
+                f"data directory {path} is in use by process {holder}; stop it or choose another --data-dir"
+            ) from error
+        with suppress(OSError):  # it is only for a message, and a full disk can still be read
+            os.ftruncate(lock_fd, 0)
+            os.pwrite(lock_fd, f"{os.getpid()}\n".encode(), 0)
+        return cls(path, lock_fd)
+
+    def close(self) -> None:
+        """Give the directory back."""
+        os.close(self._lock_fd)
+
+
+def write_private(path: Path, content: bytes) -> None:
+    """Atomically replace `path` with a file that has mode 600 from its creation.
+
+    Raises:
+        DataDirUnusableError: The file cannot be written.
+    """
+    temporary = path.with_suffix(".new")
+    try:
+        # A leftover file would keep its mode, and another process could already have it open.
+        temporary.unlink(missing_ok=True)
+        with os.fdopen(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(file.fileno())
+        temporary.replace(path)
+    except OSError as error:
+        raise DataDirUnusableError(
+            f"cannot write {path}: {error.strerror}; check the directory's permissions and free space"
+        ) from error
+
+
+def restrict_to_owner(*paths: Path) -> None:
+    """Remove group and other permissions from each path that exists.
+
+    Raises:
+        DataDirUnusableError: The permissions cannot be changed.
+    """
+    for path in paths:
+        try:
+            if path.exists() and (mode := path.stat().st_mode) & (stat.S_IRWXG | stat.S_IRWXO):
+                path.chmod(mode & stat.S_IRWXU)
+        except OSError as error:
+            raise DataDirUnusableError(
+                f"cannot restrict {path} to its owner: {error.strerror}; chown it to the user that runs dns-api"
+            ) from error

@@ -1,0 +1,115 @@
+"""What `dns-api up` prints: where everything listens, what was applied, and one query to try."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, TextIO
+
+from kube.objects import ObjectKey
+from kube.text import pluralize
+from server.config import Address
+from standalone.up.manifest_source import ApplyFailure, ManifestDocument
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn
+
+MAX_DISPLAYED_FAILURES: Final = 10
+
+
+@dataclass(frozen=True, slots=True)
+class SampleQuery:
+    """A record set to ask for, the claim behind it and its Zone."""
+
+    fqdn: Fqdn
+    rtype: str
+    record_set: ObjectKey
+    zone: ObjectKey
+
+
+class UpConsole:
+    """Writes to one stream, in whole lines."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def print_starting(self, text: str) -> None:
+        """Say what is being done."""
+        self._print_line(f"==> {text}")
+
+    def print_ready(
+        self,
+        api_url: str,
+        dns: Sequence[Address],
+        kubeconfig: Path,
+        applied: Sequence[ManifestDocument],
+        problems: Sequence[ApplyFailure],
+        sample: SampleQuery | None,
+    ) -> None:
+        """Say that everything runs, and what to try; `shown` is a record set to ask for."""
+        self._print_line("dns-api is up.")
+        self._print_line(f"  API         {api_url}")
+        for address in dns:
+            self._print_line(f"  DNS         {address} (UDP and TCP)")
+        self._print_line(f"  kubeconfig  {kubeconfig}")
+        self._print_apply_result(len(applied), problems)
+        self._print_line("Try:")
+        self._print_line(f"  export KUBECONFIG={kubeconfig}")
+        self._print_line("  dns-api get zones,recordsets -A        # or: kubectl get zones,recordsets -A")
+        if sample is not None and dns:
+            self._print_line(f"  {format_dig_command(dns[0], sample)}")
+        self._print_line("Stop with Ctrl-C.")
+
+    def print_reapplied(self, applied: int, problems: Sequence[ApplyFailure]) -> None:
+        """Say what came of files that changed."""
+        self._print_apply_result(applied, problems)
+
+    def print_stopping(self) -> None:
+        """Say that the end has begun."""
+        self._print_line("Stopping.")
+
+    def _print_apply_result(self, count: int, problems: Sequence[ApplyFailure]) -> None:
+        if count:
+            self._print_line(f"  applied     {pluralize(count, 'manifest')}")
+        for problem in problems[:MAX_DISPLAYED_FAILURES]:
+            self._print_line(f"  not applied {problem}")
+        if len(problems) > MAX_DISPLAYED_FAILURES:
+            self._print_line(f"  not applied {len(problems) - MAX_DISPLAYED_FAILURES} more")
+        if problems:
+            self._print_line("              mend the file and save it: it is applied again at once")
+
+    def _print_line(self, text: str) -> None:
+        try:
+            print(text, file=self._stream, flush=True)
+        except (
+            BrokenPipeError
+        ):  # nobody reads it any more, as after `dns-api up | head`: what runs is not ended by that
+            os.dup2(os.open(os.devnull, os.O_WRONLY), self._stream.fileno())
+
+
+def find_sample_query(applied: Sequence[ManifestDocument]) -> SampleQuery | None:
+    """Return a record set that the manifests publish, one of addresses if there is one."""
+    zones = {
+        (content["metadata"].get("namespace"), content["metadata"]["name"]): content["spec"]["domainName"]
+        for content in (document.content for document in applied)
+        if content["kind"] == "Zone"
+    }
+    candidates = []
+    for content in (document.content for document in applied):
+        if content["kind"] != "RecordSet":
+            continue
+        spec, namespace = content["spec"], content["metadata"].get("namespace")
+        zone = (spec["zoneRef"].get("namespace", namespace), spec["zoneRef"]["name"])
+        if zone in zones and "*" not in spec["name"] and spec["type"] != "NS":
+            fqdn = owner_fqdn(OwnerName(spec["name"]), zones[zone])
+            candidates.append(
+                SampleQuery(
+                    fqdn, spec["type"], ObjectKey(namespace, content["metadata"]["name"]), ObjectKey(zone[0], zone[1])
+                )
+            )
+    return min(candidates, key=lambda item: item.rtype not in {"A", "AAAA"}, default=None)
+
+
+def format_dig_command(server: Address, query: SampleQuery) -> str:
+    """Return the `dig` command that asks the server."""
+    return f"dig @{server.host} -p {server.port} {query.fqdn} {query.rtype}"

@@ -1,0 +1,170 @@
+"""`dns-api doctor` asks for every right that the rendered chart gives, of the ServiceAccounts that are to have them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from aiohttp import web
+
+from cli.doctor.finding import CheckResult, Finding
+from cli.doctor.rbac import check_rbac, parse_manager_flags
+from controllers.rbac import manager_permissions, server_permissions
+from kube.client import Client
+from tests.helm.chart import container, find_object, only_providers, render
+from tests.helm.paths import NAMESPACE
+from tests.helm.rbac import Permission, granted_permissions
+from tests.helm.test_rbac import CASES
+from tests.kube.fake_api import FakeApi, Request, error_response
+from tests.kube.fake_api_fixtures import api, client
+
+__all__ = ["api", "client"]
+
+DEPLOYMENTS = "/apis/apps/v1/deployments"
+REVIEWS = "/apis/authorization.k8s.io/v1"
+SETTINGS = (*only_providers("hosted", "cloudflare"), "providers.hosted.server.watchNamespace=zones")
+ACCOUNTS = ("dns-api-manager", "dns-api-server")
+
+
+class Authorizer:
+    """Answers reviews by the rights that rendered roles give, to oneself as to the manager."""
+
+    def __init__(self) -> None:
+        self.rights = {account: set(granted_permissions(render(*SETTINGS), account)) for account in ACCOUNTS}
+        self.tells_of_others = True
+
+    def answer(self, request: Request) -> web.StreamResponse | None:
+        if not request.path.startswith(REVIEWS):
+            return None
+        spec = request.body["spec"]
+        user = spec.get("user", f"system:serviceaccount:{NAMESPACE}:dns-api-manager")
+        if "user" in spec and not self.tells_of_others:
+            return error_response(403, "Forbidden", "may not create subjectaccessreviews")
+        place, _, account = user.rpartition(":")
+        assert place == f"system:serviceaccount:{NAMESPACE}"
+        allowed = any(each.covers(_asked(spec["resourceAttributes"])) for each in self.rights[account])
+        return web.json_response({**request.body, "status": {"allowed": allowed}}, status=201)
+
+
+def _asked(attributes: dict[str, str]) -> Permission:
+    resource = "/".join(filter(None, (attributes["resource"], attributes.get("subresource"))))
+    group, verb = attributes.get("group", ""), attributes["verb"]
+    return Permission(group, resource, verb, attributes.get("namespace"), attributes.get("name"))
+
+
+@pytest.fixture
+def authorizer(api: FakeApi) -> Authorizer:
+    found = Authorizer()
+    api.intercept(found.answer)
+    return found
+
+
+def install(api: FakeApi, *components: str) -> None:
+    for each in components:
+        api.put(DEPLOYMENTS, find_object(render(*SETTINGS), "Deployment", f"dns-api-{each}"))
+
+
+async def examined(client: Client) -> list[Finding]:
+    return [each async for each in check_rbac(client, NAMESPACE)]
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_what_doctor_asks_for_is_what_the_chart_gives(case: str) -> None:
+    manifests = render(*CASES[case])
+    words = container(manifests, "manager")["args"]
+    needed = {str(each) for each in manager_permissions(parse_manager_flags(words), NAMESPACE)}
+    assert needed == {str(each) for each in granted_permissions(manifests, "dns-api-manager")}
+
+
+@pytest.mark.parametrize(("case", "namespace"), [("hosted", ""), ("hosted-in-one-namespace", "zones")])
+def test_so_it_is_for_name_servers(case: str, namespace: str) -> None:
+    given = granted_permissions(render(*CASES[case]), "dns-api-server")
+    assert {str(each) for each in server_permissions(namespace)} == {str(each) for each in given}
+
+
+async def test_accounts_with_the_rights_of_the_chart_are_well(
+    api: FakeApi, client: Client, authorizer: Authorizer
+) -> None:
+    install(api, "manager", "server")
+    findings = await examined(client)
+    assert [(each.subject, each.result) for each in findings] == [
+        (f"{NAMESPACE}/dns-api-manager", CheckResult.OK),
+        (f"{NAMESPACE}/dns-api-server", CheckResult.OK),
+    ]
+
+
+async def test_each_right_that_is_missing_is_told_of_whom_it_is_missing(
+    api: FakeApi, client: Client, authorizer: Authorizer
+) -> None:
+    install(api, "manager", "server")
+    authorizer.rights["dns-api-manager"].remove(
+        Permission("coordination.k8s.io", "leases", "update", NAMESPACE, "dns-api-manager")
+    )
+    authorizer.rights["dns-api-manager"].remove(Permission("", "secrets", "watch"))
+    authorizer.rights["dns-api-server"].remove(
+        Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch", "zones")
+    )
+    missing = [(each.subject, each.message) for each in await examined(client) if each.result is CheckResult.FAILED]
+    assert missing == [
+        (f"{NAMESPACE}/dns-api-manager", "it may not watch secrets"),
+        (
+            f"{NAMESPACE}/dns-api-manager",
+            f"it may not update leases.coordination.k8s.io dns-api-manager in {NAMESPACE}",
+        ),
+        (f"{NAMESPACE}/dns-api-server", "it may not patch hostedzones/status.hosted.dns.appthrust.io in zones"),
+    ]
+
+
+async def test_without_the_right_to_ask_about_others_nothing_is_claimed(
+    api: FakeApi, client: Client, authorizer: Authorizer
+) -> None:
+    install(api, "manager")
+    authorizer.tells_of_others = False
+    (finding,) = await examined(client)
+    assert (finding.result, finding.remedy) == (
+        CheckResult.SKIPPED,
+        "run it as somebody who may create subjectaccessreviews",
+    )
+
+
+async def test_without_deployments_whoever_asks_is_examined_for_the_providers_that_are_there(
+    api: FakeApi, client: Client, authorizer: Authorizer
+) -> None:
+    for each in render(*SETTINGS):
+        if each["kind"] == "Provider":
+            api.put("/apis/dns.appthrust.io/v1alpha1/providers", each)
+        elif each["kind"] == "EndpointProviderCapability":
+            api.put("/apis/endpoint.dns.appthrust.io/v1alpha1/endpointprovidercapabilities", each)
+    (finding,) = await examined(client)
+    assert (finding.subject, finding.result) == ("these credentials", CheckResult.OK)
+    authorizer.rights["dns-api-manager"].remove(Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE))
+    (finding,) = await examined(client)
+    assert (finding.result, finding.message) == (
+        CheckResult.WARNING,
+        f"they may not list endpointslices.discovery.k8s.io in {NAMESPACE}",
+    )
+
+
+@pytest.mark.parametrize(
+    ("words", "providers"),
+    [
+        (["manager"], {"route53", "cloudflare"}),
+        (["manager", "--hosted-controller-enabled", "--no-route53-controller-enabled"], {"hosted", "cloudflare"}),
+        (["--route53-controller-enabled=0", "--cloudflare-controller-enabled=F"], set()),
+        (["--route53-controller-enabled=false", "--route53-controller-enabled=true"], {"route53", "cloudflare"}),
+    ],
+)
+def test_switches_are_read_as_the_manager_reads_them(words: list[str], providers: set[str]) -> None:
+    assert parse_manager_flags(words).providers == providers
+
+
+def test_a_review_asks_about_everything_that_a_right_names() -> None:
+    """A Lease by its name in its namespace: a role that gives this one and no other is enough."""
+    asked: list[Any] = [
+        each for each in manager_permissions(parse_manager_flags([]), NAMESPACE) if each.resource == "leases"
+    ]
+    assert {(each.verb, each.namespace, each.name) for each in asked} == {
+        ("create", NAMESPACE, ""),
+        ("get", NAMESPACE, "dns-api-manager"),
+        ("update", NAMESPACE, "dns-api-manager"),
+    }

@@ -1,0 +1,258 @@
+"""The authority rule over several zones. All objects share one creationTimestamp, and no state survives between compositions."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.declaration.authority import ZoneDirectory, domain_keys
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.dry_run import ClusterState, make_plan
+from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
+from kube.objects import ObjectKey, ObjectMeta
+from tests.controllers.core import build
+
+OK, DENIED, CONFLICT = "Accepted", "DeniedByPolicy", "RecordSetConflict"
+LABELS = {name: {"team": name} for name in "abc"}
+NAMESPACES = {ObjectKey("", name): ObjectMeta(name, labels=labels) for name, labels in LABELS.items()}
+PARENT, CHILD = "a/example.com", "b/team.example.com"
+
+
+def key(zone: str) -> ObjectKey:
+    return ObjectKey(*zone.split("/"))
+
+
+def selector(namespace: str) -> dict[str, Any]:
+    return {"selector": {"matchLabels": LABELS[namespace]}}
+
+
+class Cluster:
+    """Zones named `namespace/domain` that share a ZoneClass and are reconciled on demand."""
+
+    def __init__(self, **allowed: Any) -> None:
+        shared = build.zone_class(allowedZones={"namespaces": {"from": "All"}, **allowed})
+        self.classes = {shared.key: shared}
+        self.zones: dict[ObjectKey, Zone] = {}
+        self.records: dict[ObjectKey, RecordSet] = {}
+        self.units: dict[ObjectKey, ZoneUnit] = {}
+        self.directory = ZoneDirectory(
+            lambda at: [each for each in self.zones.values() if at in domain_keys(each.spec.domain_name)],
+            lambda at: [each for each in self.units.values() if at in domain_keys(each.spec.zone.domain_name)],
+            self.zones.get,
+            self.classes.get,
+            self.records.get,
+            NAMESPACES.get,
+        )
+
+    def declare(self, zone: str, *grants: str, **spec: Any) -> None:
+        """Store a Zone with grants of the form `namespace pattern type...`."""
+        at = key(zone)
+        allowed = [
+            {"namespaces": selector(namespace), "records": [{"name": {"pattern": pattern}, "types": types}]}
+            for namespace, pattern, *types in map(str.split, grants)
+        ]
+        defaults: dict[str, Any] = {"domainName": at.name, "zoneClassRef": {"namespace": "team", "name": "hosted"}}
+        found = build.zone(allowedRecordSets=allowed, **defaults | spec)
+        self.zones[at] = replace(found, meta=ObjectMeta.parse({"metadata": build.meta(at.namespace, at.name)}))
+
+    def zone(self, zone: str, *grants: str, **spec: Any) -> str:
+        self.declare(zone, *grants, **spec)
+        return self.reason(zone)
+
+    def reason(self, zone: str) -> str:
+        verdict = self._reconcile(key(zone)).zone_result
+        assert verdict is not None
+        return verdict.reason
+
+    def record(self, text: str, zone: str = PARENT, **metadata: Any) -> str:
+        """Create `namespace name` as an A record, or `namespace name server` as an NS record; return its reason."""
+        namespace, name, *servers = text.split()
+        spec: dict[str, Any] = {"type": "NS", "ns": {"nameServers": servers}} if servers else {}
+        spec["zoneRef"] = {"namespace": key(zone).namespace, "name": key(zone).name}
+        claim = build.record_set(f"r{len(self.records)}", name, namespace=namespace, metadata=metadata, **spec)
+        self.records[claim.key] = claim
+        return self._reconcile(key(zone)).record_results[claim.key].reason
+
+    def world(self) -> ClusterState:
+        providers = {build.provider().key: build.provider()}
+        return ClusterState(providers, self.classes, dict(self.zones), dict(self.records), dict(self.units), NAMESPACES)
+
+    def _reconcile(self, at: ObjectKey) -> Composition:
+        zone, units = self.zones[at], [self.units[at]] if at in self.units else []
+        claims = [claim for claim in self.records.values() if zone_key_of(claim) == at]
+        zone_class = self.classes.get(class_key_of(zone))
+        inputs = build.inputs(*claims, zone=zone, zone_class=zone_class, units=units, labels=LABELS)
+        composition = compose(replace(inputs, key=at, authority=self.directory.evaluate(zone)))
+        assert not composition.delete_units
+        if composition.parts:
+            self.units[at] = replace(build.unit(composition.parts[0]), meta=zone.meta)
+        return composition
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    return Cluster()
+
+
+@pytest.mark.parametrize(
+    ("grant", "reason"), [("b team NS", OK), ("b team A", DENIED), ("b other NS", DENIED), ("c team NS", DENIED)]
+)
+def test_child_needs_ns_grant_for_its_name(cluster: Cluster, grant: str, reason: str) -> None:
+    cluster.zone(PARENT, grant)
+    assert cluster.zone(CHILD) == reason
+    assert (key(CHILD) in cluster.units) == (reason == OK)
+
+
+@pytest.mark.parametrize(
+    ("record", "reason"),
+    [("a team ns1.example.com", OK), ("a team ns.vendor.test", DENIED), ("c team ns1.example.com", DENIED)],
+)
+def test_only_owners_delegation_to_same_servers_is_consent(cluster: Cluster, record: str, reason: str) -> None:
+    cluster.zone(PARENT, "c team NS")
+    assert cluster.record(record) == OK
+    assert cluster.zone(CHILD) == reason
+
+
+def test_domain_is_held_across_classes_and_providers(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b .* NS")
+    cluster.declare("b/example.com", provider={"name": "other.test", "version": "v1"}, zoneClassRef={"name": "other"})
+    assert cluster.directory.is_denied(cluster.zones[key("b/example.com")])
+    assert cluster.zone("a/twin", domainName="example.com") == OK
+
+
+def test_later_parent_disturbs_nothing(cluster: Cluster) -> None:
+    cluster.zone(PARENT)
+    assert cluster.zone("b/com") == OK
+    assert cluster.reason(PARENT) == OK
+    assert cluster.zone("a/new.example.com") == OK
+    assert cluster.zone("a/twin", domainName="example.com") == OK
+    assert cluster.record("b www.example", "b/com") == CONFLICT
+    assert cluster.zone(CHILD) == DENIED
+
+
+def test_later_intermediate_zone_disturbs_nothing(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b team NS", "c db.team NS")
+    cluster.zone("c/db.team.example.com")
+    assert cluster.zone(CHILD) == OK
+    assert cluster.reason("c/db.team.example.com") == OK
+    assert cluster.record("a team ns1.example.com") == OK
+
+
+@pytest.mark.parametrize(("sleeper", "reason"), [(CHILD, DENIED), ("b/example.com", DENIED), ("b/com", OK)])
+def test_old_zone_that_becomes_valid_has_no_seniority(cluster: Cluster, sleeper: str, reason: str) -> None:
+    assert cluster.zone(sleeper, zoneClassRef={"name": "late"}) == "ZoneClassNotResolved"
+    old = cluster.zones[key(sleeper)]
+    cluster.zones[old.key] = replace(old, meta=replace(old.meta, creation_timestamp="2020-01-01T00:00:00Z"))
+    assert cluster.zone(PARENT) == OK
+    cluster.classes[key("b/late")] = cluster.classes[key("team/hosted")]
+    assert (cluster.reason(sleeper), cluster.reason(PARENT)) == (reason, OK)
+
+
+def test_parent_goes_first_when_created_in_the_same_second(cluster: Cluster) -> None:
+    cluster.declare("c/example.com")
+    assert cluster.zone(CHILD) == "Reconciling"
+    assert (cluster.reason("c/example.com"), cluster.reason(CHILD)) == (OK, DENIED)
+
+
+def test_revocation_freezes_descendants(cluster: Cluster) -> None:
+    grandchild = "b/db.team.example.com"
+    cluster.zone(PARENT, "b team NS")
+    assert (cluster.zone(CHILD), cluster.zone(grandchild), cluster.record("b www", CHILD)) == (OK, OK, OK)
+    cluster.zone(PARENT)
+    before = dict(cluster.units)
+    assert {cluster.reason(CHILD), cluster.reason(grandchild), cluster.zone("b/new.team.example.com")} == {DENIED}
+    assert cluster.record("b new", CHILD) == "ZoneNotAccepted"
+    assert cluster.units == before
+    del cluster.zones[key(CHILD)], cluster.units[key(CHILD)]
+    assert cluster.reason(grandchild) == DENIED
+    del cluster.zones[key(PARENT)], cluster.units[key(PARENT)]
+    assert cluster.reason(grandchild) == OK
+
+
+def test_upgrade_keeps_existing_child_zones(cluster: Cluster) -> None:
+    legacy = Cluster()
+    legacy.zone(CHILD)
+    cluster.zone(PARENT)
+    cluster.units.update(legacy.units)
+    assert cluster.zone(CHILD) == OK
+    assert cluster.units[key(CHILD)] == legacy.units[key(CHILD)]
+
+
+@pytest.mark.parametrize("record", ["a x.team", "c db.x.team", "c *.x.team", "c x.team ns.test", "c team ns.test"])
+@pytest.mark.parametrize("record_first", [True, False])
+def test_consented_child_and_foreign_record_conflict(cluster: Cluster, record: str, record_first: bool) -> None:
+    child = "b/x.team.example.com"
+    cluster.zone(PARENT, "b x.team NS", "c .* A NS")
+    if record_first:
+        assert (cluster.record(record), cluster.zone(child)) == (OK, DENIED)
+    else:
+        assert (cluster.zone(child), cluster.record(record)) == (OK, CONFLICT)
+
+
+def test_owner_can_split_zone_when_generated_records_can_move(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b .* A")
+    cluster.record("b www.eu", labels={MANAGED_BY_LABEL: ENDPOINT_MANAGER})
+    assert cluster.zone("a/eu.example.com") == DENIED
+    assert cluster.zone("a/eu.example.com", "b www A") == OK
+
+
+@pytest.mark.parametrize("other", ["a db.team", "a team", "a *.team", "c x.y.team", "c sub.team ns.test"])
+@pytest.mark.parametrize("order", [1, -1])
+def test_delegation_and_foreign_record_conflict(cluster: Cluster, other: str, order: int) -> None:
+    cluster.zone(PARENT, "b team NS", "c .* A NS")
+    assert [cluster.record(each) for each in ["b team ns.test", other][::order]] == [OK, CONFLICT]
+    assert cluster.record("a myteam") == OK
+
+
+def test_glue_is_allowed_but_cannot_capture_a_record(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b .* NS")
+    assert (cluster.record("b one ns.one.example.com"), cluster.record("a ns.one")) == (OK, OK)
+    assert (cluster.record("a db.two"), cluster.record("b two db.two.example.com")) == (OK, CONFLICT)
+
+
+def test_only_owner_can_delegate_over_revoked_records(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "c .* A")
+    cluster.record("c db.team")
+    cluster.zone(PARENT, "b team NS")
+    assert (cluster.record("b team ns.test"), cluster.record("a team ns.test")) == (CONFLICT, OK)
+
+
+@pytest.mark.parametrize("suffix", ["", ".apps"])
+def test_empty_non_terminal_cannot_mask_foreign_wildcard(cluster: Cluster, suffix: str) -> None:
+    cluster.zone(PARENT, "b x[.].*|shop.* A")
+    cluster.record(f"a *{suffix}")
+    assert cluster.record(f"b x.www{suffix}") == CONFLICT
+    assert cluster.record(f"b x.shop{suffix}") == OK
+    assert (cluster.record(f"a db{suffix}"), cluster.record(f"b x.db{suffix}")) == (OK, OK)
+
+
+def test_class_restricts_domains_per_namespace() -> None:
+    cluster = Cluster(domains=[{**selector("a"), "names": ["example.com"]}])
+    assert {cluster.zone(each) for each in ("a/com", "a/myexample.com", "b/com", CHILD)} == {"NotAllowedByZoneClass"}
+    assert {cluster.zone(PARENT), cluster.zone("a/eu.example.com")} == {OK}
+
+
+def test_class_restricts_adoption_per_namespace() -> None:
+    cluster = Cluster(adoption={"from": "Selector", **selector("a")})
+    assert cluster.zone("b/b.test", adoption={"id": "Z1"}) == "NotAllowedByZoneClass"
+    assert cluster.zone("b/b.test") == OK
+    # The class allows this one; the test Provider has no adoption schema.
+    assert cluster.zone("a/a.test", adoption={"id": "Z1"}) == "InvalidProvider"
+
+
+@pytest.mark.parametrize("existing", [True, False])
+def test_plan_reports_missing_consent(cluster: Cluster, existing: bool) -> None:
+    if existing:
+        cluster.zone(PARENT, "b team NS")
+        cluster.zone(CHILD)
+    before = cluster.world()
+    cluster.declare(PARENT)
+    cluster.declare(CHILD)
+    reasons = {each.key: each.result.reason for each in make_plan(before, cluster.world()).zones if each.result}
+    assert reasons[key(CHILD)] == DENIED

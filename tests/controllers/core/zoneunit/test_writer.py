@@ -1,0 +1,210 @@
+"""What the composer writes of finalizers: each once, whatever the caches still show."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import ConditionStatus, Reason
+from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST
+from controllers.api.record_set import RecordSet
+from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, apply_write_failures, compose
+from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
+from kube.client import Client, PropagationPolicy
+from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
+from kube.objects import ResourceRef
+from kube.transport import ClientConfig
+from tests.controllers.core.build import deleting, inputs, record_set, unit, zone
+
+NOTHING_HELD = Composition(MergedZoneUnit({}, {}, {}, frozenset()), None, {}, zone_needs_finalizer=True)
+
+
+class Recorder(Client):
+    """A client that writes nothing and remembers what it was asked to; `failure` is what the next write ends with."""
+
+    def __init__(self) -> None:
+        super().__init__(ClientConfig("http://127.0.0.1:1"))
+        self.asked: list[str] = []
+        self.failure: Exception | None = None
+
+    async def patch_merge(
+        self,
+        ref: ResourceRef,
+        patch: Mapping[str, Any],
+        *,
+        name: str,
+        namespace: str = "",
+        dry_run: bool = False,
+        field_manager: str | None = None,
+        field_validation: str | None = None,
+        subresource: str | None = None,
+    ) -> dict[str, Any]:
+        self.asked.append(name)
+        failure, self.failure = self.failure, None
+        if failure is not None:
+            raise failure
+        return {}
+
+    async def patch_json(
+        self,
+        ref: ResourceRef,
+        ops: Sequence[Mapping[str, Any]],
+        *,
+        name: str,
+        namespace: str = "",
+        dry_run: bool = False,
+        field_manager: str | None = None,
+        field_validation: str | None = None,
+        subresource: str | None = None,
+    ) -> dict[str, Any]:
+        self.asked.append(f"change {name}")
+        return {}
+
+    async def create(
+        self,
+        ref: ResourceRef,
+        obj: Mapping[str, Any],
+        *,
+        namespace: str | None = None,
+        subresource: str | None = None,
+        dry_run: bool = False,
+        field_manager: str | None = None,
+        field_validation: str | None = None,
+    ) -> dict[str, Any]:
+        """Refuse what holds an item of the claim "bad", as admission does."""
+        names = [item["recordSetName"] for item in obj["spec"].get("recordSets", ())]
+        self.asked.append(f"create {obj['metadata']['name']} {','.join(names)}".strip())
+        if "bad" in names:
+            cause = StatusCause(f"spec.recordSets[{names.index('bad')}].ttl", "FieldValueInvalid", "no")
+            raise Invalid("no", code=422, reason="Invalid", causes=(cause,))
+        return {}
+
+    async def delete(
+        self,
+        ref: ResourceRef,
+        *,
+        name: str,
+        namespace: str = "",
+        uid: str | None = None,
+        resource_version: str | None = None,
+        propagation: PropagationPolicy | str | None = None,
+        dry_run: bool = False,
+    ) -> dict[str, Any]:
+        self.asked.append(f"delete {name}")
+        return {}
+
+
+async def test_a_part_is_emptied_before_it_is_deleted() -> None:
+    """Items that moved out of it must never stand in two parts, and admission lets only a part go that holds nothing."""
+    composed = compose(inputs(record_set("www")))
+    assert composed.parts is not None
+    main, further = composed.parts[0], composed.parts[0].model_copy(update={"part": 1})
+    held = {"finalizers": [CORE_FINALIZER]}
+    for spec, asked in ((further, "change"), (further.model_copy(update={"record_sets": ()}), "delete")):
+        client = Recorder()
+        parts = [unit(main, metadata=held), unit(spec, metadata=held)]
+        await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=parts), composed)
+        assert client.asked == [f"{asked} example.part-1"]
+
+
+async def test_a_claim_that_the_ledger_cannot_take_keeps_no_zone_from_having_one() -> None:
+    client = Recorder()
+    large = record_set("large", type="TXT", txt={"values": ["x" * 3000]})
+    composed = compose(inputs(record_set("bad", "bad"), large))
+    shortfalls = await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), composed)
+    assert client.asked == ["create example bad,large", "create example large"]
+    told = apply_write_failures(composed, shortfalls).record_results
+    assert {key.name: each.reason for key, each in told.items()} == {
+        "bad": Reason.RECONCILE_ERROR,
+        "large": Reason.ACCEPTED,
+    }
+
+
+@pytest.mark.parametrize(("part", "made"), [(0, ["create example"]), (1, [])])
+async def test_of_parts_only_the_first_is_made_empty(part: int, made: list[str]) -> None:
+    client, composed = Recorder(), compose(inputs(record_set("bad", "bad")))
+    assert composed.parts is not None
+    spec = composed.parts[0].model_copy(update={"part": part})
+    shortfalls = await ZoneUnitWriter(client, Expectations()).write_zone_units(
+        inputs(), replace(composed, parts={part: spec})
+    )
+    assert client.asked[1:] == made
+    assert (shortfalls[part].stored is None) is bool(part)
+
+
+@pytest.mark.parametrize(
+    "error", [Forbidden("no", code=403, reason="Forbidden"), Invalid("no", code=422, reason="Invalid")]
+)
+async def test_a_claim_that_may_not_be_held_holds_up_no_other_and_is_told(error: Exception) -> None:
+    client, claims = Recorder(), [record_set("refused"), record_set("held", "held")]
+    composed = compose(inputs(*claims))
+    client.failure = error
+    zone_is_held = inputs(*claims, zone=zone({"finalizers": [CORE_FINALIZER]}))
+    unheld = await ZoneUnitWriter(client, Expectations()).add_finalizers(zone_is_held, composed)
+    assert unheld == {claims[0].key: "no"}
+    left = apply_finalizer_failures(composed, unheld)
+    assert left.parts is not None
+    assert [item.key for item in left.parts[0].record_sets] == [claims[1].key]
+    told = left.record_results[claims[0].key]
+    assert (told.status, told.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
+    assert told.message == "The finalizer that holds it cannot be put on: no"
+    assert left.record_results[claims[1].key].accepted
+
+
+async def test_a_reconcile_request_that_does_not_fit_into_the_ledger_stops_nothing() -> None:
+    client, composed = Recorder(), compose(inputs(record_set("www")))
+    assert composed.parts is not None
+    asking = zone({"finalizers": [CORE_FINALIZER], "annotations": {RECONCILE_REQUEST: "x" * 200_000}})
+    part = unit(composed.parts[0], metadata={"finalizers": [CORE_FINALIZER]})
+    client.failure = TooLarge("no", code=413, reason="RequestEntityTooLarge")
+    written = await ZoneUnitWriter(client, Expectations()).write_zone_units(
+        inputs(zone=asking, units=[part]), NOTHING_HELD
+    )
+    assert written == {}
+    assert client.asked == ["example"]
+
+
+async def test_a_claim_with_records_in_the_ledger_is_not_let_go() -> None:
+    client, claim = Recorder(), leaving("7")
+    held = Composition(
+        NOTHING_HELD.current, None, {}, zone_needs_finalizer=True, needs_finalizer=frozenset({claim.key})
+    )
+    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(claim), held)
+    assert client.asked == []
+
+
+@pytest.mark.parametrize(("providers", "asked"), [([PROVIDER_FINALIZER], []), ([], ["example"])])
+async def test_a_part_is_let_go_after_its_provider_has_let_it_go(providers: list[str], asked: list[str]) -> None:
+    client, composed = Recorder(), compose(inputs(record_set("www")))
+    assert composed.parts is not None
+    part = unit(composed.parts[0], metadata=deleting(finalizers=[CORE_FINALIZER, *providers]))
+    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=[part]), NOTHING_HELD)
+    assert client.asked == asked
+
+
+def leaving(version: str) -> RecordSet:
+    return record_set("www", metadata={**deleting(), "finalizers": [CORE_FINALIZER], "resourceVersion": version})
+
+
+async def test_a_claim_that_was_let_go_is_not_written_again_while_the_caches_lag() -> None:
+    client = Recorder()
+    writer = ZoneUnitWriter(client, Expectations())
+    for version in ("7", "7", "8"):
+        await writer.remove_finalizers(inputs(leaving(version)), NOTHING_HELD)
+    assert len(client.asked) == 2
+    await writer.remove_finalizers(inputs(), NOTHING_HELD)
+    await writer.remove_finalizers(inputs(leaving("8")), NOTHING_HELD)
+    assert len(client.asked) == 3, "what has gone is forgotten"
+
+
+async def test_a_claim_that_could_not_be_let_go_is_tried_again() -> None:
+    client = Recorder()
+    writer = ZoneUnitWriter(client, Expectations())
+    client.failure = Conflict("modified", code=409, reason="Conflict")
+    assert await writer.remove_finalizers(inputs(leaving("7")), NOTHING_HELD) == {leaving("7").key: ""}
+    assert await writer.remove_finalizers(inputs(leaving("7")), NOTHING_HELD) == {}
+    assert len(client.asked) == 2

@@ -1,0 +1,327 @@
+"""Two tenants on one manager with the hosted, Route 53 and Cloudflare providers.
+
+The API server, controllers and name server are real and share one event loop, which runs only during a call. The clouds are fakes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import AsyncExitStack, contextmanager, suppress
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from controllers.api.group import HOSTED_ZONES, NAMESPACES
+from controllers.manager import Manager, ManagerConfig
+from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig
+from controllers.providers.cloudflare.registration import enable_cloudflare
+from controllers.providers.hosted.config import HostedConfig
+from controllers.providers.hosted.registration import enable_hosted
+from controllers.providers.route53.config import Route53Config
+from controllers.providers.route53.registration import enable_route53
+from controllers.runtime.queue import DelayQueue
+from kube.client import Client
+from kube.errors import NotFound
+from kube.transport import ClientConfig
+from server.config import ServerConfig
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from standalone.up.install import publish_server_endpoint
+from tests.controllers.providers.cloudflare import harness as cloudflare_world
+from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.controllers.providers.route53 import harness as route53_world
+from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.product import claim
+from tests.server import hosted_api
+from tests.server.async_server import ANY_PORT, query_server, run_server, wait_until
+from tests.standalone.preinstalled import preinstalled_api
+
+Object = dict[str, Any]
+Records = set[tuple[str, str, str]]
+"""Owner name, type and value."""
+
+# The intruder sorts first, so it wins any tie that is broken by name.
+PLATFORM, OWNER, INTRUDER = "platform", "owner", "intruder"
+CLOUDS = ("route53", "cloudflare")
+PROVIDERS = ("hosted", *CLOUDS)
+CLASSES = ("delete", "retain")
+"""Each provider has two shared ZoneClasses, named after their deletion policy, with separate identities for one account."""
+REFS = {**route53_world.REFS, **cloudflare_world.REFS, "HostedZone": HOSTED_ZONES, "Namespace": NAMESPACES}
+IMMINENT_S = 0.3
+
+
+class Harness:
+    """Synchronous handle on the installation; see `started`."""
+
+    def __init__(self, runner: asyncio.Runner, aws: FakeAws) -> None:
+        self._run = runner.run
+        self._aws = aws
+        self._cloudflare = FakeCloudflare()
+        self._queues: list[DelayQueue[Any]] = []
+        self._numbers = count()
+
+    def new_domain(self) -> str:
+        """Return an unused domain whose parent is unused too."""
+        return f"example.n{next(self._numbers)}.test"
+
+    def apply(self, *manifests: Object) -> None:
+        for each in manifests:
+            self._run(self._client.apply(REFS[each["kind"]], each, manager="test", force=True))
+
+    def delete(self, *manifests: Object) -> None:
+        for each in manifests:
+            with suppress(NotFound):
+                self._run(self._client.delete(REFS[each["kind"]], **key_of(each)))
+
+    def get(self, manifest: Object) -> Object | None:
+        return self._run(self._get(manifest))
+
+    def reason(self, manifest: Object, condition: str = "Programmed") -> str | None:
+        return self._run(self._reason(manifest, condition))
+
+    def wait(self, manifest: Object, reason: str = "Programmed", condition: str = "Programmed") -> None:
+        async def predicate() -> bool:
+            await self._wait_until_idle()
+            return await self._reason(manifest, condition) == reason
+
+        self._run(wait_until(predicate, f"{key_of(manifest)} has {condition} reason {reason}"))
+
+    def wait_until_deleted(self, manifest: Object) -> None:
+        async def predicate() -> bool:
+            await self._wait_until_idle()
+            return await self._get(manifest) is None
+
+        self._run(wait_until(predicate, f"{key_of(manifest)} is deleted"))
+
+    def publish(self, *manifests: Object) -> None:
+        self.apply(*manifests)
+        for each in manifests:
+            self.wait(each)
+
+    def wait_until_idle(self) -> None:
+        """Run until no controller has current or imminent work."""
+        self._run(self._wait_until_idle())
+
+    def restart_manager(self) -> None:
+        self._run(self._stop_manager())
+        self._run(self._start_manager())
+
+    def adoption_of(self, manifest: Object) -> Object | None:
+        """Return the `spec.adoption` that refers to a programmed Zone or RecordSet."""
+        data = (self.get(manifest) or {})["status"].get("provider", {}).get("data", {})
+        match provider_of(manifest), manifest["kind"]:
+            case "route53", "Zone":
+                return {"hostedZoneId": data["hostedZoneID"]}
+            case "route53", "RecordSet":
+                return {"enabled": True}
+            case "cloudflare", "Zone":
+                return {"zoneID": data["zone"]["id"]}
+            case "cloudflare", "RecordSet":
+                return {"recordIDs": data["recordIDs"]}
+        return None
+
+    def resolve(self, provider: str, name: str) -> Records:
+        """Return the records that decide a query for `name`, including referrals.
+
+        A cloud answers from the closest enclosing zone, as name servers shared between zones do.
+        """
+        if provider == "hosted":
+            replies = [self._run(query_server(self._server, name, rdtype)) for rdtype in ("A", "TXT")]
+            return {
+                (rrset.name.to_text(True), rrset.rdtype.name, "" if rrset.rdtype.name == "SOA" else str(rdata))
+                for reply in replies
+                for rrset in (*reply.answer, *reply.authority)
+                for rdata in rrset
+            }
+        zones = list(self._enclosing_zones(provider, name))
+        apex = max((each for each, _ in zones), key=len, default="")
+        records = {record for each, content in zones if each == apex for record in content if record[1] != "SOA"}
+        referral = {each for each in records if each[1] == "NS" and each[0] != apex and is_within(name, each[0])}
+        encloser = name
+        while encloser and not any(is_within(each[0], encloser) for each in records):
+            encloser = encloser.partition(".")[2]
+        source = name if encloser == name else f"*.{encloser}"
+        return {(apex, "SOA", ""), *(referral or (each for each in records if each[0] == source))}
+
+    def _enclosing_zones(self, provider: str, name: str) -> Iterator[tuple[str, Records]]:
+        if provider == "cloudflare":
+            state = self._cloudflare.state
+            for zone_id, found in state.zones.items():
+                if is_within(name, found["name"]):
+                    yield found["name"], {(r["name"], r["type"], r["content"]) for r in state.records[zone_id].values()}
+            return
+        for hosted_zone in list(self._aws.route53.zones.values()):
+            records = {
+                (each["Name"].rstrip(".").replace("\\052", "*"), each["Type"], value["Value"])
+                for each in (record_set.to_response() for record_set in hosted_zone.sorted())
+                for value in each["ResourceRecords"]
+            }
+            apex = next(owner for owner, rdtype, _ in records if rdtype == "SOA")
+            if is_within(name, apex):
+                yield apex, records
+
+    async def _get(self, manifest: Object) -> Object | None:
+        with suppress(NotFound):
+            return await self._client.get(REFS[manifest["kind"]], **key_of(manifest))
+        return None
+
+    async def _reason(self, manifest: Object, condition: str) -> str | None:
+        found = await self._get(manifest)
+        return (route53_world.current_condition(found, condition) or {}).get("reason") if found else None
+
+    async def _wait_until_idle(self) -> None:
+        # Several idle polls in a row let watch events that are still in a socket reach a queue.
+        idle_polls = 0
+        async with asyncio.timeout(60):
+            while idle_polls < 6:
+                await asyncio.sleep(0.002 if idle_polls else 0.01)
+                soon = asyncio.get_running_loop().time() + IMMINENT_S
+                idle = all(each.idle and min(each._due.values(), default=soon) >= soon for each in self._queues)
+                idle_polls = idle_polls + 1 if idle else 0
+
+    def _new_queue(self, *args: Any) -> DelayQueue[Any]:
+        self._queues.append(DelayQueue(*args))
+        return self._queues[-1]
+
+    async def _start(self, stack: AsyncExitStack, folder: Path) -> None:
+        self._aws.identities.add_user(route53_world.KEY_ID, route53_world.SECRET, route53_world.ACCOUNT)
+        self._aws.route53.polls_until_insync = 0
+        await stack.enter_async_context(self._cloudflare)
+        self._cloudflare.state.add_token(cloudflare_world.TOKEN, self._cloudflare.state.add_account())
+        api = await stack.enter_async_context(preinstalled_api(folder))
+        self._client = await stack.enter_async_context(Client(ClientConfig(api.url), field_manager="test"))
+        await self._start_manager()
+        stack.push_async_callback(self._stop_manager)
+        for path, hook in self._hooks.items():
+
+            async def admit(review: Object, path: str = path) -> Object:
+                return await self._hooks[path].handler(review)
+
+            ref = hook.resource
+            api.register_admission(
+                ref.group, ref.version, ref.plural, hook.subresource, hook.operations, admit, name="test"
+            )
+        self._server = await stack.enter_async_context(
+            run_server(ServerConfig((ANY_PORT,), name=SERVER_NAME, client=self._client))
+        )
+        await publish_server_endpoint(self._client, "127.0.0.1", self._server.ports[0])
+
+    async def _start_manager(self) -> None:
+        aws = replace(route53_world.INTERVALS, change_poll_s=0.01)
+        intervals = replace(cloudflare_world.INTERVALS, rejection_retry_s=600.0, retry_s=600.0, max_retry_s=600.0)
+        providers = (
+            enable_hosted(HostedConfig(SYSTEM_NAMESPACE)),
+            enable_route53(Route53Config(requests_per_s=2000.0, endpoint_url=self._aws.url, intervals=aws)),
+            enable_cloudflare(
+                CloudflareConfig(
+                    address=ApiEndpoint(self._cloudflare.url),
+                    intervals=intervals,
+                    rate_limit=cloudflare_world.RATE_LIMIT,
+                )
+            ),
+        )
+        self._queues.clear()
+        manager = Manager(self._client, ManagerConfig("manager", SYSTEM_NAMESPACE, providers, lease_duration_s=900.0))
+        self._hooks = {hook.path: hook for hook in manager.admission.hooks()}
+        self._manager = asyncio.create_task(manager.run())
+        await wait_until(lambda: self._queues, "the manager leads")
+
+    async def _stop_manager(self) -> None:
+        self._manager.cancel()
+        await asyncio.gather(self._manager, return_exceptions=True)
+
+
+@contextmanager
+def start_harness(folder: Path) -> Iterator[Harness]:
+    """Run the installation, with its namespaces and shared ZoneClasses."""
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        serving(FakeAws()) as aws,
+        asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner,
+    ):
+        for name in ("AWS_PROFILE", "AWS_SESSION_TOKEN"):
+            patch.delenv(name, raising=False)
+        for name, value in route53_world.runtime_credentials().items():
+            patch.setenv(name, value)
+        harness, stack = Harness(runner, aws), AsyncExitStack()
+        patch.setattr("controllers.runtime.controller.DelayQueue", harness._new_queue)
+        try:
+            runner.run(harness._start(stack, folder))
+            harness.apply(*_platform())
+            harness.wait_until_idle()
+            yield harness
+        finally:
+            runner.run(stack.aclose())
+
+
+def _platform() -> Iterator[Object]:
+    for name in (PLATFORM, OWNER, INTRUDER):
+        yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": name}}}
+    yield _named(cloudflare_world.secret(), PLATFORM, cloudflare_world.SECRET)
+    for name in CLASSES:
+        yield _named(route53_world.identity(), PLATFORM, name)
+        yield _named(cloudflare_world.identity(), PLATFORM, name)
+        for each in (
+            claim.zone_class(),
+            route53_world.zone_class(identity=name, zoneDeletionPolicy=name.title()),
+            cloudflare_world.zone_class({"zoneDeletionPolicy": name.title()}, identityRef={"name": name}),
+        ):
+            each["spec"]["allowedZones"] = {"namespaces": {"from": "All"}}
+            yield _named(each, PLATFORM, f"{provider_of(each)}-{name}")
+
+
+def zone(namespace: str, provider: str, domain: str, zone_class: str = "delete", **more: Any) -> Object:
+    spec = {
+        "domainName": domain,
+        "provider": {"name": f"{provider}.dns.appthrust.io", "version": "v1alpha1"},
+        "zoneClassRef": {"namespace": PLATFORM, "name": f"{provider}-{zone_class}"},
+        **{field: value for field, value in more.items() if value},
+    }
+    return _named(claim.manifest("Zone", "", spec), namespace, f"{provider}-{zone_class}.{domain}")
+
+
+def record_set(
+    namespace: str, parent: Object, name: str, rdtype: str, value: str, adoption: Object | None = None
+) -> Object:
+    record, ref = claim.claim(name, rdtype, value), key_of(parent)
+    manifest = record.manifest()
+    manifest["spec"] |= {"zoneRef": ref, "provider": parent["spec"]["provider"]}
+    if adoption:
+        manifest["spec"]["adoption"] = adoption
+    return _named(manifest, namespace, f"{record.name}.{ref['namespace']}.{ref['name']}")
+
+
+def grant(pattern: str, *types: str) -> list[Object]:
+    """Return the `allowedRecordSets` that grants names to the intruder."""
+    records = [{"name": {"pattern": pattern}, "types": list(types)}]
+    return [{"namespaces": {"selector": {"matchLabels": {"team": INTRUDER}}}, "records": records}]
+
+
+def forged(kind: str, parent: Object, address: str) -> Object:
+    """Return the HostedZone or ZoneUnit that the controllers would write if they accepted the Zone `parent`."""
+    ref, spec, record = key_of(parent), parent["spec"], hosted_api.a("@", address)
+    if kind == "HostedZone":
+        return _named(hosted_api.manifest(ref["name"], record, domain=spec["domainName"]), **ref)
+    item = {"recordSetNamespace": ref["namespace"], "recordSetName": "forged", "observedGeneration": 1, **record.dump()}
+    fields = {field: spec[field] for field in ("domainName", "zoneClassRef", "adoption") if field in spec}
+    unit = {"provider": spec["provider"], "zone": {"ref": ref, "observedGeneration": 1, **fields}, "recordSets": [item]}
+    return _named(claim.manifest(kind, "", unit), **ref)
+
+
+def key_of(manifest: Object) -> Object:
+    return {field: manifest["metadata"][field] for field in ("namespace", "name")}
+
+
+def provider_of(manifest: Object) -> str:
+    return str(manifest["spec"]["provider"]["name"].partition(".")[0])
+
+
+def is_within(name: str, domain: str) -> bool:
+    return f".{name}".endswith(f".{domain}")
+
+
+def _named(manifest: Object, namespace: str, name: str) -> Object:
+    return {**manifest, "metadata": {"namespace": namespace, "name": name}}

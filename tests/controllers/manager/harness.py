@@ -1,0 +1,138 @@
+"""An embedded API with managers on it that serve their webhooks over TLS, and the API server's side of the calls.
+
+Owns what a cluster does around the managers: it calls the webhooks by the generated configuration and nothing else, with the test's
+own certification authority.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import io
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import orjson
+
+from controllers.api.group import PROVIDERS
+from controllers.core.webhook.manifests import validating_webhook_configuration
+from controllers.core.webhook.server import ServingCertificate, WebhookConfig
+from controllers.manager import Manager, ManagerConfig
+from controllers.providers.hosted.config import HostedConfig
+from controllers.providers.hosted.registration import enable_hosted
+from kube.client import Client
+from kube.transport import ClientConfig
+from standalone.apiserver.server import ApiServer
+from tests.controllers.core.webhook.build import Manifest, provider
+from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tests.standalone.preinstalled import preinstalled_api
+
+SYSTEM_NAMESPACE = "dns-api-system"
+TIMEOUT_S = 60.0
+POLL_INTERVAL_S = 0.02
+
+
+class Harness:
+    """Use as an asynchronous context manager."""
+
+    def __init__(self, directory: Path) -> None:
+        self.authority = CertificateAuthority()
+        self.pair = KeyPairFiles(directory)
+        self.authority.write(self.pair, serial=1)
+        self.api: ApiServer
+        self._data_dir = directory / "data"
+        self.managers: list[Manager] = []
+        self._stack = AsyncExitStack()
+
+    async def __aenter__(self) -> Harness:
+        self.api = await self._stack.enter_async_context(preinstalled_api(self._data_dir))
+        self.client = await self._stack.enter_async_context(Client(ClientConfig(self.api.url), field_manager="test"))
+        connector = aiohttp.TCPConnector(ssl=self.authority.client_context())
+        self.http = await self._stack.enter_async_context(aiohttp.ClientSession(connector=connector))
+        manifest = {"apiVersion": PROVIDERS.api_version, "kind": PROVIDERS.kind, **provider()}
+        await self.client.create(PROVIDERS, manifest)
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._stack.aclose()
+
+    async def start_manager(self, port: int) -> Manager:
+        """Run a manager until the world ends, and wait until its webhook answers."""
+        manager = self.manager(port)
+        task = asyncio.create_task(manager.run())
+        self._stack.push_async_callback(_stop, task)
+
+        async def ready() -> bool:
+            assert not task.done(), task.result()
+            return await self.status(port, "/readyz") == 200
+
+        await wait_until(ready)
+        self.managers.append(manager)
+        return manager
+
+    def manager(self, port: int) -> Manager:
+        """A manager that does not run yet."""
+        certificate = ServingCertificate(self.pair.certificate, self.pair.key)
+        webhook = WebhookConfig(certificate, "127.0.0.1", port)
+        return Manager(
+            self.client,
+            ManagerConfig(
+                f"manager-{port}", SYSTEM_NAMESPACE, (enable_hosted(HostedConfig(SYSTEM_NAMESPACE)),), webhook
+            ),
+        )
+
+    async def status(self, port: int, path: str) -> int:
+        """The HTTP status of a GET, 0 when nobody listens."""
+        try:
+            async with self.http.get(f"https://localhost:{port}{path}") as outcome:
+                return outcome.status
+        except aiohttp.ClientConnectorError:
+            return 0
+
+    async def post(self, port: int, path: str, review: object) -> tuple[int, bytes]:
+        return await self.send(port, path, orjson.dumps(review))
+
+    async def send(self, port: int, path: str, body: bytes) -> tuple[int, bytes]:
+        headers = {"Content-Type": "application/json"}
+        address = f"https://localhost:{port}{path}?timeout=10s"
+        async with self.http.post(address, data=io.BytesIO(body), headers=headers) as outcome:
+            return outcome.status, await outcome.read()
+
+    def call_webhooks(self, *ports: int) -> None:
+        """Let the API ask the managers about every write, one after the other, as the generated configuration says."""
+        configuration = validating_webhook_configuration(self.managers[0].admission.hooks())
+        for number, webhook in enumerate(configuration["webhooks"]):
+            (rule,) = webhook["rules"]
+            (group,), (version,), (resource,) = rule["apiGroups"], rule["apiVersions"], rule["resources"]
+            plural, _, subresource = resource.partition("/")
+            caller = self._caller(webhook["clientConfig"]["service"]["path"], ports, number)
+            self.api.register_admission(
+                group, version, plural, subresource or None, rule["operations"], caller, name=webhook["name"]
+            )
+
+    def _caller(self, path: str, ports: tuple[int, ...], start: int) -> Callable[[Manifest], Awaitable[Manifest]]:
+        calls = start
+
+        async def call(review: Mapping[str, Any]) -> Manifest:
+            nonlocal calls
+            calls += 1
+            status, body = await self.post(ports[calls % len(ports)], path, review)
+            assert status == 200, body
+            outcome: Manifest = orjson.loads(body)
+            return outcome
+
+        return call
+
+
+async def wait_until(predicate: Callable[[], Awaitable[bool]]) -> None:
+    """Wait until a condition holds."""
+    async with asyncio.timeout(TIMEOUT_S):
+        while not await predicate():  # noqa: ASYNC110 - only the other side knows
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+
+async def _stop(task: asyncio.Task[None]) -> None:
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)

@@ -1,0 +1,317 @@
+"""Which round counts for what, and what a record set is told when nobody looks."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from typing import Any
+
+import dns.rdatatype
+import pytest
+
+from controllers.api.condition import Reason
+from controllers.api.group import RECONCILE_REQUEST
+from controllers.api.provider import parse_provider
+from controllers.api.record_withdrawal import ClassBinding
+from controllers.api.zone_class import parse_zone_class
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitStatus, parse_zone_unit
+from controllers.probe.address import Address
+from controllers.probe.answer import TIMED_OUT, Answer, AnswerKind, ProbeRecord, Question, build_question
+from controllers.probe.prober import ProbePlan, ProbeResult
+from controllers.probe.round import ProbeRound, Server, apex_questions
+from controllers.providers.external.comparison import (
+    DesiredRecordSet,
+    apex_name_servers,
+    check_removed,
+    compare_records,
+    evaluate_zone_authority,
+)
+from controllers.providers.external.config import BINDING
+from controllers.providers.external.contract import provider_manifest
+from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings
+from controllers.providers.external.zoneunit import controller
+from controllers.providers.external.zoneunit.controller import (
+    ProbeTrigger,
+    ReconcileContext,
+    ZoneUnitReconciler,
+    build_item_results,
+    build_probe_plan,
+    build_zone_result,
+    is_valid_evidence,
+)
+from controllers.providers.shared.status import BasicItem, ZoneResult
+from controllers.providers.shared.view import ZoneUnitView
+from kube.objects import ObjectKey
+from tests.controllers.core.build import NOW, meta
+from tests.controllers.providers.shared.withdrawal_data import WITHDRAWAL
+from zonemodel.name import Fqdn
+from zonemodel.record import ABody, RecordType
+
+DOMAIN = Fqdn("shop.test")
+CLASS = ClassBinding(uid="class", generation=1)
+PLAN = ProbePlan(DOMAIN, name_servers=(Address("192.0.2.11"),), stamp=ProbeTrigger(CLASS, None, frozenset()))
+NO_BODY = UnitRecordSet.model_validate(
+    {"recordSetNamespace": "team", "recordSetName": "www", "observedGeneration": 1, "name": "www", "type": "A"}
+)
+ONE = Address("192.0.2.11")
+SOA, NS = apex_questions(DOMAIN)
+
+
+def probed(plan: ProbePlan) -> ProbeResult:
+    return ProbeResult(plan, ProbeRound(plan.domain, (), {}))
+
+
+@pytest.mark.parametrize(
+    "difference",
+    [
+        {"domain": Fqdn("former.test")},
+        {"name_servers": (Address("192.0.2.12"),)},
+        {"resolvers": (Address("192.0.2.53"),)},
+        {"stamp": ProbeTrigger(ClassBinding(uid="other", generation=1), None, frozenset())},
+        {"stamp": ProbeTrigger(ClassBinding(uid="class", generation=2), None, frozenset())},
+        {"stamp": ProbeTrigger(None, None, frozenset())},
+        {"stamp": None},
+    ],
+    ids=lambda each: str(next(iter(each.items()))),
+)
+def test_a_round_over_another_zone_other_servers_or_under_another_class_proves_nothing(
+    difference: dict[str, object],
+) -> None:
+    assert is_valid_evidence(probed(replace(PLAN, records=(ProbeRecord("www", 1),), interval_s=10.0)), PLAN)
+    assert not is_valid_evidence(probed(replace(PLAN, **difference)), PLAN)  # type: ignore[arg-type] # fields of a plan
+
+
+def items(item: UnitRecordSet = NO_BODY, **change: object) -> list[list[BasicItem]]:
+    return [[BasicItem(item.model_copy(update=change), item.key)]]
+
+
+def test_a_deletion_that_nobody_looks_at_is_done_whatever_the_record_set_holds() -> None:
+    look = ReconcileContext(DOMAIN, ProbeSettings(deletion_policy=DeletionPolicy.FORGET), None)
+    ((result,),) = build_item_results(look, items(deletion_requested=True))
+    assert result.deleted
+    ((kept,),) = build_item_results(look, items())
+    assert not kept.deleted
+    ((observed,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), None), items(deletion_requested=True))
+    assert not observed.deleted
+
+
+def a_round(*servers: Server, ns: Answer, names: frozenset[str] | None = None) -> ProbeRound:
+    answers = {ONE: {SOA: Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns. h. 5 0 0 0 0"})), NS: ns}}
+    www = Question(f"www.{DOMAIN}", dns.rdatatype.A)
+    answers[ONE][www] = Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1"}), 300)
+    return ProbeRound(DOMAIN, servers, answers, questions=frozenset({SOA, NS, www}), names=names)
+
+
+def test_a_server_that_nobody_could_ask_is_not_known_to_have_the_records() -> None:
+    ns = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.example"}))
+    found = a_round(Server("ns1.example", (ONE,)), Server("gone.example", ()), ns=ns)
+    www = UnitRecordSet.model_validate({**NO_BODY.dump(), "ttl": 300, "a": {"addresses": ["192.0.2.1"]}})
+    ((result,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), found), items(www))
+    assert (result.programmed.status, result.programmed.reason) == ("Unknown", "ProviderUnavailable")
+    assert result.programmed.message == "No word from 1 of 2 servers: gone.example NOADDRESS."
+    condition = evaluate_zone_authority(found)
+    assert (condition.status, condition.reason) == ("Unknown", "ProviderUnavailable")
+    data = build_zone_result(ReconcileContext(DOMAIN, ProbeSettings(), found)).data
+    assert data is not None
+    assert [(each["server"], each["answer"]) for each in data["servers"]] == [
+        ("ns1.example", "NOERROR"),
+        ("gone.example", "NOADDRESS"),
+    ]
+
+
+def test_glue_is_given_with_a_delegation_and_is_served_until_it_is_not() -> None:
+    desired = DesiredRecordSet(Fqdn("ns.lab.shop.test"), RecordType.A, frozenset({"192.0.2.53"}), 60, ())
+    referral = Answer(AnswerKind.REFERRAL, "NOERROR", frozenset({"ns.lab.shop.test"}), 300, cut="lab.shop.test")
+    with_glue = replace(referral, glue=frozenset({"192.0.2.53"}))
+    assert compare_records(desired, [("ns1", with_glue)], require_all=True).programmed.accepted
+    assert not compare_records(desired, [("ns1", referral)], require_all=True).programmed.accepted
+    assert check_removed(desired, [("ns1", with_glue)]) is not None
+    assert check_removed(desired, [("ns1", referral)]) is None
+
+
+def test_another_ttl_is_told_of_those_who_have_the_records_and_tell_it() -> None:
+    values = frozenset({"192.0.2.1"})
+    desired = DesiredRecordSet(Fqdn("www.shop.test"), RecordType.A, values, 60, ())
+    told = [
+        ("ns1", Answer(AnswerKind.DATA, "NOERROR", values, 60)),
+        ("ns2", Answer(AnswerKind.DATA, "NOERROR", values, 300)),
+        ("ns3", Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.9"}), 300)),
+        (
+            "ns4",
+            Answer(AnswerKind.REFERRAL, "NOERROR", frozenset({"ns.shop.test"}), 300, cut="www.shop.test", glue=values),
+        ),
+    ]
+    said = compare_records(desired, told, require_all=False).programmed.message
+    assert said == "3 of 4 servers answer with the records. TTL: want 60, got ns2 300."
+
+
+def test_name_servers_that_the_class_leaves_out_are_told() -> None:
+    ns = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.example", "ns2.example"}))
+    found = a_round(Server("ns1.example", (ONE,)), ns=ns, names=frozenset({"ns1.example"}))
+    assert evaluate_zone_authority(found).message == (
+        "1 of 1 servers speak for the zone. Seen besides: the apex names ns2.example, which nobody asks."
+    )
+
+
+@pytest.mark.parametrize(
+    ("answer", "reason"),
+    [
+        (Answer(AnswerKind.REFERRAL, "NOERROR", frozenset({"ns.test"}), 60, cut="shop.test"), "ProviderConflict"),
+        (Answer(AnswerKind.LAME, "REFUSED"), "ProviderConflict"),
+        (Answer(AnswerKind.NO_DATA, "NOERROR"), "ProviderConflict"),
+        (TIMED_OUT, "ProviderUnavailable"),
+    ],
+)
+def test_a_server_without_the_zone_is_told_from_one_that_is_silent(answer: Answer, reason: str) -> None:
+    found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {SOA: answer}}, questions=frozenset({SOA}))
+    assert evaluate_zone_authority(found).reason == reason
+
+
+@pytest.mark.parametrize(("denied", "reason"), [(True, "ExternalResourceNotFound"), (False, "ProviderUnavailable")])
+def test_a_zone_without_servers_is_not_there_when_the_zone_above_says_so(denied: bool, reason: str) -> None:
+    assert evaluate_zone_authority(ProbeRound(DOMAIN, (), {}, denied=denied)).reason == reason
+
+
+def test_name_servers_whose_names_no_zone_can_have_are_not_told() -> None:
+    names = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.test", "n\\032s.test", "under_score.test"}))
+    found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {NS: names}}, questions=frozenset({NS}))
+    assert apex_name_servers(found) == ("ns1.test",)
+
+
+def test_lines_are_told_for_what_is_missing_and_stay_while_that_is_not_known() -> None:
+    www = NO_BODY.model_copy(update={"a": ABody(addresses=("192.0.2.1",))})
+    question = build_question("www", www.type.code, DOMAIN, "")
+
+    def told(answer: Answer, **change: object) -> object:
+        found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {question: answer}}, questions=frozenset({question}))
+        ((result,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), found), items(www, **change))
+        return result.data
+
+    line = {"pending": ["www.shop.test. 300 IN A 192.0.2.1"]}
+    assert told(Answer(AnswerKind.NO_NAME, "NXDOMAIN")) == line
+    assert told(Answer(AnswerKind.NO_DATA, "NOERROR"), allowed=False) is None
+    assert told(Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1"}), 300)) == {"pending": []}
+    assert told(TIMED_OUT) is None
+    assert told(Answer(AnswerKind.LAME, "REFUSED")) is None
+
+
+SPEC = {
+    "zone": {
+        "ref": {"namespace": "team", "name": "shop"},
+        "observedGeneration": 1,
+        "domainName": DOMAIN,
+        "zoneClassRef": {"namespace": "team", "name": "outside"},
+    },
+    "provider": BINDING.provider.dump(),
+}
+
+
+def test_what_is_asked_follows_claims_that_are_allowed_and_whoever_asks_for_a_look() -> None:
+    allowed, refused = ({**WITHDRAWAL, "claimName": name, "claimUID": name} for name in ("allowed", "refused"))
+    withdrawals = [{**allowed, "allowed": True}, {**refused, "name": "secret", "allowed": False}]
+
+    def plan(**annotations: str) -> ProbePlan:
+        metadata = {"namespace": "team", "name": "shop", "annotations": annotations}
+        unit = parse_zone_unit({"metadata": metadata, "spec": {**SPEC, "withdrawals": withdrawals}})
+        return build_probe_plan(
+            ZoneUnitView(key=unit.key, parts=(unit,), zone_class=None, provider=None), unit, ProbeSettings()
+        )
+
+    assert [each.name for each in plan().records] == ["www"]
+    assert plan() == plan()
+    assert plan() != plan(**{RECONCILE_REQUEST: "now"})
+
+
+class FakeScheduler:
+    """Gives a round that was made for another plan, `made` of the one that is asked for; notes what is forgotten."""
+
+    def __init__(self, **made: Any) -> None:
+        self.made, self.forgotten = made, list[ObjectKey]()
+
+    def request(self, zone: ObjectKey, plan: ProbePlan) -> ProbeResult:
+        answers = {
+            ONE: {each: Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns. h. 5 0 0 0 0"})) for each in (SOA, NS)}
+        }
+        return ProbeResult(
+            replace(plan, **self.made),
+            ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), answers, questions=frozenset({SOA, NS})),
+        )
+
+    def forget(self, zone: ObjectKey) -> None:
+        self.forgotten.append(zone)
+
+
+class FakeContext:
+    """Stands for a context and its surroundings."""
+
+    binding, shared = BINDING, property(lambda self: self)
+
+    def wall_clock(self) -> datetime:
+        return datetime(2026, 11, 30, tzinfo=UTC)
+
+
+class FakeReporter:
+    """Stands for a Reporter; `told` is why the zone is programmed or not."""
+
+    def __init__(self) -> None:
+        self.reasons: list[str] = []
+
+    def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
+        return part.status
+
+    def requeue_after(self, *_: object) -> None:
+        """Never: there is one look."""
+
+    forget_zone = requeue_after
+
+    async def add_finalizers(self, *_: object) -> None:
+        """Nothing is written."""
+
+    finalize_drained = finalize = add_finalizers
+
+    async def report(self, zone: ObjectKey, parts: object, result: ZoneResult, *_: object) -> None:
+        self.reasons.append(result.programmed.reason)
+
+
+async def reconcile_once(
+    scheduler: FakeScheduler, monkeypatch: pytest.MonkeyPatch, *, deleting: bool = False, **of_class: Any
+) -> str | None:
+    """Look at a zone of a class once; returns why it is programmed or not, None when that is not told."""
+    spec = {"provider": SPEC["provider"], "controllerName": BINDING.controller_name, **of_class}
+    zone_class = parse_zone_class({"metadata": meta("team", "outside"), "spec": spec})
+    metadata = meta("team", "shop", **({"deletionTimestamp": NOW} if deleting else {}))
+    view = ZoneUnitView(
+        key=ObjectKey("team", "shop"),
+        parts=(parse_zone_unit({"metadata": metadata, "spec": SPEC}),),
+        zone_class=zone_class,
+        provider=parse_provider(provider_manifest()),
+        stored_class=zone_class,
+    )
+    monkeypatch.setattr(controller, "gather_zone_unit", lambda *_: view)
+    reports = FakeReporter()
+    monkeypatch.setattr(controller, "StatusReporter", lambda _: reports)
+    await ZoneUnitReconciler(FakeContext(), scheduler).reconcile(view.key)  # type: ignore[arg-type] # as much of them as is used
+    return reports.reasons[0] if reports.reasons else None
+
+
+async def test_a_round_over_other_servers_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert await reconcile_once(FakeScheduler(stamp="older"), monkeypatch) == Reason.PROGRAMMED
+    assert await reconcile_once(FakeScheduler(resolvers=(Address("192.0.2.53"),)), monkeypatch) == Reason.RECONCILING
+
+
+@pytest.mark.parametrize(
+    "end", [{"deleting": True}, {"controllerName": "other.example/x"}, {"parameters": {"probeInterval": "never"}}]
+)
+async def test_a_zone_that_is_not_to_be_observed_is_asked_about_no_more(
+    end: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scheduler = FakeScheduler()
+    await reconcile_once(scheduler, monkeypatch)
+    assert not scheduler.forgotten
+    await reconcile_once(scheduler, monkeypatch, **end)
+    assert scheduler.forgotten == [ObjectKey("team", "shop")]
+
+
+def test_without_an_answer_the_name_servers_that_are_known_stay() -> None:
+    found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {NS: TIMED_OUT}}, questions=frozenset({NS}))
+    assert build_zone_result(ReconcileContext(DOMAIN, ProbeSettings(), found)).name_servers is None

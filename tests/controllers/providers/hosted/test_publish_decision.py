@@ -1,0 +1,184 @@
+"""Whose zone it is, whether it can be served, and who has a domain that several claim."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import ZONE_REASONS, ConditionType
+from controllers.api.provider import Provider, parse_provider
+from controllers.providers.hosted.config import BINDING
+from controllers.providers.hosted.contract import provider_manifest
+from controllers.providers.hosted.zoneunit.view import (
+    ConflictingZone,
+    HostedView,
+    PublishAction,
+    PublishDecision,
+    decide_publication,
+)
+from tests.controllers.providers.hosted.builders import KEY, manifest, unit, zone_class
+from zonemodel.hosted_zone import SOA
+
+OTHER = {"controllerName": "other.example/controller"}
+FOREIGN = {"provider": {"name": "other.example", "version": "v1alpha1"}}
+SOA_VALUES = SOA(mname="ns1.dns.test", rname="hostmaster.example.test").dump()
+
+
+def provider() -> Provider:
+    return parse_provider(provider_manifest())
+
+
+def view(**changes: Any) -> HostedView:
+    """A zone that can be served, but for the changes."""
+    plain = HostedView(
+        key=KEY,
+        parts=(unit(),),
+        zone_class=zone_class(),
+        provider=provider(),
+        manifest=None,
+        pages={},
+        live=(),
+        conflicting_zones=(),
+    )
+    return replace(plain, **changes)
+
+
+def deleting(part: int = 0, **more: Any) -> Any:
+    return unit(part=part, deletionTimestamp="2026-11-30T12:00:00Z", **more)
+
+
+def decide(found: HostedView) -> PublishDecision:
+    decision = decide_publication(found, BINDING)
+    for kind, condition in (
+        (ConditionType.ACCEPTED, decision.accepted),
+        (ConditionType.PROGRAMMED, decision.programmed),
+    ):
+        assert condition is None or condition.reason in ZONE_REASONS[kind, condition.status]
+    return decision
+
+
+@pytest.mark.parametrize(
+    ("changes", "course"),
+    [
+        ({}, PublishAction.SERVE),
+        ({"parts": ()}, PublishAction.IGNORE),
+        ({"zone_class": zone_class(**OTHER)}, PublishAction.IGNORE),
+        ({"zone_class": zone_class(**OTHER), "parts": (deleting(),)}, PublishAction.IGNORE),
+        (
+            {
+                "zone_class": None,
+                "parts": (unit(spec=FOREIGN),),
+            },
+            PublishAction.IGNORE,
+        ),
+        ({"zone_class": None}, PublishAction.FREEZE),
+        ({"provider": None}, PublishAction.FREEZE),
+        ({"zone_class": zone_class(parameters={})}, PublishAction.FREEZE),
+        ({"zone_class": zone_class(parameters={"nameServers": [{"name": "ns.example.test"}]})}, PublishAction.FREEZE),
+        ({"parts": (deleting(),)}, PublishAction.FINALIZE),
+        ({"parts": (deleting(),), "zone_class": None}, PublishAction.FINALIZE),
+        ({"parts": (deleting(spec=FOREIGN),)}, PublishAction.IGNORE),
+        ({"parts": (deleting(1, spec=FOREIGN),)}, PublishAction.IGNORE),
+        ({"parts": (unit(spec=FOREIGN),)}, PublishAction.FREEZE),
+        ({"parts": (deleting(), unit(part=1))}, PublishAction.FINALIZE),
+        ({"parts": (deleting(1),)}, PublishAction.FINALIZE),
+        ({"parts": (unit(part=1),)}, PublishAction.WAIT),
+        ({"parts": (unit(spec={"parts": [1, 2]}), unit(part=2))}, PublishAction.WAIT),
+        ({"parts": (unit(spec={"parts": [1]}), unit(part=1))}, PublishAction.SERVE),
+        ({"parts": (unit(), unit(part=1))}, PublishAction.SERVE),
+    ],
+)
+def test_course(changes: dict[str, Any], course: PublishAction) -> None:
+    assert decide(view(**changes)).action is course
+
+
+@pytest.mark.parametrize(
+    ("changes", "accepted", "programmed"),
+    [
+        ({}, ("True", "Accepted"), None),
+        ({"zone_class": None}, ("Unknown", "ZoneClassNotResolved"), ("Unknown", "Reconciling")),
+        ({"provider": None}, ("Unknown", "ProviderStorageVersionNotResolved"), ("Unknown", "Reconciling")),
+        (
+            {"zone_class": zone_class(parameters={})},
+            ("False", "ZoneClassNotAccepted"),
+            ("Unknown", "Reconciling"),
+        ),
+        (
+            {"zone_class": zone_class(identityRef={"name": "me"})},
+            ("False", "ZoneClassNotAccepted"),
+            ("Unknown", "Reconciling"),
+        ),
+        (
+            {"zone_class": zone_class(provider={"name": "other.example", "version": "v1"})},
+            ("False", "InvalidProvider"),
+            ("Unknown", "Reconciling"),
+        ),
+        (
+            {"parts": (unit(spec={"provider": {"name": "hosted.dns.appthrust.io", "version": "v2"}}),)},
+            ("False", "InvalidProvider"),
+            ("Unknown", "Reconciling"),
+        ),
+        (
+            {"zone_class": zone_class(parameters={"nameServers": [{"name": "ns.example.test"}]})},
+            ("True", "Accepted"),
+            ("False", "ProviderInvalidRequest"),
+        ),
+    ],
+)
+def test_what_the_zone_is_told(
+    changes: dict[str, Any], accepted: tuple[str, str], programmed: tuple[str, str] | None
+) -> None:
+    decision = decide(view(**changes))
+    assert (decision.accepted.status, decision.accepted.reason) == accepted
+    found = decision.programmed
+    assert ((found.status, found.reason) if found is not None else None) == programmed
+
+
+def test_frozen_zone_keeps_the_head_that_is_published() -> None:
+    published = manifest(soa=SOA_VALUES, nameServers=[{"name": "old.dns.test"}])
+    head = decide(view(zone_class=None, manifest=published)).header
+    assert head is not None
+    assert [server.name for server in head.name_servers] == ["old.dns.test"]
+    assert decide(view(zone_class=None)).header is None
+
+
+EARLIER, SAME, LATER = "2026-10-31T00:00:00Z", "2026-11-01T00:00:00Z", "2026-11-02T00:00:00Z"
+
+
+@pytest.mark.parametrize(
+    ("created", "name", "rival", "own_published", "yields"),
+    [
+        (EARLIER, "older", {}, False, True),
+        (LATER, "younger", {}, False, False),
+        (SAME, "a", {}, False, True),
+        (SAME, "zz", {}, False, False),
+        (SAME, "a", {}, True, False),
+        (SAME, "zz", {"published": True}, False, True),
+        (EARLIER, "older", {"zone_class": None}, False, False),
+        (EARLIER, "older", {"zone_class": None, "published": True}, False, True),
+        (EARLIER, "older", {"zone_class": zone_class(parameters={})}, False, False),
+        (EARLIER, "older", {"zone_class": zone_class(**OTHER), "published": True}, False, False),
+    ],
+)
+def test_oldest_ledger_that_is_or_can_be_published_has_the_domain(
+    created: str, name: str, rival: dict[str, Any], own_published: bool, yields: bool
+) -> None:
+    other = ConflictingZone(unit(name=name, creationTimestamp=created), rival.get("zone_class", zone_class()), False)
+    other = replace(other, published=rival.get("published", False))
+    decision = decide(view(conflicting_zones=(other,), manifest=manifest() if own_published else None))
+    assert (decision.action is PublishAction.CONFLICT) is yields
+    if yields:
+        assert decision.programmed is not None
+        assert f"team/{name}" in decision.programmed.message
+
+
+def test_deleting_rival_has_the_domain_as_long_as_it_is_published() -> None:
+    leaving = unit(name="older", creationTimestamp=EARLIER, deletionTimestamp=LATER)
+    assert (
+        decide(view(conflicting_zones=(ConflictingZone(leaving, zone_class(), True),))).action is PublishAction.CONFLICT
+    )
+    assert (
+        decide(view(conflicting_zones=(ConflictingZone(leaving, zone_class(), False),))).action is PublishAction.SERVE
+    )

@@ -1,0 +1,172 @@
+"""Names and values, both ways: what we write is read back as what was meant, however Route 53 spells it."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from controllers.providers.route53.codec import (
+    RecordKey,
+    Unreadable,
+    build_alias_record,
+    build_record,
+    fingerprint,
+    format_name,
+    format_values,
+    names_equal,
+    parse_name,
+    parse_record,
+    parse_value,
+    quote,
+    strip_id_prefix,
+)
+from tests.controllers.providers.route53.fake import name as theirs
+from tests.controllers.providers.route53.fake.value import check_value, parse_strings
+from zonemodel.record import (
+    AAAABody,
+    CAABody,
+    CAARecord,
+    CNAMEBody,
+    MXBody,
+    MXRecord,
+    RecordBodies,
+    RecordType,
+    TXTBody,
+)
+
+OCTETS = st.binary(min_size=1, max_size=20)
+PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_size=1, max_size=980)
+
+
+def test_an_asterisk_is_one_name_in_both_spellings() -> None:
+    assert parse_name("\\052.Platform2.test.") == parse_name("*.platform2.test") == "*.platform2.test"
+    assert format_name("*.platform2.test") == "\\052.platform2.test."
+    assert names_equal("\\052.a.test", "*.A.test.")
+    assert not names_equal("a\\056b.test", "a.b.test")
+
+
+@given(st.lists(OCTETS, min_size=1, max_size=4))
+def test_names_of_any_octets_are_read_as_the_service_writes_them(labels: list[bytes]) -> None:
+    lower = tuple(label.lower() for label in labels)
+    spelled = "".join(f"{''.join(f'{chr(92)}{octet:03o}' for octet in label)}." for label in labels)
+    canonical = parse_name(spelled)
+    assert parse_name(theirs.format_name(lower)) == canonical
+    assert theirs.parse_name(format_name(canonical)) == lower
+    assert parse_name(format_name(canonical)) == canonical
+
+
+@pytest.mark.parametrize("broken", ["a\\", "a\\05", "a\\9", "a\\400.test"])
+def test_an_escape_that_is_none_is_refused(broken: str) -> None:
+    with pytest.raises(ValueError, match="escape"):
+        parse_name(broken)
+
+
+@given(PRINTABLE)
+def test_texts_are_quoted_cut_and_read_back(text: str) -> None:
+    (value,) = format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=(text,))))
+    assert parse_value("TXT", value) == text.encode()
+    strings = parse_strings(value)
+    assert b"".join(strings) == text.encode()
+    assert len(strings) == -(-len(text) // 255)
+
+
+@pytest.mark.parametrize("octets", [1, 255, 256, 510, 511, 3953])
+def test_texts_are_cut_at_255_octets(octets: int) -> None:
+    (value,) = format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=("x" * octets,))))
+    assert [len(each) for each in parse_strings(value)] == [255] * (octets // 255) + [octets % 255] * bool(octets % 255)
+
+
+@pytest.mark.parametrize("text", ["x" * 3954, "x" * 4000, '"' * 2000, "\\" * 1000])
+def test_a_text_that_is_too_long_with_its_quotes_and_escapes_is_not_sent(text: str) -> None:
+    with pytest.raises(ValueError, match=r"txt: found a value that takes 4[0-9]{3} characters .* allowed are 4000"):
+        format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=("short", text))))
+
+
+@pytest.mark.parametrize(
+    ("one", "other"),
+    [
+        ('"ab"', '"a" "b"'),
+        ('"a;b"', '"a\\073b"'),
+        ('"a\\"b"', '"a\\042b"'),
+        ('"a\\\\b"', '"a\\134b"'),
+        ('"a b"', '"a\\040b"'),
+    ],
+)
+def test_quotes_escapes_and_chunks_alone_are_no_difference(one: str, other: str) -> None:
+    assert parse_value("TXT", one) == parse_value("TXT", other)
+
+
+@pytest.mark.parametrize("text", ["tab\there", "line\n", "ü", "\x7f"])
+def test_what_is_not_printable_ascii_is_not_sent(text: str) -> None:
+    with pytest.raises(ValueError, match=r"txt\.values\[0\]"):
+        format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=(text,))))
+
+
+@given(st.ip_addresses(v=6))
+def test_ipv6_addresses_are_compared_as_addresses(address: object) -> None:
+    exploded = getattr(address, "exploded")  # noqa: B009 - hypothesis has no narrower type
+    (value,) = format_values(RecordType.AAAA, RecordBodies(aaaa=AAAABody(addresses=(str(address),))))
+    assert parse_value("AAAA", value) == parse_value("AAAA", exploded.upper()) == address
+
+
+@given(st.integers(0, 255), st.from_regex(r"[a-z0-9]{1,15}", fullmatch=True), PRINTABLE)
+def test_caa_values_are_quoted_and_read_back(flags: int, tag: str, text: str) -> None:
+    body = CAABody(records=(CAARecord(flags=flags, tag=tag, value=text),))
+    (value,) = format_values(RecordType.CAA, RecordBodies(caa=body))
+    assert parse_value("CAA", value) == (flags, tag, text.encode())
+    check_value("CAA", value)
+
+
+def test_mx_and_names_are_compared_without_last_dot_and_case() -> None:
+    mx = RecordBodies(mx=MXBody(records=(MXRecord(preference=10, exchange="mx.example.net"),)))
+    assert format_values(RecordType.MX, mx) == ("10 mx.example.net.",)
+    assert parse_value("MX", "10  MX.example.net") == parse_value("MX", "10 mx.example.net.")
+    null = RecordBodies(mx=MXBody(records=(MXRecord(preference=0, exchange="."),)))
+    assert format_values(RecordType.MX, null) == ("0 .",)
+    assert parse_value("MX", "0 .") == (0, "")
+    target = RecordBodies(cname=CNAMEBody(target="a.example.net"))
+    assert format_values(RecordType.CNAME, target) == ("a.example.net.",)
+    assert parse_value("CNAME", "A.example.NET") == "a.example.net"
+
+
+@pytest.mark.parametrize(
+    ("kind", "text"),
+    [
+        ("A", "1.2.3"),
+        ("AAAA", "1.2.3.4"),
+        ("TXT", "unquoted"),
+        ("MX", "mx.example.net"),
+        ("MX", "x y"),
+        ("CAA", "0 issue"),
+    ],
+)
+def test_a_value_that_is_none_equals_nothing_that_we_write(kind: str, text: str) -> None:
+    assert parse_value(kind, text) == Unreadable(text)
+
+
+def test_a_record_set_of_two_equal_values_is_not_the_one_of_one() -> None:
+    key = RecordKey("a.test", "CNAME")
+    once = build_record(key, 60, ["b.test."])
+    twice = parse_record({**once.raw, "ResourceRecords": [{"Value": "b.test."}, {"Value": "B.test"}]})
+    assert once != twice
+
+
+def test_aliases_are_compared_without_case_dot_and_prefix() -> None:
+    key = RecordKey("a.test", "A")
+    ours = build_alias_record(key, "lb.example.net.", "Z1", evaluate_target_health=True)
+    target = {"HostedZoneId": "/hostedzone/Z1", "DNSName": "LB.example.NET", "EvaluateTargetHealth": True}
+    assert parse_record({"Name": "A.test.", "Type": "A", "AliasTarget": target}) == ours
+    assert (
+        parse_record({"Name": "a.test.", "Type": "A", "AliasTarget": {**target, "EvaluateTargetHealth": False}}) != ours
+    )
+    assert build_record(key, 60, ["192.0.2.1"]) != ours
+    assert strip_id_prefix("/hostedzone/Z1") == strip_id_prefix("Z1") == "Z1"
+
+
+def test_a_fingerprint_is_of_the_meaning() -> None:
+    key = RecordKey("a.test", "TXT")
+    one = build_record(key, 60, ['"ab"', '"c"'])
+    assert fingerprint(one) == fingerprint(build_record(key, 60, ['"c"', '"a" "b"']))
+    assert fingerprint(one) != fingerprint(build_record(key, 61, ['"ab"', '"c"']))
+    assert quote('a"b\\') == '"a\\"b\\134"'

@@ -1,0 +1,117 @@
+"""A name server beside the test, in a thread and event loop of its own as in production, so that tests can use plain sockets."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
+
+import uvloop
+
+from server.app import NameServer
+from server.config import Address, ServerConfig, ZoneFile
+from tests.server.async_server import ANY_PORT
+from tests.server.client import DnsClient
+
+T = TypeVar("T")
+
+TIMEOUT_S = 60.0
+ZONES = Path(__file__).parent / "zones"
+ALL_ZONES = tuple(ZoneFile(path) for path in sorted(ZONES.glob("*.zone")))
+
+
+@dataclass
+class ThreadedServer:
+    """The server, and its event loop for what has to happen there."""
+
+    server: NameServer
+    loop: asyncio.AbstractEventLoop
+    stop_requested: asyncio.Event
+
+    @property
+    def target(self) -> DnsClient:
+        return target(self.server.addresses[0])
+
+    @property
+    def tls_target(self) -> DnsClient:
+        return target(self.server.tls_addresses[0])
+
+    def reload(self) -> None:
+        asyncio.run_coroutine_threadsafe(self.server.reload(), self.loop).result(TIMEOUT_S)
+
+    def read(self, value: Callable[[], T]) -> T:
+        """Read something of the server between two of its steps."""
+
+        async def step() -> T:
+            return value()
+
+        return asyncio.run_coroutine_threadsafe(step(), self.loop).result(TIMEOUT_S)
+
+    def wait_until(self, condition: Callable[[], object], description: str) -> None:
+        """Wait until a condition of the server holds."""
+
+        async def wait() -> None:
+            async with asyncio.timeout(TIMEOUT_S):
+                while not condition():  # noqa: ASYNC110 - any condition, so there is no event
+                    await asyncio.sleep(0.005)
+
+        try:
+            asyncio.run_coroutine_threadsafe(wait(), self.loop).result(2 * TIMEOUT_S)
+        except TimeoutError:
+            raise AssertionError(f"still not: {description}") from None
+
+
+def target(address: Address) -> DnsClient:
+    host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(address.host, address.host)
+    return DnsClient(host, address.port)
+
+
+def config(**options: Any) -> ServerConfig:
+    """A server of all test zones on a free port of this machine, unless the options say otherwise."""
+    return ServerConfig(**{"listen": (ANY_PORT,), "zone_files": ALL_ZONES, **options})
+
+
+@contextmanager
+def run_in_thread(server_config: ServerConfig) -> Iterator[ThreadedServer]:
+    ready = threading.Event()
+    found: list[ThreadedServer] = []
+    failures: list[BaseException] = []
+
+    async def serve() -> None:
+        server, ending = NameServer(server_config), asyncio.Event()
+        try:
+            await server.start()
+            loop = asyncio.get_running_loop()
+            found.append(ThreadedServer(server, loop, ending))
+            ready.set()
+            await ending.wait()
+        finally:
+            await server.stop()
+
+    def run() -> None:
+        try:
+            uvloop.run(serve())
+        except BaseException as error:  # noqa: BLE001 - handed over to the test
+            failures.append(error)
+        finally:
+            ready.set()
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        ready.wait(TIMEOUT_S)
+        if not found:
+            raise failures[0]
+        yield found[0]
+    finally:
+        if found and thread.is_alive():
+            with contextlib.suppress(RuntimeError):  # a test that ended the server itself: its loop may close meanwhile
+                found[0].loop.call_soon_threadsafe(found[0].stop_requested.set)
+        thread.join(TIMEOUT_S)
+    if failures:
+        raise failures[0]

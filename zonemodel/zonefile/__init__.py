@@ -1,0 +1,1 @@
+"""Master file parsing and formatting (RFC 1035 section 5)."""

@@ -1,0 +1,165 @@
+"""Master files (RFC 1035 section 5): a whole zone read from one, and written as one.
+
+Owns what makes records a zone: one SOA, nothing outside, one TTL and no duplicates in a set; what can be put right is, with a warning.
+Never serves or judges content.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import dns.exception
+import dns.name
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+
+from zonemodel.name import WireName, is_within, wire_labels
+from zonemodel.rrset import RRset, ZoneData
+from zonemodel.zonefile.legacy_types import format_rdata
+from zonemodel.zonefile.reader import Location, ParsedRecord, ZoneFileError, ZoneReader, parse_origin, read_file
+
+__all__ = ["ZoneFileError", "format_zone_file", "parse_zone_text", "read_zone_file"]
+
+_SOA: Final = 6
+_NS: Final = 2
+_RRSIG: Final = 46
+_SINGLETON_TYPES: Final = {_SOA: "SOA", 5: "CNAME", 39: "DNAME"}
+
+
+def read_zone_file(path: Path, origin: str | None) -> ZoneData:
+    """Return the zone of a master file.
+
+    `origin` is the zone's apex; without it the SOA's owner is. $INCLUDE is relative to the file that holds it.
+    Raises ZoneFileError, which names file, line, what was found and what is allowed.
+    """
+    return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent)
+
+
+def parse_zone_text(text: str, origin: str | None, source_name: str) -> ZoneData:
+    """Like `read_zone_file`, for text that errors call `source_name`; $INCLUDE is refused."""
+    return _parse_zone(text, origin, source_name, None)
+
+
+@dataclass(slots=True)
+class _MutableRRset:
+    """A set while it grows; `rdatas` maps the canonical form to the form first written."""
+
+    ttl_s: int
+    location: Location
+    rdatas: dict[bytes, bytes] = field(default_factory=dict)
+
+
+def _parse_zone(text: str, origin: str | None, name: str, directory: Path | None) -> ZoneData:
+    apex = None if origin is None else parse_origin(origin, Location(name, 1))
+    sets: dict[tuple[WireName, int], _MutableRRset] = {}
+    warnings: list[str] = []
+    for record in ZoneReader(text, name, apex, directory).records():
+        _add_record(sets, record, warnings)
+    wire_apex = _find_apex(
+        sets, None if apex is None else WireName(apex.to_digestable()), Location(name, text.count("\n") + 1)
+    )
+    skipped = _drop_out_of_zone(sets, wire_apex, warnings)
+    rrsets = (
+        RRset(owner, rdtype, each.ttl_s, tuple(each.rdatas[key] for key in sorted(each.rdatas)))
+        for (owner, rdtype), each in sets.items()
+    )
+    return ZoneData(wire_apex, tuple(rrsets), tuple(warnings), skipped)
+
+
+def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedRecord, warnings: list[str]) -> None:
+    rrset = sets.get((record.owner, record.rdtype))
+    if rrset is None:
+        rrset = sets[record.owner, record.rdtype] = _MutableRRset(record.ttl_s, record.location)
+    elif record.canonical not in rrset.rdatas and (kind := _SINGLETON_TYPES.get(record.rdtype)) is not None:
+        first = f"the first is at {rrset.location}"
+        raise record.location.error(
+            f"found a second {kind} record at {_format_name(record.owner)}, allowed is one; {first}"
+        )
+    rrset.rdatas.setdefault(record.canonical, record.rdata)
+    if record.ttl_s == rrset.ttl_s:
+        return
+    min_ttl_s = min(record.ttl_s, rrset.ttl_s)
+    if record.rdtype != _RRSIG:  # each signature has the TTL of the set that it covers (RFC 4034 section 3)
+        kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
+        detail = f"{_format_name(record.owner)} {kind}"
+        warnings.append(
+            f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}, taking {min_ttl_s} (RFC 2181 section 5.2)"
+        )
+    rrset.ttl_s = min_ttl_s
+
+
+def _find_apex(
+    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, end: Location
+) -> WireName:
+    """Return the owner of the one SOA."""
+    owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == _SOA]
+    if not owners:
+        raise end.error("found no SOA record up to the end, exactly one is needed (RFC 1035 section 5.2)")
+    (owner, first), *others = owners
+    if others:
+        detail = f"the first is at {first}"
+        raise others[0][1].error(f"found a second SOA record at {_format_name(others[0][0])}, allowed is one; {detail}")
+    if explicit_origin is not None and owner != explicit_origin:
+        raise first.error(
+            f"found the SOA record at {_format_name(owner)}, allowed is the origin given: {_format_name(explicit_origin)}"
+        )
+    return owner
+
+
+def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]) -> int:
+    """Return how many sets there were."""
+    outside = [key for key in sets if not is_within(key[0], apex)]
+    if outside:
+        others = f" and {len(outside) - 1} more record sets" if len(outside) > 1 else ""
+        description = f"left out {_format_name(outside[0][0])}{others}, outside the zone {_format_name(apex)}"
+        warnings.append(f"{sets[outside[0]].location}: {description} (RFC 1035 section 5.2)")
+    for key in outside:
+        del sets[key]
+    return len(outside)
+
+
+def format_zone_file(zone: ZoneData) -> str:
+    """Return the zone as a master file that `parse_zone_text` reads back as the same sets.
+
+    Names are sorted as RFC 4034 section 6.1 has it, below each the SOA, the NS set and then the other types by number.
+    Raises ValueError for rdata that no text can carry.
+    """
+    lines = [f"$ORIGIN {_format_name(zone.origin)}"]
+    apex = dns.name.from_wire(zone.origin, 0)[0]
+    for rrset in sorted(zone.rrsets, key=_sort_key):
+        owner = dns.name.from_wire(rrset.owner, 0)[0].relativize(apex).to_text()
+        rdtype = dns.rdatatype.RdataType.make(rrset.rdtype)
+        kind = dns.rdatatype.to_text(rdtype)
+        lines += (f"{owner} {rrset.ttl_s} IN {kind} {_format_rdata(rdtype, rdata)}" for rdata in sorted(rrset.rdatas))
+    return "\n".join(lines) + "\n"
+
+
+def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:
+    rank = {_SOA: 0, _NS: 1}.get(rrset.rdtype, 2)
+    return wire_labels(rrset.owner)[::-1], rank, rrset.rdtype
+
+
+def _format_rdata(rdtype: dns.rdatatype.RdataType, wire: bytes) -> str:
+    """Prefer the type's own form, but take the generic one where the own form does not bring the same octets back."""
+    try:
+        if (legacy := format_rdata(rdtype, wire)) is not None:
+            return legacy
+        text = dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)).to_text()
+        if dns.rdata.from_text(dns.rdataclass.IN, rdtype, text, relativize=False).to_wire() == wire:
+            return text
+    except dns.exception.DNSException:
+        pass
+    generic = f"\\# {len(wire)} {wire.hex()}".rstrip()
+    try:
+        dns.rdata.from_text(dns.rdataclass.IN, rdtype, generic)
+    except dns.exception.DNSException as error:
+        kind = dns.rdatatype.to_text(rdtype)
+        raise ValueError(f"the octets {wire.hex()} are no {kind} record data: {error}") from error
+    return generic
+
+
+def _format_name(name: WireName) -> str:
+    return dns.name.from_wire(name, 0)[0].to_text()

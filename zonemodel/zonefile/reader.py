@@ -1,0 +1,359 @@
+"""What a refusal of a master file says: where, what was found, what is allowed.
+
+Owns the words. Never decides what is refused.
+
+The grammar of master files (RFC 1035 section 5, RFC 2308 section 4, RFC 3597): text in, records with their line out.
+
+Owns directives, inherited owners, origins and TTLs. Never judges a zone as a whole.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final, cast
+
+import dns.exception
+import dns.name
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+import dns.tokenizer
+import dns.ttl
+from dns.rdtypes.ANY.SOA import SOA
+
+from zonemodel.name import WireName
+from zonemodel.record import MAX_TTL_S
+from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, GenerateRange, expand
+from zonemodel.zonefile.legacy_types import parse_rdata, type_number
+
+_MAX_QUOTED_LENGTH: Final = 100
+_TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
+_LINE_END: Final = re.compile(r"\r\n|\r|\n")
+_RDATA_SYNTAX: Final = {
+    "A": "one IPv4 address such as 192.0.2.1",
+    "AAAA": "one IPv6 address such as 2001:db8::1",
+    "CAA": 'flags from 0 to 255, a tag and a value, such as 0 issue "ca.example.net"',
+    "CNAME": "one domain name",
+    "DNAME": "one domain name",
+    "MX": "a preference from 0 to 65535 and a domain name",
+    "NS": "one domain name",
+    "PTR": "one domain name",
+    "SOA": "two domain names, then serial, refresh, retry, expire and minimum",
+    "SRV": "priority, weight and port from 0 to 65535 and a domain name",
+    "TXT": "strings of at most 255 octets each",
+}
+
+
+class ZoneFileError(ValueError):
+    """A master file that cannot be read: where, what was found and what is allowed."""
+
+    def __init__(self, file: str, line: int, message: str) -> None:
+        super().__init__(f"{file}:{line}: {message}")
+        self.file = file
+        self.line = line
+        self.message = message
+
+
+@dataclass(frozen=True, slots=True)
+class Location:
+    """Where an entry begins: lines count from 1."""
+
+    file: str
+    line: int
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}"
+
+    def error(self, message: str) -> ZoneFileError:
+        return ZoneFileError(self.file, self.line, message)
+
+
+def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
+    """Return the form that a type's record data have in a master file."""
+    kind = dns.rdatatype.to_text(rdtype)
+    return _RDATA_SYNTAX.get(kind, f"the form of {kind}, or \\# with a length and hexadecimal digits (RFC 3597)")
+
+
+def describe_error(error: dns.exception.DNSException) -> str:
+    """Return dnspython's own words on one line; where they name tokens by their number, ours."""
+    if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
+        return "a relative name and no origin is known; give one or write $ORIGIN"
+    text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
+    if trailing := _TRAILING_TOKEN.fullmatch(text):
+        return f"{trailing[1]} is more than the record data hold"
+    return text[0].lower() + text[1:] if text[1:2].islower() else text
+
+
+def get_line(text: str, line: int) -> str:
+    """Return one line of a file, without its end."""
+    return _LINE_END.split(text)[line - 1]
+
+
+def quote_line(text: str, line: int) -> str:
+    """Return one line of a file for a message: quoted, and its beginning only when it is long."""
+    stripped = get_line(text, line).strip()
+    return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
+
+
+MAX_INCLUDE_DEPTH: Final = 8
+MAX_RDATA_OCTETS: Final = 65535
+
+_DIRECTIVES: Final = "$ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GENERATE RANGE RECORD"
+
+
+@dataclass(frozen=True, slots=True)
+class ParsedRecord:
+    """One resource record: `owner` lowercase, `rdata` as written, `canonical` as RFC 4034 section 6.2 compares it."""
+
+    owner: WireName
+    rdtype: int
+    ttl_s: int
+    rdata: bytes
+    canonical: bytes
+    location: Location
+
+
+class _AsciiOnly(dns.name.IDNACodec):
+    """Refuses Unicode labels: which A-label is meant depends on the IDNA version, so the file must say it."""
+
+    def encode(self, label: str) -> bytes:
+        if not label.isascii():
+            message = f"the label {label!r} is not ASCII, write it in its xn-- form (RFC 5890)"
+            raise dns.exception.SyntaxError(message)  # type: ignore[no-untyped-call]  # dnspython leaves it untyped
+        return label.encode("ascii")
+
+
+_ASCII_ONLY: Final = _AsciiOnly()  # type: ignore[no-untyped-call]  # dnspython leaves it untyped
+
+
+@dataclass(slots=True)
+class _TtlState:
+    """What an absent TTL means: $TTL, else the last stated one, else the SOA minimum. Shared with included files."""
+
+    default_s: int | None = None
+    last_s: int | None = None
+    soa_minimum_s: int | None = None
+
+    @property
+    def implied_s(self) -> int | None:
+        return next((each for each in (self.default_s, self.last_s, self.soa_minimum_s) if each is not None), None)
+
+
+def read_file(path: Path, name: str, location: Location | None = None) -> str:
+    """Return a file's text, calling it `name`; raises ZoneFileError, at `place` when the file is an included one."""
+    where = location or Location(name, 1)
+    try:
+        data = path.read_bytes()
+    except OSError as error:
+        raise where.error(f"cannot read {name}: {error.strerror or error}") from error
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        octet = data[error.start]
+        message = f"found the octet 0x{octet:02x}, which is not UTF-8; write it as \\{octet:03d}"
+        raise ZoneFileError(name, line, message) from error
+
+
+def parse_origin(text: str, location: Location) -> dns.name.Name:
+    """Return a zone's origin from its text, with or without the trailing dot; raises ZoneFileError at `place`."""
+    try:
+        return dns.name.from_text(text, dns.name.root, _ASCII_ONLY).canonicalize()
+    except dns.exception.DNSException as error:
+        raise location.error(
+            f"found the origin {text!r} ({describe_error(error)}), allowed is a domain name"
+        ) from error
+
+
+class ZoneReader:
+    """One pass over one source and what it includes.
+
+    `origin` completes relative names until an $ORIGIN comes; None means that the SOA's owner does, once it has been read.
+    `folder` is where $INCLUDE looks; None refuses it. A $TTL in an included file stays in force after it, as RFC 2308
+    section 4 has it; origin and owner do not, as RFC 1035 section 5.1 has it.
+    """
+
+    def __init__(
+        self,
+        text: str,
+        name: str,
+        origin: dns.name.Name | None,
+        directory: Path | None,
+        *,
+        depth: int = 0,
+        ttl: _TtlState | None = None,
+    ) -> None:
+        self._text = text
+        self._name = name
+        self._origin = origin
+        self._directory = directory
+        self._depth = depth
+        self._ttl = ttl or _TtlState()
+        self._tokens = dns.tokenizer.Tokenizer(text, name, _ASCII_ONLY)
+        self._owner: dns.name.Name | None = None
+
+    def records(self) -> Iterator[ParsedRecord]:
+        """Yield every record in file order; raises ZoneFileError."""
+        while True:
+            location = Location(self._name, self._tokens.line_number)
+            try:
+                token = self._tokens.get(want_leading=True)
+                if token.is_eof():
+                    return
+                if token.is_eol():
+                    continue
+                if token.is_identifier() and token.value.startswith("$"):
+                    yield from self._parse_directive(token.value.upper(), location)
+                elif (record := self._parse_record(token, location)) is not None:
+                    yield record
+            except dns.exception.DNSException as error:
+                allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
+                found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
+                raise location.error(f"found {found}, allowed are {allowed}") from error
+
+    def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
+        if name == "$ORIGIN":
+            self._origin = self._tokens.get_name(self._origin)
+            self._tokens.get_eol_as_token()
+        elif name == "$TTL":
+            self._ttl.default_s = _parse_ttl(self._tokens.get().value, location)
+            self._tokens.get_eol_as_token()
+        elif name == "$INCLUDE":
+            yield from self._include(location)
+        elif name == "$GENERATE":
+            yield from self._generate(location)
+        else:
+            raise location.error(f"found the directive {name}, allowed are {_DIRECTIVES}")
+
+    def _include(self, location: Location) -> Iterator[ParsedRecord]:
+        file = self._tokens.get_string()
+        rest = self._tokens.get_remaining(1)
+        origin = self._tokens.as_name(rest[0], self._origin) if rest else self._origin
+        self._tokens.get_eol_as_token()
+        if self._directory is None:
+            raise location.error(f"found $INCLUDE {file}, allowed only in a master file on disk")
+        if self._depth >= MAX_INCLUDE_DEPTH:
+            raise location.error(f"found $INCLUDE at depth {self._depth + 1}, allowed are {MAX_INCLUDE_DEPTH}")
+        path = self._directory / file
+        text = read_file(path, str(path), location)
+        nested = ZoneReader(text, str(path), origin, path.parent, depth=self._depth + 1, ttl=self._ttl)
+        nested._owner = self._owner
+        yield from nested.records()
+
+    def _generate(self, location: Location) -> Iterator[ParsedRecord]:
+        self._tokens.get_remaining()
+        self._tokens.get_eol_as_token()
+        _, *parts = get_line(self._text, location.line).split(None, 2)
+        try:
+            if len(parts) < 2:
+                raise GenerateError(f"found no record behind $GENERATE, allowed is {GENERATE_SYNTAX}")
+            text = "\n".join(expand(parts[1], number) for number in GenerateRange.parse(parts[0]))
+            nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
+            for record in nested.records():
+                yield replace(record, location=location)
+        except GenerateError as error:
+            raise location.error(str(error)) from error
+        except ZoneFileError as error:
+            raise location.error(error.message) from error
+
+    def _parse_record(self, first: dns.tokenizer.Token, location: Location) -> ParsedRecord | None:
+        if first.is_whitespace():
+            token = self._tokens.get()
+            if token.is_eol_or_eof():
+                return None
+            self._tokens.unget(token)
+            if self._owner is None:
+                raise location.error("the first record has no owner; write one at the beginning of the line, or @")
+        else:
+            self._owner = self._absolute_owner(first, location)
+        ttl_s, rdtype = self._parse_ttl_class_type(location)
+        if rdtype == dns.rdatatype.SOA and self._origin is None:
+            self._origin = self._owner
+        rdata = self._parse_rdata(rdtype, location)
+        if ttl_s is None:
+            ttl_s = self._ttl.implied_s
+        if ttl_s is None:
+            found = quote_line(self._text, location.line)
+            raise location.error(f"found no TTL in {found} and nothing says one; state it or write $TTL")
+        wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
+        if len(wire) > MAX_RDATA_OCTETS:
+            raise location.error(f"the record data take {len(wire)} octets, allowed are {MAX_RDATA_OCTETS}")
+        owner = WireName(self._owner.to_digestable())
+        return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location)
+
+    def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
+        name = self._tokens.as_name(token, self._origin)
+        if not name.is_absolute():
+            raise location.error(
+                f"the name {token.value!r} is relative and no origin is known; give one or write $ORIGIN"
+            )
+        return name
+
+    def _parse_ttl_class_type(self, location: Location) -> tuple[int | None, dns.rdatatype.RdataType]:
+        """Read `[TTL] [class] type` or `[class] [TTL] type` (RFC 1035 section 5.1)."""
+        ttl_s: int | None = None
+        class_seen = False
+        while True:
+            token = self._tokens.get()
+            if not token.is_identifier():
+                found = quote_line(self._text, location.line)
+                raise location.error(f"found no record type in {found}, allowed is [TTL] [IN] TYPE DATA")
+            text = token.value
+            if ttl_s is None and text[0].isdigit():
+                ttl_s = self._ttl.last_s = _parse_ttl(text, location)
+            elif not class_seen and (rdclass := _parse_class(text)) is not None:
+                class_seen = True
+                if rdclass != dns.rdataclass.IN:
+                    raise location.error(f"found the class {text}, allowed is IN")
+            else:
+                return ttl_s, _parse_type(text, location)
+
+    def _parse_rdata(self, rdtype: dns.rdatatype.RdataType, location: Location) -> dns.rdata.Rdata:
+        try:
+            legacy = parse_rdata(rdtype, self._tokens, self._origin)
+            if legacy is not None:
+                return dns.rdata.GenericRdata(dns.rdataclass.IN, rdtype, legacy)
+            rdata = dns.rdata.from_text(
+                dns.rdataclass.IN, rdtype, self._tokens, self._origin, relativize=False, idna_codec=_ASCII_ONLY
+            )
+        except dns.exception.DNSException as error:
+            found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
+            raise location.error(f"found {found}, allowed is {rdata_syntax(rdtype)}") from error
+        if isinstance(rdata, SOA):
+            self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
+        return rdata
+
+
+def _parse_ttl(text: str, location: Location) -> int:
+    try:
+        ttl_s = dns.ttl.from_text(text)
+    except dns.ttl.BadTTL as error:
+        raise location.error(
+            f"found the TTL {text!r}, allowed are 0 to {MAX_TTL_S} seconds, or such as 1h30m"
+        ) from error
+    if ttl_s > MAX_TTL_S:
+        raise location.error(f"found the TTL {text}, allowed are 0 to {MAX_TTL_S} seconds (RFC 2181 section 8)")
+    return ttl_s
+
+
+def _parse_class(text: str) -> dns.rdataclass.RdataClass | None:
+    try:
+        return dns.rdataclass.from_text(text)
+    except (dns.rdataclass.UnknownRdataclass, ValueError):
+        return None
+
+
+def _parse_type(text: str, location: Location) -> dns.rdatatype.RdataType:
+    if (number := type_number(text)) is not None:
+        return dns.rdatatype.RdataType.make(number)
+    try:
+        rdtype = dns.rdatatype.from_text(text)
+    except (dns.rdatatype.UnknownRdatatype, ValueError) as error:
+        allowed = "a type mnemonic such as A or TXT, or TYPE0 to TYPE65535 (RFC 3597)"
+        raise location.error(f"found the record type {text!r}, allowed is {allowed}") from error
+    if rdtype == 0 or dns.rdatatype.is_metatype(rdtype):
+        raise location.error(f"found the type {text}, which stands only in queries and messages, never in a zone")
+    return rdtype
