@@ -137,6 +137,7 @@ lint: setup ## Style, types and layers
 	@$(BIN)/mypy
 	@if [[ -n "$(CARGO_VERSION)" ]]; then $(MAKE) --no-print-directory lint-native; else echo "==> no cargo: Rust is not checked"; fi
 	@echo "==> layers and manifests"
+	@$(BIN)/lint-imports --no-cache
 	@$(BIN)/python -m pytest -q tests/rules
 
 lint-native: # Style of the Rust code, and its own tests

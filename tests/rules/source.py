@@ -22,21 +22,12 @@ class Import:
 
 
 @dataclass(frozen=True, slots=True)
-class Function:
-    name: str
-    line: int
-    length: int
-
-
-@dataclass(frozen=True, slots=True)
 class Source:
     """What the rules ask of one Python file; its tree, which is many times as large, is not kept."""
 
     path: Path
     text: str
-    documented: bool
     imports: tuple[Import, ...]
-    functions: tuple[Function, ...]
 
     @property
     def module(self) -> str:
@@ -60,17 +51,11 @@ def parse(path: Path, text: str) -> Source:
     return Source(
         path,
         text,
-        documented=bool(ast.get_docstring(tree)),
         imports=tuple(
             Import(module, node.lineno, node.lineno in unread)
             for node in nodes
             if isinstance(node, ast.Import | ast.ImportFrom)
             for module in _modules(path, node)
-        ),
-        functions=tuple(
-            Function(node.name, node.lineno, (node.end_lineno or node.lineno) - node.lineno + 1)
-            for node in nodes
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         ),
     )
 

@@ -1,4 +1,4 @@
-"""Imports point downward only."""
+"""Import rules that the import-linter contracts in pyproject.toml do not cover."""
 
 from __future__ import annotations
 
@@ -9,30 +9,7 @@ from graphlib import CycleError, TopologicalSorter
 import pytest
 
 from controllers.registry import REGISTRATIONS
-from tests.rules.source import PACKAGES, ROOT, Source, parse, sources
-
-MAY_IMPORT = {
-    "zonemodel": set(),
-    "ownership": {"zonemodel"},
-    "kube": set(),
-    "server": {"zonemodel", "kube"},
-    "controllers": {"zonemodel", "ownership", "kube"},
-    "standalone": {"zonemodel", "ownership", "kube", "server", "controllers"},
-    "cli": {"zonemodel", "ownership", "kube", "server", "controllers", "standalone"},
-}
-
-# Inside controllers: what each part may import of the others.
-CONTROLLER_PARTS = {
-    "api": set(),
-    "runtime": set(),
-    "core": {"api", "runtime"},
-    "probe": {"runtime"},
-    "providers": {"api", "runtime", "probe"},
-    "apps": {"api", "runtime"},
-}
-
-# The contract that providers are written against is the one part of core that they, what they share, and apps with kinds of their own know.
-PROVIDER_CONTRACT = "controllers.core.providercontract"
+from tests.rules.source import ROOT, sources
 
 ONLY_HERE = {
     "kubernetes": ("kube.config",),
@@ -45,21 +22,6 @@ ONLY_HERE = {
 }
 
 
-def violations(source: Source) -> list[str]:
-    """Name every import of the file that its package may not have."""
-    allowed = MAY_IMPORT[source.package] | {source.package}
-    return [
-        f"{source.path}:{each.line} imports {each.module}"
-        for each in source.imports
-        if (top := each.module.split(".", 1)[0]) in {*PACKAGES, "tests", "bench"} and top not in allowed
-    ]
-
-
-@pytest.mark.parametrize("package", PACKAGES)
-def test_a_package_imports_only_what_stands_below_it(package: str) -> None:
-    assert [fault for source in sources(package) for fault in violations(source)] == []
-
-
 def test_no_modules_import_each_other_in_a_circle() -> None:
     below = {source.module: {each.module for each in source.imports} for source in sources()}
     ordered = TopologicalSorter({name: below[name] & below.keys() - {name} for name in below})
@@ -67,42 +29,6 @@ def test_no_modules_import_each_other_in_a_circle() -> None:
         ordered.prepare()
     except CycleError as circle:
         pytest.fail(" -> ".join(circle.args[1]))
-
-
-def part_of(module: str) -> str:
-    parts = module.split(".")
-    return parts[1] if len(parts) > 1 and parts[0] == "controllers" else ""
-
-
-def provider_of(module: str) -> str:
-    parts = module.split(".")
-    return parts[2] if parts[:2] == ["controllers", "providers"] and len(parts) > 2 else ""
-
-
-def test_core_providers_and_apps_stand_beside_one_another() -> None:
-    faults = []
-    for source in sources("controllers"):
-        own = part_of(source.module)
-        if own not in CONTROLLER_PARTS:
-            continue
-        for each in source.imports:
-            other = part_of(each.module)
-            if own in {"providers", "apps"} and each.module.startswith(PROVIDER_CONTRACT):
-                continue
-            if other and other != own and other not in CONTROLLER_PARTS[own]:
-                faults.append(f"{source.path}:{each.line} imports {each.module}")
-    assert faults == []
-
-
-def test_providers_never_import_one_another() -> None:
-    faults = [
-        f"{source.path}:{each.line} imports {each.module}"
-        for source in sources("controllers")
-        if (own := provider_of(source.module))
-        for each in source.imports
-        if provider_of(each.module) not in {"", "shared", own}
-    ]
-    assert faults == []
 
 
 @pytest.mark.parametrize(("library", "homes"), ONLY_HERE.items())
@@ -115,12 +41,6 @@ def test_a_foreign_api_stays_in_its_module_trees(library: str, homes: tuple[str,
         if each.module.split(".", 1)[0] == library
     ]
     assert faults == []
-
-
-def test_the_layer_test_sees_a_wrong_import() -> None:
-    wrong = next(sources("server"))
-    assert violations(wrong) == []
-    assert len(violations(parse(wrong.path, "import controllers.core\nfrom standalone import up"))) >= 2
 
 
 def test_a_provider_that_nobody_runs_needs_no_library_of_its_own() -> None:
