@@ -52,7 +52,7 @@ from kube.errors import Forbidden, NotFound
 from kube.text import pluralize
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordBodies
+from zonemodel.records import RecordBodies
 
 SERVER_SERVICE: Final = "dns-api-server"
 SERVER_SELECTOR: Final = f"{SERVICE_LABEL}={SERVER_SERVICE}"

@@ -21,7 +21,7 @@ from ownership.errors import FormatError
 from ownership.member import Https, Member, MemberType, Srv, members_of
 from ownership.naming import MARKER_LABEL, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordBodies
+from zonemodel.records import RecordBodies
 
 _HERITAGE: Final = "heritage=dnsweaver"
 _VERSION: Final = "2"

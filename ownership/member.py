@@ -8,11 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
-from ipaddress import ip_address
 from typing import Final
 
-from zonemodel.name import to_wire
-from zonemodel.record import RecordBodies
+from zonemodel.records import MODELS, RecordBodies, RecordType, present_body_types, record_values
+from zonemodel.records.base import normalize_name
 
 
 class MemberType(StrEnum):
@@ -27,6 +26,8 @@ class MemberType(StrEnum):
     MX = "MX"
     CAA = "CAA"
     NS = "NS"
+    # Every other RecordType is a member too, so a new record type needs no entry here.
+    vars().update({name: name for name in sorted(RecordType.__members__.keys() - vars().keys())})
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,86 +60,46 @@ class Member:
     srv: Srv | None = None
     https: Https | None = None
 
+    @classmethod
+    def from_text(cls, record_type: str, text: str) -> Member:
+        """Build a member from the text form of a record (see `RecordModel`). Raises ValueError if either argument is invalid."""
+        kind = MemberType(record_type)
+        if kind is MemberType.SRV:
+            priority, weight, port, target = text.split(" ", 3)
+            return cls(kind, target, Srv(int(priority), int(weight), int(port)))
+        return cls(kind, text)
+
+    @property
+    def text(self) -> str:
+        """The text form of the record; the inverse of `from_text`."""
+        srv = self.srv
+        return self.target if srv is None else f"{srv.priority} {srv.weight} {srv.port} {self.target}"
+
     @property
     def identity(self) -> Member:
         """The same record in the spelling that all of its spellings have in common."""
         https = self.https
         if https is not None:
-            https = Https(https.priority, _normalize_name(https.target_name), https.alpn)
-        return Member(self.type, _canonical(self.type, self.target), self.srv, https)
+            https = Https(https.priority, normalize_name(https.target_name), https.alpn)
+        model = _TARGET_MODELS.get(self.type)
+        return Member(self.type, model.normalize_text(self.target) if model else self.target, self.srv, https)
 
     @property
     def is_valid(self) -> bool:
         """Whether a record of the type can have this target; of a claim to one that none can have it is not known what is meant."""
+        model = _TARGET_MODELS.get(self.type)
         try:
-            return _is_valid_target(self.type, self.target)
+            return model is None or bool(model.to_rdata(model.from_text(self.target)))
         except ValueError:
             return False
 
 
-_IP_VERSIONS: Final = {MemberType.A: 4, MemberType.AAAA: 6}
-_NAME_TYPES: Final = frozenset({MemberType.CNAME, MemberType.SRV, MemberType.NS})
+# The ownership format stores the numbers of an SRV record separately, so its target is a bare name, like that of a CNAME.
+_TARGET_MODELS: Final = {**MODELS, "SRV": RecordType.CNAME.model}
 
 
 def members_of(bodies: RecordBodies) -> Iterator[Member]:
     """Yield the records of the body that is present."""
-    if bodies.a is not None:
-        yield from (Member(MemberType.A, text) for text in bodies.a.addresses)
-    if bodies.aaaa is not None:
-        yield from (Member(MemberType.AAAA, text) for text in bodies.aaaa.addresses)
-    if bodies.txt is not None:
-        yield from (Member(MemberType.TXT, text) for text in bodies.txt.values)
-    if bodies.cname is not None:
-        yield Member(MemberType.CNAME, bodies.cname.target)
-    if bodies.mx is not None:
-        yield from (Member(MemberType.MX, f"{mx.preference} {mx.exchange}") for mx in bodies.mx.records)
-    if bodies.caa is not None:
-        yield from (Member(MemberType.CAA, f"{caa.flags} {caa.tag} {caa.value}") for caa in bodies.caa.records)
-    if bodies.ns is not None:
-        yield from (Member(MemberType.NS, name) for name in bodies.ns.name_servers)
-
-
-def _canonical(kind: MemberType, target: str) -> str:
-    if (version := _IP_VERSIONS.get(kind)) is not None:
-        try:
-            address = ip_address(target.strip())
-        except ValueError:
-            return target
-        return str(address) if address.version == version else target
-    if kind in _NAME_TYPES:
-        return _normalize_name(target)
-    if kind is MemberType.MX:
-        preference, _, exchange = target.partition(" ")
-        return f"{_normalize_number(preference)} {_normalize_name(exchange)}"
-    if kind is MemberType.CAA:
-        flags, _, rest = target.partition(" ")
-        tag, _, value = rest.partition(" ")
-        return f"{_normalize_number(flags)} {tag.lower()} {value}"  # tags have no case (RFC 8659 section 4.1)
-    return target
-
-
-def _is_valid_target(kind: MemberType, target: str) -> bool:
-    """Say whether a record can have this data, as far as the type tells. Raises ValueError for some that none can have."""
-    if (version := _IP_VERSIONS.get(kind)) is not None:
-        return ip_address(target.strip()).version == version
-    if kind in _NAME_TYPES:
-        return bool(to_wire(target.strip()))
-    if kind is MemberType.MX:
-        preference, _, exchange = target.partition(" ")
-        return _is_number(preference, 0xFFFF) and bool(to_wire(exchange.strip()))
-    if kind is MemberType.CAA:
-        flags, _, rest = target.partition(" ")
-        return _is_number(flags, 0xFF) and bool(rest.partition(" ")[0])
-    return True
-
-
-def _is_number(digits: str, maximum: int) -> bool:
-    return digits.isascii() and digits.isdecimal() and len(digits) < 10 and int(digits) <= maximum
-
-
-def _normalize_number(digits: str) -> str:
-    return digits.lstrip("0") or "0" if digits.isdecimal() and digits.isascii() else digits
-
-
-def _normalize_name(name: str) -> str:
-    return name.strip().lower().removesuffix(".")
+    for record_type in present_body_types(bodies):
+        for value in record_values(record_type, bodies):
+            yield Member.from_text(record_type, record_type.model.to_text(value))

@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from zonemodel.model import Model
-from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 GROUP: Final = "hosted.dns.appthrust.io"
 VERSION: Final = "v1alpha1"

@@ -14,7 +14,7 @@ from typing import Final
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
-from zonemodel.record import RecordType, encode_bodies, present_body_types
+from zonemodel.records import RecordType, encode_bodies, present_body_types
 from zonemodel.rrset import RRset
 
 SOA_CODE: Final = 6

@@ -14,14 +14,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from cli.zone.body import NotTextError, decode_body, name_text
 from cli.zone.builder import ImportedRecordSet, ImportTarget, Manifest, build_record_set
 from controllers.api.endpoint import ADOPTION_ANNOTATION
 from controllers.api.group import API_VERSION
-from controllers.core.providercontract.field import Field
-from controllers.core.webhook.records import ToggleState, validate_body, validate_owner_field
+from zonemodel.field import Field
 from zonemodel.name import Fqdn, OwnerName, relative_to
-from zonemodel.record import RecordType
+from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
+from zonemodel.records.base import NotTextError, ToggleState, name_text
 from zonemodel.rrset import RRset, ZoneData
 
 HERITAGE: Final = "heritage=external-dns"
@@ -122,7 +121,6 @@ ROUTE53: Final = "route53.dns.appthrust.io"
 CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 SOURCE_PREFIXES: Final = ("service/", "httproute/")
-_TYPES_BY_CODE: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,9 +153,9 @@ def plan_migration(zone: ZoneData, options: MigrationOptions) -> MigrationPlan:
     """Return what makes dns-api keep what external-dns keeps in a zone; everything else in it is counted as untouched."""
     domain = Fqdn(name_text(zone.origin))
     rrsets = {
-        (name_text(each.owner), _TYPES_BY_CODE[each.rdtype]): each
+        (name_text(each.owner), TYPES_BY_CODE[each.rdtype]): each
         for each in zone.rrsets
-        if each.rdtype in _TYPES_BY_CODE
+        if each.rdtype in TYPES_BY_CODE
     }
     entries = [
         each for each in parse_entries(_txt_values(rrsets), options.affix) if options.owner_id in (None, each.owner)
@@ -185,7 +183,7 @@ def _txt_values(rrsets: Mapping[tuple[str, RecordType], RRset]) -> Iterator[tupl
             continue
         for rdata in each.rdatas:
             try:
-                yield from ((name, text) for text in decode_body(RecordType.TXT, [rdata]).fields["values"])
+                yield name, record_type.model.from_rdata(rdata)
             except NotTextError:
                 continue  # octets that are no text are no entry either
 
@@ -223,7 +221,7 @@ def _build_record_set(
     if rrset.ttl_s == 0:
         return "it has a TTL of 0, allowed are 1 to 2147483647 seconds"
     try:
-        fields = decode_body(record_type, rrset.rdatas).fields
+        fields = decode_body(record_type, rrset.rdatas)
     except NotTextError as error:
         return str(error)
     if problem := _validate_record_set(owner, record_type, fields):

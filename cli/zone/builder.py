@@ -28,14 +28,14 @@ import dns.rdatatype
 import dns.rdtypes.ANY.SOA
 import typer
 
-from cli.zone.body import name_text
 from controllers.api.group import API_VERSION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import EXPECTED_OBJECT_NAME, is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
+from zonemodel.records.base import name_text
 from zonemodel.rrset import RRset, ZoneData
 
 MAX_OBJECT_NAME: Final = 253

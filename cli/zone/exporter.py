@@ -12,13 +12,13 @@ from typing import Any, Final
 
 from cli.zone.builder import ApexError, head_from_parameters, head_from_server_names
 from controllers.api.group import GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.core.providercontract.field import Field, FieldError, require_integer, require_string
-from controllers.core.webhook.records import CoreValidation, ToggleState, validate_body, validate_owner_field
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
+from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_domain_name, validate_name_length
-from zonemodel.record import MAX_TTL_S, RecordType
+from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field
+from zonemodel.records.base import CoreValidation, ToggleState
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
 

@@ -23,7 +23,6 @@ import dns.name
 import dns.rdatatype
 import yaml
 
-from cli.zone.body import NotTextError, decode_body, name_text
 from cli.zone.builder import (
     Apex,
     ImportedRecordSet,
@@ -35,11 +34,12 @@ from cli.zone.builder import (
     read_apex,
 )
 from controllers.api.meta import NamespacedRef
-from controllers.core.providercontract.field import Field, FieldError
-from controllers.core.webhook.records import ToggleState, validate_body, validate_owner_field
 from kube.text import pluralize
+from zonemodel.field import Field, FieldError
 from zonemodel.name import APEX, Fqdn, OwnerName, WireName, validate_domain_name
-from zonemodel.record import RecordType
+from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
+from zonemodel.records.base import NotTextError, ToggleState, name_text
+from zonemodel.records.txt import encode_text
 from zonemodel.rrset import RRset, ZoneData
 
 _DNAME: Final = 39
@@ -82,7 +82,6 @@ def _ancestors(owner: WireName, apex: WireName) -> list[WireName]:
 
 
 _SOA: Final = 6
-_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
 
 
 class SkipReason(StrEnum):
@@ -185,7 +184,7 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
     def skipped(reason: SkipReason, detail: str) -> SkippedRecordSet:
         return SkippedRecordSet(owner, kind, len(rrset.rdatas), reason, detail)
 
-    record_type = _TYPES.get(rrset.rdtype)
+    record_type = TYPES_BY_CODE.get(rrset.rdtype)
     if record_type is None:
         return skipped(SkipReason.TYPE, f"found {kind}, allowed are {', '.join(RecordType)}")
     if (occlusion := occlusions.find_occlusion(rrset)) is not None:
@@ -196,10 +195,11 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
         body = decode_body(record_type, rrset.rdatas)
     except NotTextError as error:
         return skipped(SkipReason.TEXT if record_type is RecordType.TXT else SkipReason.VALUE, str(error))
-    field_error = next(_validate_record_set(owner, record_type, body.fields), None)
+    field_error = next(_validate_record_set(owner, record_type, body), None)
     if field_error is not None:
         return skipped(_skip_reason(field_error, owner, record_type), str(field_error))
-    return ImportedRecordSet(owner, record_type, rrset.ttl_s, body.fields, len(rrset.rdatas), body.resplit)
+    resplit = record_type is RecordType.TXT and set(map(encode_text, body["values"])) != set(rrset.rdatas)
+    return ImportedRecordSet(owner, record_type, rrset.ttl_s, body, len(rrset.rdatas), resplit)
 
 
 def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> Iterator[FieldError]:

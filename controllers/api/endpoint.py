@@ -21,7 +21,9 @@ from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from kube.objects import ResourceRef
 from zonemodel.model import Model
-from zonemodel.record import MAX_TTL_S, AAAABody, ABody, CNAMEBody, RecordType
+from zonemodel.records import MAX_TTL_S, RecordType
+from zonemodel.records.address import AAAABody, ABody
+from zonemodel.records.cname import CNAMEBody
 
 ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
 ENDPOINT_VERSION: Final = "v1alpha1"

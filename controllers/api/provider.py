@@ -14,7 +14,7 @@ from controllers.api.group import PROVIDERS
 from controllers.api.meta import ApiObject, make_parser
 from controllers.api.schema import structural_schema
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 ATOMIC = {"x-kubernetes-list-type": "atomic"}
 

@@ -13,7 +13,9 @@ from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import Model
-from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
+
+_TYPE_NAMES: Final = " or ".join(", ".join(RecordType).rsplit(", ", 1))
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +40,7 @@ class RecordSetSpec(RecordBodies):
         ProviderRef,
         Field(description="Provider and version that this claim is written for, as in its zone; immutable."),
     ]
-    type: Annotated[RecordType, Field(description="Record type: A, AAAA, TXT, CNAME, MX, CAA or NS; immutable.")]
+    type: Annotated[RecordType, Field(description=f"Record type: {_TYPE_NAMES}; immutable.")]
     name: Annotated[
         str, Field(description="Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.")
     ]

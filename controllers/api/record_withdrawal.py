@@ -25,7 +25,7 @@ from controllers.api.meta import ApiObject, NamespacedRef, ProviderRef, make_par
 from controllers.api.zone import ProviderData
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 RECORD_WITHDRAWAL_WAIVERS: Final = ResourceRef(GROUP, VERSION, "recordwithdrawalwaivers", "RecordWithdrawalWaiver")
 DIGEST_PATTERN: Final = r"^sha256:[0-9a-f]{64}$"

@@ -18,7 +18,7 @@ from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from kube.objects import ObjectKey
 from zonemodel.model import Model
-from zonemodel.record import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r"(?P<zone>.+)\.part-(?P<part>[0-9]+)\Z")
 ITEM_KEYS: Final = ["recordSetNamespace", "recordSetName"]

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from ipaddress import ip_address
 from typing import Final
 
 import dns.flags
@@ -26,13 +25,13 @@ import dns.rdatatype
 import dns.rrset
 
 from zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
+from zonemodel.records import TYPES_BY_CODE
 
 MAX_CNAME_CHAIN: Final = 16
 MAX_RECORDS: Final = 512
 """So many records of one type at one name are read; whoever has more is not judged by a part of them."""
 MAX_NAME_SERVERS: Final = 64
 """So many name servers of the zone itself: what each of many servers says of them is kept, and compared."""
-_PRINTABLE: Final = {code: chr(code) for code in range(0x20, 0x7F)} | {0x5C: "\\\\"}
 _ADDRESS_TYPES: Final = frozenset({dns.rdatatype.A, dns.rdatatype.AAAA})
 _LAME_RCODES: Final = frozenset({dns.rcode.REFUSED, dns.rcode.NOTAUTH})
 
@@ -134,32 +133,11 @@ def parse_answer(message: dns.message.Message, question: Question, zone: str) ->
 
 
 def format_rdata(rdata: dns.rdata.Rdata) -> str:
-    """Return the canonical text of a record's data."""
-    match rdata.rdtype:
-        case dns.rdatatype.A | dns.rdatatype.AAAA:
-            # As claims are written: a resolver library may have mapped and compatible IPv6 addresses end in dotted form.
-            return str(ip_address(getattr(rdata, "address", "")))
-        case dns.rdatatype.TXT:
-            return escape_octets(b"".join(getattr(rdata, "strings", ())))
-        case dns.rdatatype.CAA:
-            value = escape_octets(getattr(rdata, "value", b""))
-            tag = escape_octets(getattr(rdata, "tag", b"")).lower()
-            return f'{getattr(rdata, "flags", 0)} {tag} "{value}"'
-        case dns.rdatatype.CNAME | dns.rdatatype.NS | dns.rdatatype.PTR:
-            return _normalize_name(rdata.to_text())
-        case dns.rdatatype.MX:
-            preference, _, exchange = rdata.to_text().partition(" ")
-            return f"{preference} {_normalize_name(exchange)}"
-        case _:
-            return rdata.to_text()
-
-
-def escape_octets(octets: bytes) -> str:
-    """Return octets as one printable line, each text for one value only: what is not printable ASCII, and the backslash, is escaped.
-
-    Answers are somebody else's, and their text goes to terminals and into zone files (escapes as in RFC 1035 section 5.1).
-    """
-    return "".join(_PRINTABLE.get(each) or f"\\{each:03}" for each in octets)
+    """Return the canonical text of a record, or its presentation format if the type has no record model."""
+    record_type = TYPES_BY_CODE.get(rdata.rdtype)
+    if record_type is None or rdata.rdclass != dns.rdataclass.IN:
+        return rdata.to_text()
+    return record_type.model.canonical_text(rdata.to_wire(origin=dns.name.root) or b"")
 
 
 def format_name(name: dns.name.Name) -> str:

@@ -26,6 +26,7 @@ import dns.exception
 import dns.flags
 import dns.message
 import dns.rcode
+import dns.rdataclass
 import dns.rdatatype
 import dns.resolver
 
@@ -97,7 +98,10 @@ class AddressResolver:
             reply = await self._exchange.query(resolver, Question(name, family), self._timeout_s, recursion=True)
             if isinstance(reply, dns.message.Message) and _is_conclusive(reply):
                 return frozenset(
-                    format_rdata(each) for rrset in reply.answer if rrset.rdtype == family for each in rrset
+                    format_rdata(each)
+                    for rrset in reply.answer
+                    if rrset.rdtype == family and rrset.rdclass == dns.rdataclass.IN
+                    for each in rrset
                 )
         return None
 
@@ -288,7 +292,11 @@ def parse_glue(message: dns.message.Message, zone: str) -> Glue:
     """Return the addresses that came along; those outside the zone of the server are none of its business."""
     glue: Glue = {}
     for rrset in (*message.answer, *message.additional):
-        if rrset.rdtype in ADDRESS_TYPES and is_within(format_name(rrset.name), zone):
+        if (
+            rrset.rdclass == dns.rdataclass.IN
+            and rrset.rdtype in ADDRESS_TYPES
+            and is_within(format_name(rrset.name), zone)
+        ):
             glue.setdefault(format_name(rrset.name), []).extend(format_rdata(each) for each in rrset)
     return glue
 
@@ -416,7 +424,7 @@ def _parse_ns_set(message: dns.message.Message, zone: str, below: str | None) ->
     """Return the name servers of the zone, or of a zone on the way to it that lies properly below `below`."""
     for rrset in (*message.answer, *message.authority):
         owner = format_name(rrset.name)
-        if rrset.rdtype != dns.rdatatype.NS or not is_within(zone, owner):
+        if rrset.rdclass != dns.rdataclass.IN or rrset.rdtype != dns.rdatatype.NS or not is_within(zone, owner):
             continue
         deeper = below is not None and owner != below and is_within(owner, below)
         if owner == zone or deeper:

@@ -13,7 +13,7 @@ from server.protocol.rdata import read_name, read_rdata
 from server.transfer.record import Record
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.record import MAX_TTL_S
+from zonemodel.records import MAX_TTL_S
 
 _HEADER: Final = Struct("!2s2B4H")
 _FIXED: Final = Struct("!HHIH")

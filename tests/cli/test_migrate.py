@@ -19,7 +19,7 @@ from typer.testing import CliRunner, Result
 from cli.main import build_app
 from cli.migrate.plan import Affix, parse_txt_name, parse_txt_value, txt_names
 from tests.cli.command import ROOT, spawn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 REGISTRY = "heritage=external-dns,external-dns/owner=prod,external-dns/resource"
 ZONE = f"""

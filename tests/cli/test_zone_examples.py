@@ -17,7 +17,7 @@ from controllers.providers.hosted.config import PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.parameters import Parameters, parse_parameters
 from zonemodel.name import to_wire
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 from zonemodel.zonefile.codec import read_zone_file
 
 EXAMPLES = Path(__file__).parents[2] / "examples"

@@ -17,7 +17,7 @@ from cli.zone.importer import SkipReason, ZoneImport, import_zone
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
 ZONES = Path(__file__).parent / "zones"

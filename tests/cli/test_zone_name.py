@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from cli.zone.builder import MAX_OBJECT_NAME, MAX_ZONE_NAME, record_set_object_name, zone_object_name
 from zonemodel.name import Fqdn, OwnerName
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 SUBDOMAIN = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*")
 LABELS = st.one_of(

@@ -29,7 +29,10 @@ from ownership.naming import OwnerID
 from tests.effort import effort
 from tests.ownership import golden
 from zonemodel.name import Fqdn
-from zonemodel.record import ABody, CAABody, CAARecord, MXBody, MXRecord, RecordBodies
+from zonemodel.records import RecordBodies
+from zonemodel.records.address import ABody
+from zonemodel.records.caa import CAABody, CAARecord
+from zonemodel.records.mx import MXBody, MXRecord
 
 PROD = OwnerID("prod")
 UINT16 = st.integers(0, 65535)

@@ -11,21 +11,13 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from tests.zonemodel.test_name import NAMES
-from zonemodel.record import (
-    AAAABody,
-    ABody,
-    CAABody,
-    CAARecord,
-    CNAMEBody,
-    MXBody,
-    MXRecord,
-    NSBody,
-    RecordBodies,
-    RecordType,
-    TXTBody,
-    encode_bodies,
-    encode_text,
-)
+from zonemodel.records import RecordBodies, RecordType, encode_bodies
+from zonemodel.records.address import AAAABody, ABody
+from zonemodel.records.caa import CAABody, CAARecord
+from zonemodel.records.cname import CNAMEBody
+from zonemodel.records.mx import MXBody, MXRecord
+from zonemodel.records.ns import NSBody
+from zonemodel.records.txt import TXTBody, encode_text
 
 
 def from_text(kind: str, text: str) -> bytes:

@@ -11,7 +11,10 @@ from hypothesis import strategies as st
 
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Transfer
 from zonemodel.name import Fqdn, WireName, to_wire
-from zonemodel.record import AAAABody, ABody, CNAMEBody, RecordType, TXTBody
+from zonemodel.records import RecordType
+from zonemodel.records.address import AAAABody, ABody
+from zonemodel.records.cname import CNAMEBody
+from zonemodel.records.txt import TXTBody
 from zonemodel.rrset import RRset
 from zonemodel.snapshot import (
     MAX_INLINE_BYTES,

@@ -12,7 +12,9 @@ from hypothesis import strategies as st
 
 from tests.effort import effort
 from zonemodel.name import WireName, from_labels, to_wire
-from zonemodel.record import MXBody, MXRecord, RecordBodies, encode_bodies, encode_text
+from zonemodel.records import RecordBodies, encode_bodies
+from zonemodel.records.mx import MXBody, MXRecord
+from zonemodel.records.txt import encode_text
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text, read_zone_file
 

@@ -25,7 +25,7 @@ import dns.ttl
 from dns.rdtypes.ANY.SOA import SOA
 
 from zonemodel.name import WireName
-from zonemodel.record import MAX_TTL_S
+from zonemodel.records import MAX_TTL_S
 from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, GenerateRange, expand
 from zonemodel.zonefile.legacy_types import parse_rdata, type_number
 

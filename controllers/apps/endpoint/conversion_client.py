@@ -42,7 +42,7 @@ from kube.errors import (
 )
 from kube.objects import ResourceRef
 from kube.ratelimit import Backoff
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MAX_MESSAGE_CHARS: Final = 512
 MAX_REPORTED_ERRORS: Final = 3

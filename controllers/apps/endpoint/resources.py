@@ -31,14 +31,14 @@ from controllers.api.endpoint import (
 )
 from controllers.apps.shared.hostnames import validate_hostname
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import (
+from controllers.core.providercontract.field import require_object_name
+from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
     require_integer,
     require_list,
     require_object,
-    require_object_name,
     require_string,
     validate_enum,
     validate_unique,

@@ -30,7 +30,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import APEX, ancestors, is_at_or_below
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_UNAVAILABLE})
 

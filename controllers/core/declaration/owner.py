@@ -30,11 +30,11 @@ from controllers.core.celruntime.expression import Bindings
 from controllers.core.declaration.grant import evaluate_grants
 from controllers.core.providercontract.compiler import RuleSet
 from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.field import FieldError
 from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.objects import ObjectKey
+from zonemodel.field import FieldError
 from zonemodel.name import ancestors, is_at_or_below
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 
 class OcclusionIndex:

@@ -31,11 +31,12 @@ from controllers.core.providercontract.conversion import (
     get_validated_result,
     plan_conversion,
 )
-from controllers.core.providercontract.field import Field, FieldError, FieldErrorType, describe_value, format_errors
-from controllers.core.webhook.records import CoreValidation, ToggleState, validate_body
+from controllers.core.providercontract.field import format_errors
 from controllers.core.zoneunit.inputs import ZoneInputs
+from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 from zonemodel.name import APEX
-from zonemodel.record import RecordType, encode_bodies
+from zonemodel.records import RecordType, encode_bodies, validate_body
+from zonemodel.records.base import CoreValidation, ToggleState
 
 _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
     RecordType.A: "require-a-addresses",

@@ -23,10 +23,11 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.grant import evaluate_record_set_grant
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
-from controllers.core.providercontract.field import Field, format_errors, require_string, validate_reference
-from controllers.core.webhook.records import EXPECTED_OWNER, validate_owner_field
+from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
+from zonemodel.field import Field, require_string
 from zonemodel.name import Fqdn, OwnerName, validate_name_length
+from zonemodel.records import EXPECTED_OWNER, validate_owner_field
 
 Rule = Callable[[RecordSet, Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]

@@ -26,9 +26,10 @@ from controllers.api.zone_unit import ZoneUnit, part_name
 from controllers.core.declaration.grant import evaluate_zone_grant
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_zone, evaluate_zone_payload
 from controllers.core.providercontract.contract import UnresolvedVersion
-from controllers.core.providercontract.field import Field, format_errors, validate_reference
+from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
 from kube.objects import ObjectMeta
+from zonemodel.field import Field
 
 Rule = Callable[[Zone, ZoneInputs], ConditionResult]
 _UNKNOWN_REASONS: Final = ZONE_REASONS[ConditionType.ACCEPTED, ConditionStatus.UNKNOWN]

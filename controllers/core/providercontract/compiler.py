@@ -38,7 +38,9 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.celruntime.cost import MAX_COST
 from controllers.core.celruntime.expression import Bindings, CelFailure, Environment, Expression, ResultType
 from controllers.core.celruntime.shape import shape_from_schema
-from controllers.core.providercontract.field import (
+from controllers.core.providercontract.field import require_object_name
+from controllers.core.providercontract.schema import CompiledSchema, validate_schema
+from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -46,11 +48,9 @@ from controllers.core.providercontract.field import (
     require_integer,
     require_list,
     require_object,
-    require_object_name,
     require_string,
     validate_enum,
 )
-from controllers.core.providercontract.schema import CompiledSchema, validate_schema
 from zonemodel.model import Model
 
 

@@ -25,9 +25,9 @@ from controllers.core.providercontract.compiler import (
     RuleSet,
     compile_version,
 )
-from controllers.core.providercontract.field import Field, FieldError, FieldErrorType
 from controllers.core.providercontract.schema import CompiledSchema
-from zonemodel.record import RecordType
+from zonemodel.field import Field, FieldError, FieldErrorType
+from zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,9 +43,10 @@ from controllers.api.provider import ConversionWebhook, ServiceReference
 from controllers.core.celruntime.expression import CelFailure
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.field import Field, FieldError, describe_value, format_errors
+from controllers.core.providercontract.field import format_errors
 from controllers.core.providercontract.schema import SizeError, check_size
 from kube.tls import client_context
+from zonemodel.field import Field, FieldError, describe_value
 
 
 @dataclass(frozen=True, slots=True)

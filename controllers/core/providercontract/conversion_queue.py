@@ -36,10 +36,11 @@ from controllers.core.providercontract.conversion import (
     get_validated_result,
     plan_conversion,
 )
-from controllers.core.providercontract.field import Field, FieldError, format_errors
+from controllers.core.providercontract.field import format_errors
 from controllers.runtime.controller import Controller, Requeue
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
+from zonemodel.field import Field, FieldError
 
 WORKERS_PER_WEBHOOK: Final = 4
 """Owners that one webhook serves at a time."""

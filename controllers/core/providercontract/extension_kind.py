@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from controllers.api.crd import KindDefinition
-from controllers.core.providercontract.field import FieldError
+from zonemodel.field import FieldError
 
 ObjectValidator = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[FieldError]]
 """Names every fault of an object, given as API JSON together with its former state (None when it is being created)."""

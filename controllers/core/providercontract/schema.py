@@ -42,7 +42,7 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 )
 
 from controllers.core.pattern import Pattern, PatternError
-from controllers.core.providercontract.field import Field, FieldError, FieldErrorType, describe_value
+from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 
 
 def _is_date_time(value: object) -> bool:

@@ -56,34 +56,25 @@ from controllers.core.providercontract.field import (
     EXPECTED_NAMESPACE_NAME,
     MAX_LABEL_CHARS,
     MAX_NAME_CHARS,
+    is_subdomain,
+    require_object_name,
+    validate_immutable,
+    validate_reference,
+)
+from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
-    is_subdomain,
     require_integer,
     require_list,
     require_object,
-    require_object_name,
     require_string,
     validate_enum,
-    validate_immutable,
-    validate_reference,
     validate_unique,
 )
-from controllers.core.webhook.records import (
-    EXPECTED_HOST,
-    EXPECTED_OWNER,
-    CoreValidation,
-    ToggleLookup,
-    ToggleState,
-    require_host,
-    validate_body,
-    validate_host,
-    validate_owner_field,
-    validate_size,
-)
 from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
-from zonemodel.record import MAX_TTL_S, RecordType
+from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_size
+from zonemodel.records.base import EXPECTED_HOST, CoreValidation, ToggleLookup, ToggleState, require_host, validate_host
 
 Manifest = Mapping[str, Any]
 Resolution = Contract | UnresolvedVersion | None

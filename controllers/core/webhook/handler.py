@@ -28,7 +28,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.extension_kind import ExtensionKind, ObjectValidator
-from controllers.core.providercontract.field import Field, FieldError, is_subdomain
+from controllers.core.providercontract.field import is_subdomain
 from controllers.core.webhook.claims import (
     Resolution,
     provider_ref,
@@ -49,6 +49,7 @@ from controllers.core.webhook.status import (
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
 from kube.objects import ObjectKey, ResourceRef
+from zonemodel.field import Field, FieldError
 
 API_VERSION: Final = "admission.k8s.io/v1"
 KIND: Final = "AdmissionReview"

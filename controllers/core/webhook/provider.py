@@ -17,20 +17,19 @@ from controllers.core.providercontract.compiler import (
     expression_chars,
     expressions_too_long_error,
 )
-from controllers.core.providercontract.field import (
-    MAX_LABEL_CHARS,
+from controllers.core.providercontract.field import MAX_LABEL_CHARS, is_subdomain
+from controllers.core.webhook.claims import Manifest
+from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
-    is_subdomain,
     require_list,
     require_object,
     require_string,
     validate_enum,
     validate_unique,
 )
-from controllers.core.webhook.claims import Manifest
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MAX_VERSIONS: Final = 16
 MAX_PROVIDER_CHARS: Final = 2 * MAX_VERSION_CHARS

@@ -19,7 +19,8 @@ from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZO
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
-from controllers.core.providercontract.field import (
+from controllers.core.webhook.claims import Manifest
+from zonemodel.field import (
     Field,
     FieldError,
     FieldErrorType,
@@ -29,8 +30,7 @@ from controllers.core.providercontract.field import (
     validate_enum,
     validate_unique,
 )
-from controllers.core.webhook.claims import Manifest
-from controllers.core.webhook.records import require_host
+from zonemodel.records.base import require_host
 
 MAX_CONDITIONS: Final = 16
 MAX_MESSAGE_CHARS: Final = 32768

@@ -28,20 +28,7 @@ from controllers.api.record_withdrawal import (
 from controllers.api.zone_unit import part_name
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    describe_value,
-    require_integer,
-    require_list,
-    require_object,
-    require_object_name,
-    require_string,
-    validate_enum,
-    validate_immutable,
-    validate_unique,
-)
+from controllers.core.providercontract.field import require_object_name, validate_immutable
 from controllers.core.webhook.claims import (
     EXPECTED_ADDRESS,
     EXPECTED_DIGEST,
@@ -49,13 +36,6 @@ from controllers.core.webhook.claims import (
     Manifest,
     require_provider,
     require_reservation,
-)
-from controllers.core.webhook.records import (
-    EXPECTED_OWNER,
-    ToggleState,
-    require_host,
-    validate_body,
-    validate_owner_field,
 )
 from controllers.core.webhook.status import (
     StorageResolution,
@@ -67,7 +47,20 @@ from controllers.core.webhook.status import (
     validate_provider_data,
     validate_withdrawal_conditions,
 )
-from zonemodel.record import MAX_TTL_S, RecordType
+from zonemodel.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    describe_value,
+    require_integer,
+    require_list,
+    require_object,
+    require_string,
+    validate_enum,
+    validate_unique,
+)
+from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field
+from zonemodel.records.base import ToggleState, require_host
 
 MAX_GENERATION: Final = 2**63 - 1
 WITHDRAWAL_TARGET_FIELDS: Final = ("name", "type", "address")

@@ -56,7 +56,7 @@ from controllers.core.zoneunit.inputs import (
 )
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import Fqdn, NameTree, relative_to
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"

@@ -23,7 +23,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.errors import KubeError, TooLarge
 from kube.objects import ObjectKey
-from zonemodel.record import RecordBodies
+from zonemodel.records import RecordBodies
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,23 +70,14 @@ NO_PAYLOADS: Final[Mapping[str, Any]] = {}
 
 def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS) -> UnitRecordSet:
     """Return the ledger's item for an accepted claim; `payloads` are its options and adoption in the storage version."""
-    spec = claim.spec
+    spec = vars(claim.spec)
     return UnitRecordSet(
         record_set_namespace=claim.meta.namespace,
         record_set_name=claim.meta.name,
         observed_generation=claim.meta.generation,
-        name=spec.name,
-        type=spec.type,
-        ttl=spec.ttl,
-        a=spec.a,
-        aaaa=spec.aaaa,
-        txt=spec.txt,
-        cname=spec.cname,
-        mx=spec.mx,
-        caa=spec.caa,
-        ns=spec.ns,
         options=payloads.get("options"),
         adoption=payloads.get("adoption"),
+        **{name: spec[name] for name in _COPIED_FIELDS},
     )
 
 

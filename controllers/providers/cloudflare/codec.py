@@ -28,15 +28,19 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final
 
 from controllers.providers.cloudflare.errors import InvalidResponseError
+from ownership.member import Member
 from zonemodel.name import to_wire
-from zonemodel.record import MAX_STRING_OCTETS, RecordType
+from zonemodel.records import RecordBodies, RecordType, record_values
+from zonemodel.records.caa import encode_caa
+from zonemodel.records.mx import MXRecord, encode_mx
+from zonemodel.records.txt import split_strings
 
 ACE_PREFIX: Final = "xn--"
 
@@ -74,11 +78,7 @@ _ESCAPE: Final = re.compile(r"\\(\d{3}|.)", re.DOTALL)
 
 def quote_txt(text: str) -> str:
     """Return a declared text as content: quoted strings of at most 255 octets."""
-    octets = text.encode()
-    chunks = [octets[offset : offset + MAX_STRING_OCTETS] for offset in range(0, len(octets), MAX_STRING_OCTETS)] or [
-        b""
-    ]
-    return " ".join(f'"{_escape(chunk)}"' for chunk in chunks)
+    return " ".join(f'"{_escape(chunk)}"' for chunk in split_strings(text.encode()))
 
 
 def parse_txt_candidates(content: str) -> tuple[bytes, ...]:
@@ -201,36 +201,78 @@ def normalize_tag(tag: str) -> str:
     return f"{name.lower()}{colon}{value}"
 
 
-def _parse_rdata(record_type: str, raw: Mapping[str, Any]) -> tuple[bytes, ...]:
-    content = raw.get("content")
+RecordFields = dict[str, Any]
+"""Fields of a record as the API takes them."""
+
+
+@dataclass(frozen=True, slots=True)
+class CloudflareCodec:
+    """Converts one record type to and from the API's fields. Both functions raise ValueError for invalid input.
+
+    `format` receives one value of a body. `parse` returns the candidates for `CloudflareRecord.values`.
+    """
+
+    format: Callable[[Any], RecordFields]
+    parse: Callable[[Mapping[str, Any]], tuple[bytes, ...]]
+
+
+def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes, RecordFields]:
+    """Return the API fields of each distinct record in a body, keyed as in `CloudflareRecord.values`.
+
+    Raises:
+        ValueError: The body is missing, or Cloudflare cannot store one of its records.
+    """
+    codec = CODECS.get(record_type)
+    if codec is None:
+        raise ValueError(f"the Cloudflare provider does not support {record_type} records")
+    values = record_values(record_type, bodies)
+    if not values:
+        raise ValueError("is missing")
+    return {_comparison_key(record_type, value): codec.format(value) for value in values}
+
+
+def member_to_value(member: Member) -> bytes | None:
+    """Encode an ownership member as in `CloudflareRecord.values`, or return None if it is invalid."""
     try:
-        match record_type:
-            case RecordType.TXT:
-                return parse_txt_candidates(content) if isinstance(content, str) else ()
-            case RecordType.CAA:
-                return _parse_caa(raw)
-            case RecordType.MX:
-                return (encode_mx(int(raw["priority"]), parse_name(str(content))),)
-            case RecordType.A:
-                return (IPv4Address(content).packed,)
-            case RecordType.AAAA:
-                return (IPv6Address(content).packed,)
-            case RecordType.CNAME | RecordType.NS:
-                return (to_wire(parse_name(str(content))),)
+        record_type = RecordType(member.type)
+        return _comparison_key(record_type, record_type.model.from_text(member.text))
+    except ValueError:
+        return None
+
+
+def _comparison_key(record_type: RecordType, value: Any) -> bytes:
+    # Cloudflare may split TXT strings differently, so they are compared by content instead of by rdata.
+    return str.encode(value) if record_type is RecordType.TXT else record_type.model.to_rdata(value)
+
+
+def _parse_rdata(record_type: str, raw: Mapping[str, Any]) -> tuple[bytes, ...]:
+    codec = CODECS.get(record_type)
+    try:
+        return codec.parse(raw) if codec else ()
     except (ValueError, KeyError, TypeError):
         return ()
-    return ()
 
 
-def encode_mx(preference: int, exchange: str) -> bytes:
-    """Return the rdata of a mail exchange (RFC 1035 section 3.3.9). Raises ValueError."""
-    return preference.to_bytes(2, "big") + to_wire(exchange.lower()) if 0 <= preference < 65536 else b""
+def _format_content(content: str) -> RecordFields:
+    return {"content": content}
 
 
-def encode_caa(flags: int, tag: str, value: str) -> bytes:
-    """Return the rdata of a certification authority restriction (RFC 8659 section 4.1). Raises ValueError."""
-    name = tag.encode("ascii")
-    return bytes((flags, len(name))) + name + value.encode()
+def _format_mx(mx: MXRecord) -> RecordFields:
+    if mx.exchange == ".":
+        raise ValueError('exchange: found ".", allowed are names: Cloudflare has no null MX (RFC 7505)')
+    return {"content": mx.exchange, "priority": mx.preference}
+
+
+def _parse_target(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
+    return (to_wire(parse_name(str(raw["content"]))),)
+
+
+def _parse_txt(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
+    return parse_txt_candidates(raw["content"]) if isinstance(raw["content"], str) else ()
+
+
+def _parse_mx(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
+    return (encode_mx(int(raw["priority"]), parse_name(str(raw["content"]))),)
 
 
 def _parse_caa(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
@@ -240,6 +282,17 @@ def _parse_caa(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
     match = _CAA.match(str(raw.get("content") or ""))
     return (encode_caa(int(match[1]), match[2].lower(), match[3]),) if match else ()
 
+
+CODECS: Final[Mapping[str, CloudflareCodec]] = {
+    RecordType.A: CloudflareCodec(_format_content, lambda raw: (IPv4Address(raw["content"]).packed,)),
+    RecordType.AAAA: CloudflareCodec(_format_content, lambda raw: (IPv6Address(raw["content"]).packed,)),
+    RecordType.TXT: CloudflareCodec(lambda text: {"content": quote_txt(text)}, _parse_txt),
+    RecordType.CNAME: CloudflareCodec(_format_content, _parse_target),
+    RecordType.MX: CloudflareCodec(_format_mx, _parse_mx),
+    RecordType.CAA: CloudflareCodec(lambda caa: {"data": caa.dump()}, _parse_caa),
+    RecordType.NS: CloudflareCodec(_format_content, _parse_target),
+}
+"""The keys are the provider's `supportedTypes`."""
 
 FULL_ZONE_TYPE: Final = "full"
 MAX_BATCH_FREE: Final = 200
@@ -318,10 +371,6 @@ def parse_token(raw: Mapping[str, Any]) -> TokenInfo:
 
 def _parse_strings(raw: object) -> list[str]:
     return [each for each in raw if isinstance(each, str)] if isinstance(raw, list) else []
-
-
-RecordFields = dict[str, Any]
-"""Fields of a record as the API takes them."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,12 +43,12 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.providers.cloudflare.codec import is_valid_id, normalize_tag
+from controllers.providers.cloudflare.codec import CODECS, is_valid_id, normalize_tag
 from controllers.providers.cloudflare.config import BINDING, GROUP
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
 MAX_COMMENT_CHARS: Final = 100
@@ -319,7 +319,7 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(RecordType),
+            supported_types=tuple(map(RecordType, CODECS)),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
                 adoption=payload_schema(RecordAdoption, "Existing records at Cloudflare to take over."),

@@ -24,7 +24,7 @@ from ownership.backends.protocol import TxtRecord
 from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MAX_TXT_VALUE_BYTES: Final = 2000
 

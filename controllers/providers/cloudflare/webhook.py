@@ -10,15 +10,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    require_integer,
-    require_object_name,
-    require_string,
-)
+from controllers.core.providercontract.field import require_object_name
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS, IDENTITY_KIND
+from zonemodel.field import Field, FieldError, FieldErrorType, require_integer, require_string
 
 SECRET_KEY_DESCRIPTION: Final = "a key of a Secret: letters, digits, -, _ and dots, at most 253 characters"
 _SECRET_KEY: Final = re.compile(r"[A-Za-z0-9._-]{1,253}\Z")

@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
-from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 import dns.rdata
@@ -31,10 +30,10 @@ from controllers.api.condition import (
     condition_unknown,
 )
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.probe.answer import Answer, AnswerKind, escape_octets
+from controllers.probe.answer import Answer, AnswerKind
 from controllers.probe.round import ProbeRound
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_domain_name
-from zonemodel.record import RecordType, encode_bodies
+from zonemodel.records import RecordType, encode_bodies
 
 MAX_LINES: Final = 64
 MAX_TOTAL_CHARS: Final = 16_384
@@ -55,32 +54,13 @@ class DesiredRecordSet:
 def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     """Return what an item looks like. Raises ValueError for one that has no body or a value without a wire form."""
     owner = owner_fqdn(OwnerName(item.name), domain)
-    return DesiredRecordSet(owner, item.type, _canonical_values(item), item.ttl, _zone_file_lines(item, owner))
-
-
-def _canonical_values(item: UnitRecordSet) -> frozenset[str]:
-    texts: set[str] = set()
-    if item.a is not None:
-        texts.update(str(IPv4Address(each)) for each in item.a.addresses)
-    if item.aaaa is not None:
-        texts.update(str(IPv6Address(each)) for each in item.aaaa.addresses)
-    if item.txt is not None:
-        texts.update(escape_octets(each.encode()) for each in item.txt.values)
-    if item.cname is not None:
-        texts.add(item.cname.target.lower())
-    if item.mx is not None:
-        texts.update(f"{each.preference} {each.exchange.lower()}" for each in item.mx.records)
-    if item.caa is not None:
-        values = ((each.flags, each.tag.lower(), escape_octets(each.value.encode())) for each in item.caa.records)
-        texts.update(f'{flags} {tag} "{value}"' for flags, tag, value in values)
-    if item.ns is not None:
-        texts.update(each.lower() for each in item.ns.name_servers)
-    return frozenset(texts)
-
-
-def _zone_file_lines(item: UnitRecordSet, owner: Fqdn) -> tuple[str, ...]:
-    ttl_s = item.ttl if item.ttl is not None else DEFAULT_TTL_S
     rdatas = encode_bodies(item)
+    lines = _zone_file_lines(item, owner, rdatas)
+    return DesiredRecordSet(owner, item.type, frozenset(map(item.type.model.canonical_text, rdatas)), item.ttl, lines)
+
+
+def _zone_file_lines(item: UnitRecordSet, owner: Fqdn, rdatas: Sequence[bytes]) -> tuple[str, ...]:
+    ttl_s = item.ttl if item.ttl is not None else DEFAULT_TTL_S
     lines: list[str] = []
     size_chars = 0
     for rdata in rdatas:
@@ -336,16 +316,6 @@ def lines_to_remove(desired: DesiredRecordSet) -> tuple[str, ...]:
 def _extra_records(desired: DesiredRecordSet, answers: Sequence[Answer]) -> set[str]:
     served = {value for answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
     return {
-        f"{desired.owner}. {desired.type} {_format_value(desired.type, value)}" for value in served - desired.values
+        f"{desired.owner}. {desired.type} {desired.type.model.zone_file_text(value)}"
+        for value in served - desired.values
     }
-
-
-def _format_value(record_type: RecordType, value: str) -> str:
-    if record_type is RecordType.TXT:
-        quoted = value.replace('"', '\\"')
-        return f'"{quoted}"'
-    return (
-        f"{value}."
-        if record_type in (RecordType.CNAME, RecordType.NS, RecordType.MX) and not value.endswith(".")
-        else value
-    )

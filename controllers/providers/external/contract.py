@@ -34,7 +34,7 @@ from controllers.providers.external.config import BINDING
 from controllers.providers.external.parameters import ATOMIC, Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 

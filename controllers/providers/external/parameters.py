@@ -17,9 +17,9 @@ from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
-from controllers.core.providercontract.field import FieldError, FieldErrorType, describe_value
 from controllers.probe.address import Address, ServerName, parse_server
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
+from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"

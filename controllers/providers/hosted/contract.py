@@ -38,7 +38,7 @@ from controllers.providers.hosted.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 HOSTED_ZONE: Final = KindDefinition(
     HOSTED_ZONES,

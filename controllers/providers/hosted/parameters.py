@@ -29,12 +29,12 @@ from pydantic_core import ErrorDetails
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
-from controllers.core.providercontract.field import FieldError, FieldErrorType, describe_value
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
+from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
 from zonemodel.model import Model
 from zonemodel.name import Fqdn, OwnerName, relative_to, validate_domain_name, validate_target_name
-from zonemodel.record import MAX_TTL_S
+from zonemodel.records import MAX_TTL_S
 
 _LABEL: Final = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _ADDRESS: Final = "([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)"

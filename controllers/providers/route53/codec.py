@@ -23,14 +23,19 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from ipaddress import AddressValueError, IPv4Address, IPv6Address
+from ipaddress import IPv4Address, IPv6Address
+from itertools import starmap
 from typing import Any, Final, NamedTuple
 
 from kube.objects import ObjectKey
-from zonemodel.record import MAX_STRING_OCTETS, RecordBodies, RecordType
+from ownership.member import Member
+from zonemodel.records import RecordBodies, RecordType, record_values
+from zonemodel.records.base import MAX_STRING_OCTETS, absolute_name
+from zonemodel.records.caa import CAARecord
+from zonemodel.records.txt import split_strings
 
 UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*")
 DOT: Final = ord(".")
@@ -94,12 +99,27 @@ class Unreadable:
     text: str
 
 
-ParsedValue = IPv4Address | IPv6Address | bytes | str | tuple[int, str] | tuple[int, str, bytes] | Unreadable
+ParsedValue = IPv4Address | IPv6Address | bytes | str | tuple[int | str | bytes, ...] | Unreadable
+"""A normalized record value; a tuple lists its fields in order. `fingerprint` hashes the repr into persisted state."""
+
+
+@dataclass(frozen=True, slots=True)
+class Route53Codec:
+    """Converts one record type to and from a ResourceRecord value. Both functions raise ValueError for invalid input.
+
+    `format` receives the record's index in its body, for error messages, and its value.
+    """
+
+    format: Callable[[int, Any], str]
+    parse: Callable[[str], ParsedValue]
 
 
 def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, ...]:
     """Return the values of a body as Route 53 takes them. Raises ValueError, naming the field, when one has no such form."""
-    values = tuple(_format_bodies(record_type, bodies))
+    codec = CODECS.get(record_type)
+    if codec is None:
+        raise ValueError(f"type: the Route 53 provider does not support {record_type} records")
+    values = tuple(starmap(codec.format, enumerate(record_values(record_type, bodies))))
     if not values:
         raise ValueError(f"{record_type.field}: found nothing, allowed: at least one value")
     max_length = max(map(len, values))
@@ -113,13 +133,25 @@ def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, .
 
 def parse_value(record_type: str, text: str) -> ParsedValue:
     """Return what a value means; values of types that no claim can hold are compared as they are written."""
-    parser = _PARSERS.get(record_type)
-    if parser is None:
+    codec = CODECS.get(record_type)
+    if codec is None:
         return text
     try:
-        return parser(text)
-    except (ValueError, AddressValueError):
+        return codec.parse(text)
+    except ValueError:
         return Unreadable(text)
+
+
+def value_to_member(record_type: str, value: ParsedValue) -> Member | None:
+    """Return the normalized ownership member for a value, or None if a marker cannot represent it."""
+    if isinstance(value, Unreadable):
+        return None
+    fields = value if isinstance(value, tuple) else (value,)
+    try:
+        text = " ".join([each.decode() if isinstance(each, bytes) else str(each) for each in fields])
+        return Member.from_text(record_type, text).identity
+    except ValueError:
+        return None
 
 
 def quote(text: str) -> str:
@@ -129,10 +161,7 @@ def quote(text: str) -> str:
 
 def quote_octets(octets: bytes) -> str:
     """Return the octets of a text as quoted strings of at most 255 octets; what is not printable is written as an octal escape."""
-    chunks = [octets[offset : offset + MAX_STRING_OCTETS] for offset in range(0, len(octets), MAX_STRING_OCTETS)] or [
-        b""
-    ]
-    return " ".join(f'"{"".join(map(_escape_octet, chunk))}"' for chunk in chunks)
+    return " ".join(f'"{"".join(map(_escape_octet, chunk))}"' for chunk in split_strings(octets))
 
 
 def _escape_octet(octet: int) -> str:
@@ -141,25 +170,9 @@ def _escape_octet(octet: int) -> str:
     return chr(octet) if 0x20 <= octet <= 0x7E and octet != ord("\\") else f"\\{octet:03o}"
 
 
-def _format_bodies(record_type: RecordType, bodies: RecordBodies) -> Iterator[str]:
-    match record_type:
-        case RecordType.A if bodies.a is not None:
-            yield from (str(IPv4Address(each)) for each in bodies.a.addresses)
-        case RecordType.AAAA if bodies.aaaa is not None:
-            yield from (str(IPv6Address(each)) for each in bodies.aaaa.addresses)
-        case RecordType.TXT if bodies.txt is not None:
-            yield from (_format_txt(index, each) for index, each in enumerate(bodies.txt.values))
-        case RecordType.CNAME if bodies.cname is not None:
-            yield f"{bodies.cname.target}."
-        case RecordType.MX if bodies.mx is not None:
-            for mx in bodies.mx.records:
-                yield f"{mx.preference} {mx.exchange if mx.exchange == '.' else f'{mx.exchange}.'}"
-        case RecordType.CAA if bodies.caa is not None:
-            for index, caa in enumerate(bodies.caa.records):
-                _require_printable(f"caa.records[{index}].value", caa.value)
-                yield f"{caa.flags} {caa.tag} {quote(caa.value)}"
-        case RecordType.NS if bodies.ns is not None:
-            yield from (f"{each}." for each in bodies.ns.name_servers)
+def _format_caa(index: int, caa: CAARecord) -> str:
+    _require_printable(f"caa.records[{index}].value", caa.value)
+    return f"{caa.flags} {caa.tag} {quote(caa.value)}"
 
 
 def _format_txt(index: int, text: str) -> str:
@@ -215,15 +228,16 @@ def _parse_caa(text: str) -> tuple[int, str, bytes]:
     return int(match[1]), match[2].lower(), value
 
 
-_PARSERS: Final[Mapping[str, Callable[[str], ParsedValue]]] = {
-    "A": IPv4Address,
-    "AAAA": IPv6Address,
-    "TXT": _parse_txt,
-    "CNAME": parse_name,
-    "MX": _parse_mx,
-    "CAA": _parse_caa,
-    "NS": parse_name,
+CODECS: Final[Mapping[str, Route53Codec]] = {
+    RecordType.A: Route53Codec(lambda _, address: str(IPv4Address(address)), IPv4Address),
+    RecordType.AAAA: Route53Codec(lambda _, address: str(IPv6Address(address)), IPv6Address),
+    RecordType.TXT: Route53Codec(_format_txt, _parse_txt),
+    RecordType.CNAME: Route53Codec(lambda _, name: f"{name}.", parse_name),
+    RecordType.MX: Route53Codec(lambda _, mx: f"{mx.preference} {absolute_name(mx.exchange)}", _parse_mx),
+    RecordType.CAA: Route53Codec(_format_caa, _parse_caa),
+    RecordType.NS: Route53Codec(lambda _, name: f"{name}.", parse_name),
 }
+"""The keys are the provider's `supportedTypes`."""
 
 
 _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecords", "AliasTarget"})

@@ -60,13 +60,15 @@ from controllers.api.provider import (
 )
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitZone
-from controllers.core.providercontract.field import FieldError, FieldErrorType, describe_value, format_errors
+from controllers.core.providercontract.field import format_errors
+from controllers.providers.route53.codec import CODECS
 from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPolicy, ProviderBinding
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 PARAMETERS_PATH: Final = "spec.parameters"
 MAX_TAGS: Final = 45
@@ -467,7 +469,7 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(RecordType),
+            supported_types=tuple(map(RecordType, CODECS)),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Route 53 settings of the record set."),
                 adoption=payload_schema(RecordAdoption, "Whether an existing record set may be taken over."),

@@ -19,14 +19,6 @@ from pydantic import ValidationError
 
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import (
-    Field,
-    FieldError,
-    FieldErrorType,
-    describe_value,
-    require_integer,
-    validate_unique,
-)
 from controllers.providers.route53.identity.resource import (
     IDENTITY_KIND,
     IDENTITY_REASONS,
@@ -34,6 +26,7 @@ from controllers.providers.route53.identity.resource import (
     IdentitySpec,
     Role,
 )
+from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, require_integer, validate_unique
 
 ACCOUNT_ID: Final = re.compile(r"[0-9]{12}")
 REGION: Final = re.compile(r"[a-z]{2,4}(?:-[a-z]+)+-[0-9]{1,2}")

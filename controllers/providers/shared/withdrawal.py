@@ -48,7 +48,7 @@ from controllers.probe.round import ProbeRound
 from kube.timestamp import format_micro_time, format_time
 from zonemodel.model import Model
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MIN_TTL_S: Final = 60
 MAX_TTL_S: Final = 3600

@@ -15,8 +15,9 @@ from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.core.providercontract.contract import storage_version
 from controllers.core.providercontract.conversion_queue import ConvertedClass
-from controllers.core.providercontract.field import FieldError, format_errors
+from controllers.core.providercontract.field import format_errors
 from controllers.providers.shared.api import ProviderBinding
+from zonemodel.field import FieldError
 
 P = TypeVar("P")
 

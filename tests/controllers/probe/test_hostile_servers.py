@@ -24,7 +24,7 @@ from controllers.probe.round import CACHE_BASE_CHARS, CACHE_CHARS_PER_QUESTION, 
 from controllers.providers.external.comparison import DesiredRecordSet, compare_records, evaluate_zone_authority
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 A, TXT = int(dns.rdatatype.A), int(dns.rdatatype.TXT)
 Say = Callable[[str, str, dns.message.Message], None]

@@ -11,7 +11,12 @@ from dataclasses import dataclass, replace
 
 from controllers.api.condition import ConditionResult
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.codec import Change, CloudflareRecord, CloudflareZone, encode_caa, encode_mx
+from controllers.providers.cloudflare.codec import (
+    Change,
+    CloudflareRecord,
+    CloudflareZone,
+    member_to_value,
+)
 from controllers.providers.cloudflare.contract import Parameters
 from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
 from controllers.providers.cloudflare.zoneunit.plan import ItemPlan, ObservedRecords, block_plan
@@ -29,8 +34,8 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, is_ownership_name, quote
 from ownership.publish import Publisher
 from ownership.view import OwnerKind, RecordSetOwnership, ZoneOwnership, read_ownership
-from zonemodel.name import Fqdn, to_wire
-from zonemodel.record import AAAABody, ABody, RecordBodies, RecordType, encode_bodies
+from zonemodel.name import Fqdn
+from zonemodel.records import RecordType
 
 Replan = Callable[[ItemPlan, tuple[str, ...]], ItemPlan]
 """Returns the plan of an item that has further records, given by their identifiers."""
@@ -133,7 +138,7 @@ class OwnershipRegistry:
             return plan
         if condition := deletion_frozen_condition(view):
             return _block(plan, condition)
-        shared = {_member_rdata(each) for each in ownership.foreign_members}
+        shared = {member_to_value(each) for each in ownership.foreign_members}
         if ownership.ambiguity or any(shared & set(record.values) for record in to_delete):
             return _block(plan, deletion_blocked_condition(ownership.reason))
         return plan
@@ -179,30 +184,8 @@ def _records_to_delete(plan: ItemPlan, observed: ObservedRecords) -> list[Cloudf
 
 
 def _are_owned(ids: Iterable[str], observed: ObservedRecords, members: Iterable[Member]) -> bool:
-    values = {_member_rdata(each) for each in members}
+    values = {member_to_value(each) for each in members}
     return all(values & set(record.values) for record in observed.with_ids(ids))
-
-
-def _member_rdata(member: Member) -> bytes:
-    """Return the octets of a claimed record, none for one that has no such form."""
-    target = member.target
-    try:
-        match member.type:
-            case MemberType.A:
-                return encode_bodies(RecordBodies(a=ABody(addresses=(target,))))[0]
-            case MemberType.AAAA:
-                return encode_bodies(RecordBodies(aaaa=AAAABody(addresses=(target,))))[0]
-            case MemberType.MX:
-                preference, _, exchange = target.partition(" ")
-                return encode_mx(int(preference), exchange)
-            case MemberType.CAA:
-                flags, tag, value = target.split(" ", 2)
-                return encode_caa(int(flags), tag, value)
-            case MemberType.CNAME | MemberType.NS:
-                return to_wire(target)
-    except ValueError:
-        return b""
-    return target.encode()
 
 
 def _block_on_error(plan: ItemPlan, error: OwnershipError) -> ItemPlan:

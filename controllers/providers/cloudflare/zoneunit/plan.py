@@ -22,7 +22,7 @@ from controllers.providers.cloudflare.zoneunit.state import (
     DesiredRecordSet,
     RecordIntent,
 )
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 
 class ObservedRecords:

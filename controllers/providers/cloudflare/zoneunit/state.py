@@ -24,7 +24,6 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
@@ -38,11 +37,9 @@ from controllers.providers.cloudflare.codec import (
     CloudflareRecord,
     CloudflareZone,
     RecordFields,
-    encode_caa,
-    encode_mx,
+    format_records,
     normalize_tag,
     parse_time,
-    quote_txt,
 )
 from controllers.providers.cloudflare.contract import (
     PROXIABLE_TYPES,
@@ -58,11 +55,10 @@ from controllers.providers.shared.view import ItemCache, ZoneUnitView, gather_zo
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
 from kube.timestamp import format_micro_time
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, to_wire, validate_name_length
-from zonemodel.record import RecordType
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
+from zonemodel.records import RecordType
 
 _FINGERPRINT_DIGITS: Final = 16
-_NULL_EXCHANGE: Final = "."
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +134,7 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
         errors += validate_options(source, options)
     records: tuple[DesiredRecord, ...] = ()
     try:
-        records = tuple(_unique_records(source))
+        records = tuple(DesiredRecord(value, fields) for value, fields in format_records(source.type, source).items())
     except ValueError as error:
         errors.append(f"{source.type.field}: {error}")
     if isinstance(adoption_ids, str) or isinstance(options, str) or errors:
@@ -168,38 +164,6 @@ def record_fingerprints(record: CloudflareRecord) -> tuple[str, ...]:
     return tuple(
         fingerprint(value, record.ttl_s, record.proxied, record.comment, record.tags) for value in record.values
     )
-
-
-def _unique_records(source: UnitRecordSet) -> Iterator[DesiredRecord]:
-    """Yield the records of an item's body. Raises ValueError when there is none, or one that Cloudflare cannot hold."""
-    by_value = {record.value: record for record in _encode_records(source)}
-    if not by_value:
-        raise ValueError("is missing")
-    yield from by_value.values()
-
-
-def _encode_records(source: UnitRecordSet) -> Iterator[DesiredRecord]:
-    match source.type:
-        case RecordType.A if source.a is not None:
-            yield from (DesiredRecord(IPv4Address(each).packed, {"content": each}) for each in source.a.addresses)
-        case RecordType.AAAA if source.aaaa is not None:
-            yield from (DesiredRecord(IPv6Address(each).packed, {"content": each}) for each in source.aaaa.addresses)
-        case RecordType.TXT if source.txt is not None:
-            yield from (DesiredRecord(each.encode(), {"content": quote_txt(each)}) for each in source.txt.values)
-        case RecordType.CNAME if source.cname is not None:
-            yield DesiredRecord(to_wire(source.cname.target), {"content": source.cname.target})
-        case RecordType.NS if source.ns is not None:
-            yield from (DesiredRecord(to_wire(each), {"content": each}) for each in source.ns.name_servers)
-        case RecordType.MX if source.mx is not None:
-            for mx in source.mx.records:
-                if mx.exchange == _NULL_EXCHANGE:
-                    raise ValueError('exchange: found ".", allowed are names: Cloudflare has no null MX (RFC 7505)')
-                value = encode_mx(mx.preference, mx.exchange)
-                yield DesiredRecord(value, {"content": mx.exchange, "priority": mx.preference})
-        case RecordType.CAA if source.caa is not None:
-            for caa in source.caa.records:
-                data = {"flags": caa.flags, "tag": caa.tag, "value": caa.value}
-                yield DesiredRecord(encode_caa(caa.flags, caa.tag, caa.value), {"data": data})
 
 
 MAX_CLOCK_SKEW: Final = timedelta(seconds=5)

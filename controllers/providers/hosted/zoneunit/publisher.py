@@ -61,7 +61,7 @@ from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound,
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
 
 

@@ -35,7 +35,7 @@ from kube.objects import ObjectKey
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
-from zonemodel.record import RecordType, encode_bodies
+from zonemodel.records import RecordType, encode_bodies
 from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 from zonemodel.snapshot import page_count_for, page_name, paginate, record_sets_digest, snapshot_digest
 

@@ -34,7 +34,7 @@ from controllers.providers.shared.withdrawal import (
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import HostedRecordSet, NameServer
 from zonemodel.name import Fqdn, NameTree, OwnerName, relative_to
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"

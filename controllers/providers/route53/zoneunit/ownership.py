@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 from controllers.api.condition import ConditionResult
@@ -23,11 +22,10 @@ from controllers.providers.route53.codec import (
     Change,
     ChangeAction,
     ObservedRecords,
-    ParsedValue,
     RecordKey,
     RecordValues,
     Route53Record,
-    Unreadable,
+    value_to_member,
 )
 from controllers.providers.route53.errors import Route53Error, ServiceUnavailableError
 from controllers.providers.route53.ownership_backend import OWNERSHIP_KEY, ListingBackend, Route53Backend
@@ -62,7 +60,7 @@ def record_members(record: Route53Record) -> frozenset[Member] | None:
         case Alias(dns_name):
             return frozenset({Member(MemberType.CNAME, dns_name).identity})
         case RecordValues(_, values):
-            members = [_to_member(record.key.type, each) for each in values]
+            members = [value_to_member(record.key.type, each) for each in values]
             known = [each for each in members if each is not None]
             return frozenset(known) if len(known) == len(members) else None
     return None
@@ -104,36 +102,6 @@ def _iter_owned_entries(zone: ZoneOwnership, key: RecordKey) -> Iterator[Entry]:
             yield entry
     if key.type != MemberType.CNAME:
         yield from zone.own_entries(name, MemberType(key.type))
-
-
-def _to_member(kind: str, parsed: ParsedValue) -> Member | None:
-    match parsed:
-        case Unreadable():
-            return None
-        case IPv4Address() | IPv6Address():
-            target = str(parsed)
-        case bytes():
-            text = _decode_utf8(parsed)
-            if text is None:
-                return None
-            target = text
-        case (int(preference), str(exchange)):
-            target = f"{preference} {exchange}"
-        case (int(flags), str(tag), bytes(value)):
-            text = _decode_utf8(value)
-            if text is None:
-                return None
-            target = f"{flags} {tag} {text}"
-        case _:
-            target = str(parsed)
-    return Member(MemberType(kind), target).identity
-
-
-def _decode_utf8(octets: bytes) -> str | None:
-    try:
-        return octets.decode()
-    except UnicodeDecodeError:
-        return None
 
 
 ItemPlans = dict[ObjectKey, ItemPlan]

@@ -34,7 +34,7 @@ from controllers.providers.route53.zoneclass.rules import ResolvedZoneClass
 from controllers.providers.route53.zoneunit.batch import RejectionBackoff
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.record import RecordType, present_body_types
+from zonemodel.records import RecordType, present_body_types
 
 
 @dataclass(frozen=True, slots=True)

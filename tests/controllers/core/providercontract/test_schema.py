@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from controllers.core.providercontract.field import Field, FieldError
 from controllers.core.providercontract.schema import MAX_WORK, CompiledSchema, validate_schema
+from zonemodel.field import Field, FieldError
 
 Json = dict[str, Any]
 

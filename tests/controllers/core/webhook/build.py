@@ -11,11 +11,11 @@ from controllers.api.meta import ProviderRef
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.zone import Zone, parse_zone
 from controllers.core.providercontract.contract import Contract, ContractCache
-from controllers.core.providercontract.field import FieldError
 from controllers.core.webhook.claims import Resolution
 from controllers.core.webhook.handler import LookupUnavailableError
 from controllers.core.webhook.status import StorageResolution
 from kube.objects import ObjectKey
+from zonemodel.field import FieldError
 
 Manifest = dict[str, Any]
 

@@ -16,7 +16,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from controllers.core.providercontract.field import FieldError
 from controllers.core.webhook.claims import validate_record_set, validate_zone, validate_zone_class
 from controllers.core.webhook.handler import deny, parse_request
 from controllers.core.webhook.provider import validate_provider
@@ -34,6 +33,7 @@ from tests.controllers.core.webhook.build import (
     zone_unit,
 )
 from tests.controllers.core.webhook.test_handler import review
+from zonemodel.field import FieldError
 
 CALL_LIMIT = 200_000
 ANSWER_LIMIT_OCTETS = 200_000

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from controllers.core.providercontract.contract import provider_not_found
-from controllers.core.providercontract.field import FieldError
 from controllers.core.webhook.claims import validate_record_set
 from tests.controllers.core.webhook.build import ABSENT, BODIES, RESOLUTION, TYPES, contract, error_summary, record_set
+from zonemodel.field import FieldError
 from zonemodel.rrset import MAX_ANSWER_OCTETS
 
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from controllers.core.providercontract.field import FieldError
 from controllers.core.webhook.claims import validate_zone_class
 from tests.controllers.core.webhook.build import ABSENT, RESOLUTION, contract, error_summary, zone_class
+from zonemodel.field import FieldError
 
 NAMESPACES = "spec.allowedZones.namespaces"
 

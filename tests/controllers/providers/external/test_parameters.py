@@ -11,11 +11,11 @@ from controllers.api.provider import parse_provider
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import ContractCache
-from controllers.core.providercontract.field import Field
 from controllers.probe.address import Address, ServerName
 from controllers.providers.external.config import BINDING
 from controllers.providers.external.contract import provider_manifest
 from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings, evaluate_parameters, parse_duration
+from zonemodel.field import Field
 from zonemodel.name import Fqdn
 
 PROVIDER = {"name": BINDING.provider_name, "version": BINDING.provider_version}

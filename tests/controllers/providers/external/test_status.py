@@ -45,7 +45,8 @@ from kube.objects import ObjectKey
 from tests.controllers.core.build import NOW, meta
 from tests.controllers.providers.shared.withdrawal_data import WITHDRAWAL
 from zonemodel.name import Fqdn
-from zonemodel.record import ABody, RecordType
+from zonemodel.records import RecordType
+from zonemodel.records.address import ABody
 
 DOMAIN = Fqdn("shop.test")
 CLASS = ClassBinding(uid="class", generation=1)

@@ -20,7 +20,7 @@ from controllers.providers.external.comparison import build_desired, compare_rec
 from controllers.providers.shared.withdrawal import ServerObservation, build_observation, probe_key_for
 from tests.controllers.probe.reference_servers import KINDS, run_reference_server, zone_text
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 ZONE = Fqdn("shop.test")
 HERE = "192.0.2.1"

@@ -16,7 +16,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 from tests.controllers.providers.hosted.builders import build_items, single_item
 from tests.controllers.providers.hosted.harness import item
 from zonemodel.name import OwnerName
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 WWW = RecordKey("www", RecordType.A)
 OLD = single_item(item("www", "192.0.2.1")).entry

@@ -14,9 +14,9 @@ from controllers.api.meta import ProviderRef
 from controllers.api.provider import parse_provider
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
-from controllers.core.providercontract.field import Field
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.parameters import Parameters, parse_parameters
+from zonemodel.field import Field
 
 SERVERS = [{"name": "ns1.dns.test"}]
 

@@ -10,7 +10,7 @@ from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEn
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedZone
 from zonemodel.hosted_zone import HostedRecordSet, NameServer
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 ADDRESS = "192.0.2.1"
 

@@ -12,7 +12,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 from controllers.providers.hosted.zoneunit.status import compute_rollout
 from tests.controllers.providers.hosted.builders import build_items, manifest, report
 from tests.controllers.providers.hosted.harness import item
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 WWW, MAIL = RecordKey("www", RecordType.A), RecordKey("mail", RecordType.A)
 

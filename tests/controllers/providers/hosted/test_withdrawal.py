@@ -35,7 +35,7 @@ from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, uni
 from tests.controllers.providers.shared.withdrawal_data import ADDRESS, WITHDRAWAL
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.name import Fqdn
-from zonemodel.record import RecordType
+from zonemodel.records import RecordType
 
 ITEM = WITHDRAWAL | {"allowed": True}
 SERVERS = (Server("pod-a", (Address("192.0.2.10"),)), Server("pod-b", (Address("192.0.2.11"),)))

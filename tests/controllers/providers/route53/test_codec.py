@@ -23,17 +23,12 @@ from controllers.providers.route53.codec import (
 )
 from tests.controllers.providers.route53.fake import name as theirs
 from tests.controllers.providers.route53.fake.value import check_value, parse_strings
-from zonemodel.record import (
-    AAAABody,
-    CAABody,
-    CAARecord,
-    CNAMEBody,
-    MXBody,
-    MXRecord,
-    RecordBodies,
-    RecordType,
-    TXTBody,
-)
+from zonemodel.records import RecordBodies, RecordType
+from zonemodel.records.address import AAAABody
+from zonemodel.records.caa import CAABody, CAARecord
+from zonemodel.records.cname import CNAMEBody
+from zonemodel.records.mx import MXBody, MXRecord
+from zonemodel.records.txt import TXTBody
 
 OCTETS = st.binary(min_size=1, max_size=20)
 PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_size=1, max_size=980)
@@ -170,3 +165,29 @@ def test_a_fingerprint_is_of_the_meaning() -> None:
     assert fingerprint(one) == fingerprint(build_record(key, 60, ['"c"', '"a" "b"']))
     assert fingerprint(one) != fingerprint(build_record(key, 61, ['"ab"', '"c"']))
     assert quote('a"b\\') == '"a\\"b\\134"'
+
+
+@pytest.mark.parametrize(
+    ("kind", "values", "expected"),
+    [
+        ("A", ["192.0.2.10", "192.0.2.9"], "37ab1b3e3381187829bc6a21d78ea070"),
+        ("AAAA", ["2001:DB8:0::1"], "042d56495bf2f7560e77a479e5f6491b"),
+        ("TXT", ['"a" "b"', '"\\377"'], "2273aa0df63b4cdf49e00e24bc37078d"),
+        ("CNAME", ["B.test."], "75f8cccace7d381f4a311a72a8128024"),
+        ("MX", ["10 mx.test."], "2ce396acbbc47d6c7e3ad129b6fe9df5"),
+        ("MX", ["0 ."], "abd3c2ad22e80325d21d10339402241c"),
+        ("CAA", ['0 issue "ca.test"'], "d236e8dffb3348e41b1a5d0444303f7e"),
+        ("NS", ["ns.test."], "b47896f5d2f1cd41ac33b66681b2b49e"),
+        ("A", ["malformed"], "93cf1256472b7fde1e779592319a8f03"),
+    ],
+)
+def test_persisted_fingerprints_do_not_change(kind: str, values: list[str], expected: str) -> None:
+    """Fingerprints hash reprs, so renaming a class or field would invalidate the state stored in existing ZoneUnits."""
+    assert fingerprint(build_record(RecordKey("a.test", kind), 60, values)) == expected
+
+
+def test_persisted_alias_and_routing_policy_fingerprints_do_not_change() -> None:
+    alias = build_alias_record(RecordKey("a.test", "A"), "lb.test.", "Z1", evaluate_target_health=True)
+    assert fingerprint(alias) == "5b3c24a42feef1d1a157c54eb0227375"
+    weighted = parse_record({"Name": "a.test.", "Type": "A", "SetIdentifier": "blue", "Weight": 1})
+    assert fingerprint(weighted) == "169a24cd848f6f5cfb752664e3969d68"

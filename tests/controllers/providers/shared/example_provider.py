@@ -15,7 +15,6 @@ from controllers.api.meta import ApiObject, make_parser
 from controllers.api.zone_class import ZoneClass
 from controllers.core.providercontract.conversion_queue import ConversionQueue
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.core.providercontract.field import FieldError
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext, ProviderContext
 from controllers.providers.shared.controllers import ProviderControllers
@@ -39,6 +38,7 @@ from controllers.providers.shared.view import (
 from controllers.runtime.controller import Controller, Requeue
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ResourceRef
+from zonemodel.field import FieldError
 from zonemodel.model import Model
 
 GROUP = "notebook.example"

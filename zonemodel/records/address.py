@@ -1,0 +1,115 @@
+"""A and AAAA records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from ipaddress import IPv4Address, IPv6Address
+from typing import Annotated
+
+import pydantic
+
+from zonemodel.field import (
+    Field,
+    FieldError,
+    validate_unique,
+)
+from zonemodel.model import Model
+from zonemodel.records.base import (
+    ATOMIC_LIST,
+    BodyT,
+    CoreValidation,
+    StringModel,
+    ToggleLookup,
+    ToggleState,
+    validate_list,
+)
+
+
+class ABody(Model):
+    """IPv4 addresses of the owner (RFC 1035 section 3.4.1)."""
+
+    addresses: Annotated[
+        tuple[str, ...],
+        pydantic.Field(min_length=1, description="IPv4 addresses in dotted decimal form, each once."),
+        ATOMIC_LIST,
+    ]
+
+
+class AAAABody(Model):
+    """IPv6 addresses of the owner (RFC 3596)."""
+
+    addresses: Annotated[
+        tuple[str, ...],
+        pydantic.Field(min_length=1, description="IPv6 addresses, each once however it is spelled."),
+        ATOMIC_LIST,
+    ]
+
+
+class _AddressModel(StringModel[BodyT]):
+    address_type: type[IPv4Address | IPv6Address]
+
+    def to_rdata(self, value: str) -> bytes:
+        return self.address_type(value).packed
+
+    def from_rdata(self, rdata: bytes) -> str:
+        return str(self.address_type(rdata))
+
+    def normalize_text(self, text: str) -> str:
+        try:
+            return str(self.address_type(text.strip()))
+        except ValueError:
+            return text
+
+    def canonical_text(self, rdata: bytes) -> str:
+        return self.from_rdata(rdata)
+
+    def zone_file_text(self, canonical: str) -> str:
+        return canonical
+
+    def _validate_addresses(self, addresses: Field, required: ToggleState, allowed: str) -> Iterator[FieldError]:
+        errors = list(validate_list(addresses, required, f"a list with at least one item, {allowed}"))
+        yield from errors
+        if errors or required is ToggleState.OFF:
+            return
+        items = list(addresses.items())
+        parsed = {item.path: self._parse(item.text) for item in items}
+        yield from (item.error(allowed) for item in items if parsed[item.path] is None)
+        yield from validate_unique(items, lambda item: parsed[item.path], "address")
+
+    def _parse(self, text: str | None) -> bytes | None:
+        try:
+            return self.to_rdata(text) if text and "%" not in text else None
+        except ValueError:
+            return None
+
+
+class AModel(_AddressModel[ABody]):
+    """Each value is an IPv4 address."""
+
+    address_type = IPv4Address
+
+    def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
+        required = toggles(CoreValidation.REQUIRE_A_ADDRESSES)
+        return self._validate_addresses(record.at("a.addresses"), required, "an IPv4 address such as 192.0.2.1")
+
+    def values(self, body: ABody) -> Sequence[str]:
+        return body.addresses
+
+    def build_body(self, values: Sequence[str]) -> ABody:
+        return ABody(addresses=tuple(values))
+
+
+class AAAAModel(_AddressModel[AAAABody]):
+    """Each value is an IPv6 address."""
+
+    address_type = IPv6Address
+
+    def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
+        required = toggles(CoreValidation.REQUIRE_AAAA_ADDRESSES)
+        return self._validate_addresses(record.at("aaaa.addresses"), required, "an IPv6 address such as 2001:db8::1")
+
+    def values(self, body: AAAABody) -> Sequence[str]:
+        return body.addresses
+
+    def build_body(self, values: Sequence[str]) -> AAAABody:
+        return AAAABody(addresses=tuple(values))

@@ -1,0 +1,55 @@
+"""CNAME records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated
+
+import pydantic
+
+from zonemodel.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+)
+from zonemodel.model import Model
+from zonemodel.name import (
+    APEX,
+    validate_target_name,
+)
+from zonemodel.records.base import (
+    CoreValidation,
+    NameModel,
+    ToggleLookup,
+    ToggleState,
+    require_host,
+)
+
+
+class CNAMEBody(Model):
+    """The canonical name of the owner (RFC 1035 section 3.3.1)."""
+
+    target: Annotated[
+        str, pydantic.Field(description="The name that the owner is an alias of: absolute, lowercase, no trailing dot.")
+    ]
+
+
+class CNAMEModel(NameModel[CNAMEBody]):
+    """The only value is the target name."""
+
+    allows_underscore = True
+
+    def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
+        name = record.child("name")
+        if name.text == APEX and toggles(CoreValidation.FORBID_CNAME_APEX) is ToggleState.ON:
+            yield name.error(
+                "any name below the apex; a CNAME cannot stand beside the SOA of the zone (RFC 1034 section 3.6.2)",
+                FieldErrorType.FORBIDDEN,
+            )
+        yield from require_host(record.at("cname.target"), validate_target_name)
+
+    def values(self, body: CNAMEBody) -> Sequence[str]:
+        return (body.target,)
+
+    def build_body(self, values: Sequence[str]) -> CNAMEBody:
+        return CNAMEBody(target=values[0])

@@ -1,0 +1,129 @@
+"""TXT records."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Final
+
+import pydantic
+
+from zonemodel.field import (
+    Field,
+    FieldError,
+    FieldErrorType,
+    require_string,
+    validate_unique,
+)
+from zonemodel.model import Model
+from zonemodel.records.base import (
+    ATOMIC_LIST,
+    MAX_STRING_OCTETS,
+    CoreValidation,
+    StringModel,
+    ToggleLookup,
+    ToggleState,
+    decode_utf8,
+    encode_utf8,
+    escape_octets,
+    validate_list,
+)
+
+MAX_TEXT_BYTES: Final = 4000
+_NOT_PRINTABLE: Final = re.compile(r"[^\x20-\x7e]")
+
+
+class TXTBody(Model):
+    """Texts of the owner (RFC 1035 section 3.3.14)."""
+
+    values: Annotated[
+        tuple[str, ...],
+        pydantic.Field(
+            min_length=1,
+            description="Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets are split on the wire.",
+        ),
+        ATOMIC_LIST,
+    ]
+
+
+class TXTModel(StringModel[TXTBody]):
+    """Each value is the concatenation of a record's character-strings; their boundaries are not preserved."""
+
+    allows_underscore = True
+
+    def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
+        values = record.at("txt.values")
+        required = toggles(CoreValidation.REQUIRE_TXT_VALUES)
+        errors = list(validate_list(values, required, f"a list with at least one text of 1 to {MAX_TEXT_BYTES} octets"))
+        yield from errors
+        if errors or required is ToggleState.OFF:
+            return
+        printable = toggles(CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII) is ToggleState.ON
+        items = list(values.items())
+        for item in items:
+            yield from _validate_text(item, printable)
+        yield from validate_unique(items, lambda item: item.text, "text")
+
+    def values(self, body: TXTBody) -> Sequence[str]:
+        return body.values
+
+    def build_body(self, values: Sequence[str]) -> TXTBody:
+        return TXTBody(values=tuple(sorted(set(values))))
+
+    def to_rdata(self, value: str) -> bytes:
+        return encode_text(value)
+
+    def from_rdata(self, rdata: bytes) -> str:
+        return decode_utf8(b"".join(_character_strings(rdata)), "text")
+
+    def from_text(self, text: str) -> str:
+        return text
+
+    def normalize_text(self, text: str) -> str:
+        return text
+
+    def canonical_text(self, rdata: bytes) -> str:
+        return escape_octets(b"".join(_character_strings(rdata)))
+
+    def zone_file_text(self, canonical: str) -> str:
+        return '"{}"'.format(canonical.replace('"', '\\"'))
+
+
+def split_strings(octets: bytes) -> list[bytes]:
+    """Split data into one or more character-strings of at most 255 octets (RFC 1035 section 3.3)."""
+    if len(octets) <= MAX_STRING_OCTETS:
+        return [octets]
+    return [octets[start : start + MAX_STRING_OCTETS] for start in range(0, len(octets), MAX_STRING_OCTETS)]
+
+
+def encode_text(text: str) -> bytes:
+    """Encode text as UTF-8 TXT rdata."""
+    return b"".join([bytes((len(chunk),)) + chunk for chunk in split_strings(text.encode())])
+
+
+def _character_strings(rdata: bytes) -> list[bytes]:
+    strings = []
+    position = 0
+    while position < len(rdata):
+        end = position + 1 + rdata[position]
+        strings.append(rdata[position + 1 : end])
+        position = end
+    return strings
+
+
+def _validate_text(item: Field, printable: bool) -> Iterator[FieldError]:
+    allowed = f"a text of 1 to {MAX_TEXT_BYTES} octets in UTF-8"
+    errors = list(require_string(item, allowed))
+    yield from errors
+    if errors or item.text is None:
+        return
+    octets = encode_utf8(item.text)
+    if octets is None:
+        yield item.error(f"{allowed}; this one holds half of a surrogate pair")
+    elif len(octets) > MAX_TEXT_BYTES:
+        yield item.error(f"{allowed}; this one takes {len(octets)}", FieldErrorType.TOO_LONG)
+    if printable and (unprintable := _NOT_PRINTABLE.search(item.text)):
+        character = f"U+{ord(unprintable[0]):04X}"
+        yield item.error(
+            f"printable ASCII only (0x20 to 0x7e); this one holds {character} at position {unprintable.start()}"
+        )
