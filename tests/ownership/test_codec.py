@@ -132,8 +132,8 @@ def many(count: int, target: str = "ingress.example.net") -> list[Entry]:
 def test_encoding_is_the_same_in_another_process_and_another_order() -> None:
     script = """
 from tests.ownership.test_codec import PROD, many
-from ownership.codec.snapshot import succeed
-print(succeed(None, PROD, many(900)[::-1], 3500).sealed.digest)
+from ownership.codec.snapshot import next_snapshot
+print(next_snapshot(None, PROD, many(900)[::-1], 3500).sealed.digest)
 """
     command = [sys.executable, "-W", "error", "-c", script]
     done = subprocess.run(command, capture_output=True, text=True, check=True, env={"PYTHONHASHSEED": "7"})

@@ -224,11 +224,11 @@ async def test_a_record_set_in_another_tenants_zone_of_the_same_domain_keeps_no_
         }
         await shelf.create(RECORD_SETS, "twin", twin, "elsewhere")
 
-        async def accepted() -> bool:
+        async def rejected() -> bool:
             found = await shelf.get(RECORD_SETS, "twin", "elsewhere")
-            return "Accepted" in {each["reason"] for each in found.get("status", {}).get("conditions", ())}
+            return "ZoneNotAccepted" in {each["reason"] for each in found.get("status", {}).get("conditions", ())}
 
-        await shelf.until(accepted)
+        await shelf.until(rejected)
         await shelf.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
         await shelf.until(lambda: is_alone(shelf))
         assert await claims(shelf) == {("app", "192.0.2.1")}

@@ -21,6 +21,7 @@ from tests.controllers.core.webhook.build import Manifest, provider, record_set,
 from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.core.webhook.test_malformed_input import HUGE, put
 from tests.controllers.manager.harness import Harness, wait_until
+from tests.effort import effort
 from tests.server.process import free_port
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
@@ -31,7 +32,7 @@ PATHS = {
     "validate_provider": ("/validate/dns.appthrust.io/v1alpha1/providers", "providers"),
 }
 GUARD_S = 15.0
-GUESTS = 200
+GUESTS = effort(30, full=200)
 
 
 @asynccontextmanager
@@ -61,14 +62,16 @@ async def test_huge_objects_hold_nobody_up(world: Harness) -> None:
         if judge.__name__ in PATHS and "deep" not in name:
             put(manifest, path, value)
             address, plural = PATHS[judge.__name__]
-            hostile.append((address, review(plural, "CREATE", manifest)))
+            # This review exceeds the limit on JSON values, so the server rejects it without decoding it.
+            expected = 413 if name == "half a million mail exchanges" else 200
+            hostile.append((address, review(plural, "CREATE", manifest), expected))
 
     async with honest(world, port) as taken:
-        for address, question in hostile:
+        for address, question, expected in hostile:
             started = time.monotonic()
             status, body = await world.post(port, address, question)
             assert time.monotonic() - started < GUARD_S
-            assert status == 200
+            assert status == expected
             assert len(body) < 200_000
         await until_asked(taken, 10)
 
@@ -121,7 +124,7 @@ async def test_senders_that_never_end_hold_nobody_up(world: Harness) -> None:
 
 
 async def test_the_heaviest_patterns_hold_nobody_up(world: Harness) -> None:
-    """The manager that leads judges two hundred guests under as many slow patterns as a Zone may have, and answers meanwhile."""
+    """The manager that leads judges many guests under as many slow patterns as a Zone may have, and answers meanwhile."""
     port = free_port()
     await world.start_manager(port)
     world.call_webhooks(port)
