@@ -62,11 +62,13 @@ class HttpLimits:
         connections: Open connections, including TLS handshakes. This also bounds TLS buffers, which are limited per connection.
         buffered_bytes: Received bytes of unanswered requests: headers, bodies, chunk framing and pipelined requests.
         shutdown_s: How long in-flight requests may take once the listener stops.
+        lines: CRLF sequences per request. Parsing costs CPU time per chunk, so tiny chunks would starve other clients.
     """
 
     connections: int
     buffered_bytes: int
     shutdown_s: float
+    lines: int = 1024
 
 
 class _Connection(web.RequestHandler):
@@ -79,6 +81,7 @@ class _Connection(web.RequestHandler):
         super().__init__(server, loop=loop, keepalive_timeout=_IDLE_S, logger=_protocol_log, auto_decompress=False)
         self.address = address
         self.buffered_bytes = 0
+        self.lines = 0
         self.since_s = time.monotonic()
         """When the current handshake, request or idle period began."""
         self.idle = True
@@ -103,7 +106,8 @@ class _Connection(web.RequestHandler):
 
     def data_received(self, data: bytes) -> None:
         if self.idle:
-            self.idle, self.since_s = False, time.monotonic()
+            self.idle, self.since_s, self.lines = False, time.monotonic(), 0
+        self.lines += data.count(b"\r\n")
         self._charge(self, len(data))
         if not self.closed.is_set():
             super().data_received(data)
@@ -256,6 +260,8 @@ class HttpListener:
         if connection in self._connections:
             connection.buffered_bytes += size_bytes
             self.buffered_bytes += size_bytes
+            if connection.lines > self._limits.lines:
+                self._evict({connection: 1})
         while self.buffered_bytes > self._limits.buffered_bytes:
             self._evict({item: item.buffered_bytes for item in self._connections if item.buffered_bytes})
 
@@ -280,7 +286,7 @@ class HttpListener:
         self.evictions += 1
         if now_s - self._logged_s >= _LOG_INTERVAL_S:
             self._logged_s = now_s
-            _log.warning("HTTP listener is full; evicting connections.", client=victim.address, total=self.evictions)
+            _log.warning("HTTP limit exceeded; evicting connections.", client=victim.address, total=self.evictions)
 
     def _remove(self, connection: _Connection) -> None:
         if connection in self._connections:

@@ -55,7 +55,7 @@ async def ensure_namespaces(api: ApiContext) -> None:
             await create_object(api, RequestTarget(NAMESPACE), obj, WriteOptions(manager="kube-apiserver"), ADMIN)
 
 
-HTTP_LIMITS = HttpLimits(connections=1024, buffered_bytes=128 * 1024 * 1024, shutdown_s=2.0)
+HTTP_LIMITS = HttpLimits(connections=1024, buffered_bytes=128 * 1024 * 1024, shutdown_s=2.0, lines=32_768)
 
 
 class ListenError(OSError):

@@ -155,6 +155,17 @@ async def test_answered_requests_return_their_budget(harness: Harness) -> None:
     assert (harness.listener.buffered_bytes, harness.listener.evictions) == (0, 0)
 
 
+async def test_tiny_chunks_close_the_connection(harness: Harness) -> None:
+    def chunked(count: int) -> bytes:
+        return HEAD + b"Transfer-Encoding: chunked\r\n\r\n" + b"1\r\nx\r\n" * count + b"0\r\n\r\n"
+
+    stream = await harness.send(b"")
+    for _ in range(3):
+        assert await status(stream, chunked(LIMITS.lines // 3)) == 200
+    with pytest.raises((ConnectionError, asyncio.IncompleteReadError)):
+        await status(stream, chunked(LIMITS.lines))
+
+
 async def test_compressed_bodies_are_rejected(harness: Harness) -> None:
     body = gzip.compress(bytes(500_000))
     request = HEAD + b"Content-Encoding: gzip\r\nContent-Length: %d\r\n\r\n" % len(body) + body
