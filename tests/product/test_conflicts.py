@@ -67,7 +67,7 @@ async def test_of_rivals_that_come_before_their_zone_one_is_served(stage: Harnes
         assert f"{stage.namespace}/{names[0]}" in found["message"]
 
 
-async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, client: Client, stage: Harness) -> None:
+async def test_recreated_zone_acquires_a_released_domain(product: Product, client: Client, stage: Harness) -> None:
     loser = replace(await new_harness(product, client), domain=stage.domain)
     theirs = claim("www", "A", "192.0.2.2")
     await stage.set_up(OWNER)
@@ -82,11 +82,14 @@ async def test_a_domain_has_one_zone_and_the_next_one_follows(product: Product, 
 
     await stage.delete(ZONES, ZONE)
     await stage.delete(RECORD_SETS, OWNER.name)
+    await stage.until_deleted(ZONES, ZONE)
+    await loser.delete(ZONES, ZONE)
+    await loser.until_deleted(ZONES, ZONE)
+    await loser.apply(zone(loser.domain))
     await loser.until_programmed(ZONES, ZONE)
     await loser.until_programmed(RECORD_SETS, theirs.name)
     loser.assert_answered([theirs])
     assert loser.serial() >= serial
-    await stage.until_deleted(ZONES, ZONE)
 
 
 async def test_two_zones_of_one_namespace_do_not_share_a_domain(stage: Harness) -> None:

@@ -27,7 +27,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant
+from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
@@ -89,6 +89,12 @@ class ZoneDirectory:
     def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
         domain, namespace = zone.spec.domain_name, zone.meta.namespace
         holders = self._holders(domain)
+        accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+        if not holders and not refs and accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY:
+            # Otherwise a denied Zone would take the name as soon as the owner deletes its Zone in order to re-create it.
+            yield _denied(
+                f"The Zone that held {domain} was deleted. To claim the domain, delete and re-create this Zone."
+            )
         for holder in holders:
             if holder.meta.namespace != namespace:
                 yield _denied(f"Zone {_zone_key(holder)} already holds {domain}. Ask its owner for a grant instead.")
@@ -123,13 +129,16 @@ class ZoneDirectory:
         namespace, name = child.meta.namespace, _relative(child.spec.domain_name, parent.spec.zone.domain_name)
         if namespace == parent.meta.namespace:
             return ACCEPTED
-        if self._grants(self.zone(_zone_key(parent)), namespace, name, RecordType.NS):
+        zone, unit = self.zone(_zone_key(parent)), self.unit_of(child)
+        if self._grants(zone, namespace, name, RecordType.NS):
             return ACCEPTED
         # A delegation to somebody else's servers is not consent: our servers would answer from the child instead of referring.
-        servers = _name_servers(self.unit_of(child))
+        servers = _name_servers(unit)
         if child.spec.provider.name == parent.spec.provider.name:
             servers |= _name_servers(parent)
-        delegation = self._delegation(parent, name)
+        # A delegation names no namespace, so it must not admit a stranger to a name that is granted to someone else.
+        reserved = unit is None and zone is not None and is_granted_to_anyone(zone, name, RecordType.NS)
+        delegation = None if reserved else self._delegation(parent, name)
         if delegation is not None and delegation.ns is not None and servers.issuperset(delegation.ns.name_servers):
             return ACCEPTED
         if self._labels(namespace) is None:

@@ -86,6 +86,12 @@ def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_typ
     return ACCEPTED
 
 
+def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
+    """Return whether any of the Zone's grants covers a name and type."""
+    records = (record for grant in zone.spec.allowed_record_sets for record in grant.records)
+    return any(record_type in record.types and _matches_name(record, name) for record in records)
+
+
 def _labels_unknown(namespace: str) -> ConditionResult:
     return condition_unknown(Reason.RECONCILING, f"Waiting until the labels of namespace {namespace} are known.")
 

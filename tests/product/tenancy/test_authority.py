@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.product.claim import ZONE, claim, zone, zone_class
@@ -29,6 +31,22 @@ async def test_child_zone_cannot_take_over_a_name(stage: Harness, tenant: Harnes
     await stage.delete(RECORD_SETS, ours.name)
     await tenant.until_programmed(RECORD_SETS, theirs.name)
     stage.assert_answered([claim("api", "A", "203.0.113.66")])
+
+
+@pytest.mark.parametrize("prefix", ["api.", ""], ids=["child", "same-domain"])
+async def test_denied_zone_does_not_inherit_a_deleted_zone(stage: Harness, tenant: Harness, prefix: str) -> None:
+    await stage.set_up()
+    for manifest in (zone_class(), zone(prefix + stage.domain)):
+        await tenant.apply(manifest)
+    await tenant.until_condition(ZONES, ZONE, "Accepted", "False", "DeniedByPolicy")
+    await stage.delete(ZONES, ZONE)
+    await stage.until_deleted(ZONES, ZONE)
+    await tenant.until_exists(ZONES, ZONE, lambda obj: "re-create" in str(obj["status"]))
+
+    ours = claim("api", "A", "192.0.2.20")
+    await stage.set_up(ours)
+    stage.assert_answered([ours])
+    assert await tenant.names(ZONE_UNITS) == []
 
 
 async def test_losing_consent_deletes_nothing(stage: Harness, tenant: Harness) -> None:

@@ -116,7 +116,17 @@ def test_child_needs_ns_grant_for_its_name(cluster: Cluster, grant: str, reason:
 def test_only_owners_delegation_to_same_servers_is_consent(cluster: Cluster, record: str, reason: str) -> None:
     cluster.zone(PARENT, "c team NS")
     assert cluster.record(record) == OK
+    cluster.zone(PARENT)
     assert cluster.zone(CHILD) == reason
+
+
+def test_delegation_does_not_admit_a_stranger_to_a_granted_name(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b team NS")
+    cluster.record("a team ns1.example.com")
+    assert cluster.zone("c/team.example.com") == DENIED
+    assert cluster.zone(CHILD) == OK
+    cluster.zone(PARENT, "c team NS")
+    assert cluster.reason(CHILD) == OK
 
 
 def test_domain_is_held_across_classes_and_providers(cluster: Cluster) -> None:
