@@ -9,7 +9,7 @@ import asyncio
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -22,10 +22,10 @@ from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server
 from bench.report import Measurement
 from controllers.probe.address import Address
 from controllers.probe.answer import Answer, ProbeRecord, Question, build_question
-from controllers.probe.client import NetworkDnsClient
+from controllers.probe.client import QUERIES_PER_S, NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.probe.round import ProbeRound
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from zonemodel.name import Fqdn
 
 RECORDS: Final = 500
@@ -38,7 +38,7 @@ class TimedExchange:
     """Notes when each message goes to a server, beside having it sent."""
 
     def __init__(self) -> None:
-        self.times: dict[Address, list[float]] = defaultdict(list)
+        self.times: dict[Hashable, list[float]] = defaultdict(list)
         self._network = NetworkDnsClient(_RecordingRateLimiter(self.times))
 
     async def query(
@@ -48,14 +48,14 @@ class TimedExchange:
         return await self._network.query(server, question, timeout_s, recursion=recursion)
 
 
-class _RecordingRateLimiter(ServerRateLimiter):
-    def __init__(self, times: dict[Address, list[float]]) -> None:
-        super().__init__()
+class _RecordingRateLimiter(KeyedRateLimiter):
+    def __init__(self, times: dict[Hashable, list[float]]) -> None:
+        super().__init__(RateLimitPolicy(QUERIES_PER_S))
         self._times = times
 
-    async def acquire(self, server: Address) -> None:
-        await super().acquire(server)
-        self._times[server].append(time.monotonic())
+    async def acquire(self, key: Hashable) -> None:
+        await super().acquire(key)
+        self._times[key].append(time.monotonic())
 
 
 def measure() -> Iterator[Measurement]:

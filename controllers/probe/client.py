@@ -36,8 +36,11 @@ import dns.rdatatype
 
 from controllers.probe.address import Address
 from controllers.probe.answer import DEADLINE_EXCEEDED, MALFORMED, NO_ROUTE, TIMED_OUT, Answer, Question
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+
+QUERIES_PER_S: Final = 48.0
+"""Default rate per name server. The margin below 50 absorbs timer jitter."""
 
 
 class FairSemaphore:
@@ -169,8 +172,8 @@ class BoundedDnsClient:
 class NetworkDnsClient:
     """Asks over the network, each server no faster than `pace` allows."""
 
-    def __init__(self, rate_limiter: ServerRateLimiter | None = None) -> None:
-        self._rate_limiter = rate_limiter or ServerRateLimiter()
+    def __init__(self, rate_limiter: KeyedRateLimiter | None = None) -> None:
+        self._rate_limiter = rate_limiter or KeyedRateLimiter(RateLimitPolicy(QUERIES_PER_S))
 
     async def query(
         self, server: Address, question: Question, timeout_s: float = TIMEOUT_S, *, recursion: bool = False

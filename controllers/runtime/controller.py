@@ -17,12 +17,12 @@ from typing import Final, Generic, TypeVar
 import structlog
 
 from controllers.runtime import metrics
-from controllers.runtime.queue import DEFAULT_BACKOFF, DelayQueue
 from controllers.runtime.tracing import span
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, ResourceNotServed, RetryableError, Unauthorized
 from kube.fencing import writes_allowed
 from kube.informer import Change, Informer
 from kube.ratelimit import Backoff
+from kube.workqueue import DEFAULT_BACKOFF, WorkQueue
 
 _log = structlog.get_logger(__name__)
 
@@ -66,7 +66,7 @@ class Controller(Generic[K]):
         if workers < 1:
             raise ValueError(f"workers: found {workers}, at least 1 is required")
         self.name = name
-        self.queue: DelayQueue[K] = DelayQueue(retry)
+        self.queue: WorkQueue[K] = WorkQueue(retry)
         self._reconcile = reconcile
         self._workers = workers
         self._max_cooldown_s = max_cooldown_s or 0.0

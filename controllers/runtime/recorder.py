@@ -19,11 +19,10 @@ from typing import Any, Final
 import structlog
 
 from controllers.runtime import metrics
-from controllers.runtime.bucket import TokenBucket
 from kube.client import Client
 from kube.errors import KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ObjectReference, ResourceRef
-from kube.ratelimit import Backoff
+from kube.ratelimit import Backoff, TokenBucket
 from kube.timestamp import format_time, utc_now
 
 _log = structlog.get_logger(__name__)

@@ -19,11 +19,11 @@ from typing import Final
 
 import structlog
 
+from kube.workqueue import WorkerPool
 from server.protocol.presentation import format_name
 from server.transfer.diff import ZoneDiff, diff_zones, update_fingerprint, zone_fingerprint
 from server.transfer.journal import MAX_JOURNAL_BYTES, Journal, JournalEntry, TransferStorage
 from server.transfer.record import apex_soa, is_newer, zone_serial
-from server.work import WorkQueue
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone
 from server.zone.index import ZoneIndex
@@ -195,7 +195,7 @@ class HistoryManager:
         self._by_apex: dict[WireName, ZoneHistory] = {}
         self._dirty_owners: dict[WireName, frozenset[WireName]] = {}
         self._pending: dict[WireName, asyncio.Future[None]] = {}
-        self._queue: WorkQueue[WireName] = WorkQueue("history", self._sync, format_name)
+        self._queue: WorkerPool[WireName] = WorkerPool("history", self._sync, format_name)
         catalog.change_handlers.append(self._on_zone_change)
 
     async def run(self) -> None:

@@ -17,13 +17,13 @@ import pytest
 
 from controllers.api.group import ZONES
 from controllers.providers.cloudflare.client import CloudflareClient, _tls_context
-from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import CloudflareError
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiter, RateLimitPolicy
 from controllers.runtime import tracing
 from kube.client import Client
 from kube.config import connect
 from kube.errors import BadRequest, Unavailable
+from kube.ratelimit import RateLimiter
 from kube.transport import ClientConfig
 from tests.cli.command import Cli
 from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
@@ -62,7 +62,7 @@ async def dns_over_tls(address: str, ca: Path) -> None:
 
 async def cloudflare(address: str, ca: Path) -> None:
     _tls_context.cache_clear()
-    client = CloudflareClient("token", ApiEndpoint(f"https://{address}"), AccountRateLimiter(RateLimitPolicy()))
+    client = CloudflareClient("token", ApiEndpoint(f"https://{address}"), RateLimiter(DEFAULT_RATE_LIMIT))
     try:
         await client.verify_token()
     finally:

@@ -43,13 +43,14 @@ from controllers.providers.cloudflare.errors import (
     CloudflareError,
     InvalidResponseError,
     NotFoundError,
+    RateLimitedError,
     ThrottledError,
     UnavailableError,
     classify_error,
 )
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiter
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
+from kube.ratelimit import RateLimiter, WaitTooLongError
 from kube.timestamp import parse_http_date, parse_retry_after
 from kube.tls import set_verify_flags
 
@@ -153,7 +154,7 @@ def _tls_context() -> ssl.SSLContext:
 class CloudflareClient:
     """Calls the API with one token. Every method raises CloudflareError; close it when it is no longer needed."""
 
-    def __init__(self, token: str, address: ApiEndpoint, limiter: AccountRateLimiter) -> None:
+    def __init__(self, token: str, address: ApiEndpoint, limiter: RateLimiter) -> None:
         timeout = httpx.Timeout(TIMEOUT_S, connect=CONNECT_TIMEOUT_S)
         http = cloudflare.DefaultAsyncHttpxClient(verify=_tls_context())
         self._sdk = AsyncCloudflare(
@@ -280,7 +281,10 @@ class CloudflareClient:
         raise InvalidResponseError(f"Cloudflare API gave more than {MAX_PAGES} pages")
 
     async def _call(self, request: Callable[[], Awaitable[Any]], *, authenticating: bool = False) -> Any:
-        await self.limiter.acquire()
+        try:
+            await self.limiter.acquire()
+        except WaitTooLongError as error:
+            raise RateLimitedError("Cloudflare API rate limit reached", retry_after_s=error.wait_s) from error
         assert_leading()
         try:
             with provider_call("cloudflare"), _translate_errors(authenticating):

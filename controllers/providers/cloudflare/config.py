@@ -8,11 +8,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.providers.cloudflare.ratelimit import RateLimitPolicy
 from controllers.providers.shared.api import ProviderBinding
+from kube.ratelimit import RateLimitPolicy
 
 GROUP: Final = "cloudflare.dns.appthrust.io"
 BINDING: Final = ProviderBinding.for_provider(GROUP)
+DEFAULT_RATE_LIMIT: Final = RateLimitPolicy(rate_per_s=3.5, burst=150, max_wait_s=5.0, pause_s=10.0)
+"""Stays within Cloudflare's limit of 1,200 requests per five minutes."""
 RECORDS_PER_PAGE: Final = 5000
 """As many as a page may hold: pages are not of one moment, and a record can slip from one to the other between two requests."""
 
@@ -53,4 +55,4 @@ class CloudflareConfig:
     binding: ProviderBinding = BINDING
     address: ApiEndpoint = field(default_factory=ApiEndpoint)
     intervals: Intervals = field(default_factory=Intervals)
-    rate_limit: RateLimitPolicy = field(default_factory=RateLimitPolicy)
+    rate_limit: RateLimitPolicy = DEFAULT_RATE_LIMIT

@@ -16,10 +16,10 @@ from typing import Final
 
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import AUTO_TTL, Change, CloudflareRecord, quote_txt
-from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import AlreadyExistsError, CloudflareError, NotFoundError, ThrottledError
 from controllers.providers.cloudflare.errors import UnavailableError as NoAnswerError
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiter, RateLimitPolicy
+from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
@@ -129,7 +129,7 @@ async def open_cloudflare_backend(zone_id: str, token: str, url: str | None) -> 
 
     Raises UnavailableError and RefusedError when it cannot be looked at.
     """
-    client = CloudflareClient(token, ApiEndpoint(url), AccountRateLimiter(RateLimitPolicy()))
+    client = CloudflareClient(token, ApiEndpoint(url), RateLimiter(DEFAULT_RATE_LIMIT))
     try:
         with translate_read_errors():
             zone = await client.get_zone(zone_id)

@@ -13,7 +13,6 @@ from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.contract import Parameters
 from controllers.providers.cloudflare.identity.controller import IdentityReconciler
 from controllers.providers.cloudflare.identity.resource import CloudflareIdentity
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiters
 from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.cloudflare.zoneclass.rules import ZoneClassResolver
 from controllers.providers.cloudflare.zoneunit.controller import ZoneUnitReconciler
@@ -28,6 +27,7 @@ from controllers.providers.shared.registration import AttachedProvider
 from controllers.runtime.controller import Controller, Watches
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
+from kube.ratelimit import KeyedRateLimiter
 
 NAME: Final = "cloudflare"
 
@@ -61,7 +61,7 @@ class CloudflareProvider:
             provider_context,
             informers.identities,
             self._accounts,
-            AccountRateLimiters(config.rate_limit, provider_context.clock),
+            KeyedRateLimiter(config.rate_limit, provider_context.clock),
             config,
         )
         self.identities: Controller[ObjectKey] = Controller(f"{NAME}-identity", reconciler.reconcile, workers=2)

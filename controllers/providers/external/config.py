@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.probe.address import DNS_PORT
-from controllers.probe.ratelimit import QUERIES_PER_S
+from controllers.probe.client import QUERIES_PER_S
 from controllers.providers.shared.api import ProviderBinding
 
 PROVIDER_NAME: Final = "external.dns.appthrust.io"

@@ -13,7 +13,6 @@ from typing import Final
 from controllers.core.providercontract.conversion_queue import Converter
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import ENDPOINT, provider_manifest
 from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
@@ -26,6 +25,7 @@ from controllers.providers.shared.registration import (
     ProviderOptions,
     ProviderRegistration,
 )
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
 
 class ExternalProvider(ProbingProvider[ProbeSettings]):
@@ -50,7 +50,9 @@ def enable_external(config: ExternalConfig) -> EnabledProvider:
 
 def _attach(config: ExternalConfig, context: ProviderContext) -> AttachedProvider:
     """The pace outlives a leadership: servers do not care who of us asks."""
-    prober = Prober(NetworkDnsClient(ServerRateLimiter(config.queries_per_s)), config.port, context.wall_clock)
+    prober = Prober(
+        NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(config.queries_per_s))), config.port, context.wall_clock
+    )
     return AttachedProvider(lambda: ExternalProvider(context, prober, config))
 
 

@@ -32,10 +32,10 @@ from controllers.providers.route53.errors import (
     NotFoundError,
     ServiceUnavailableError,
 )
-from controllers.providers.route53.ratelimit import AccountRateLimiter
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
+from kube.ratelimit import RateLimiter
 
 if TYPE_CHECKING:
     from mypy_boto3_route53.type_defs import HostedZoneTypeDef
@@ -77,7 +77,7 @@ class Route53Api:
     """Route 53 through the eyes of one identity. Everything raises Failure."""
 
     def __init__(
-        self, chain: CredentialChain, sessions: SessionCache, limiter: AccountRateLimiter, executor: Executor
+        self, chain: CredentialChain, sessions: SessionCache, limiter: RateLimiter, executor: Executor
     ) -> None:
         self._chain = chain
         self._sessions = sessions

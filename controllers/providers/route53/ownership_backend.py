@@ -11,7 +11,6 @@ Owns the making and the closing. What is read and written goes the way of the co
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
@@ -37,9 +36,9 @@ from controllers.providers.route53.errors import (
     ServiceUnavailableError,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec
-from controllers.providers.route53.ratelimit import AccountRateLimiter
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
+from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
@@ -216,7 +215,7 @@ async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
     """Have a hosted zone as a backend. Raises UnavailableError and RefusedError when it cannot be looked at."""
     region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
     sessions = SessionCache(None, lambda: datetime.now(UTC))
-    limiter = AccountRateLimiter(REQUESTS_PER_S, time.monotonic)
+    limiter = RateLimiter(RateLimitPolicy(REQUESTS_PER_S))
     with ThreadPoolExecutor(1, thread_name_prefix="route53") as executor:
         client = Route53Api(CredentialChain(OWNERSHIP_KEY, IdentitySpec(region=region)), sessions, limiter, executor)
         with translate_read_errors():

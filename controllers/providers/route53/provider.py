@@ -13,7 +13,6 @@ from controllers.core.providercontract.conversion_queue import ConversionQueue, 
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.identity.controller import IdentityReconciler
 from controllers.providers.route53.identity.resource import ACCEPTED_TYPE, Route53Identity
-from controllers.providers.route53.ratelimit import AccountRateLimiters
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.rules import ZoneClassResolver
 from controllers.providers.route53.zoneunit.controller import AwsClientFactory, ZoneUnitReconciler
@@ -23,6 +22,7 @@ from controllers.providers.shared.controllers import ProviderControllers
 from controllers.runtime.controller import Controller, Watches
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
 THREADS: Final = 16
 UNIT_WORKERS: Final = 8
@@ -44,7 +44,7 @@ class Route53Provider:
         self._executor = ThreadPoolExecutor(THREADS, thread_name_prefix="route53")
         sessions = SessionCache(config.endpoint_url, context.wall_clock)
         self._clients = AwsClientFactory(
-            sessions, AccountRateLimiters(config.requests_per_s, context.clock), self._executor
+            sessions, KeyedRateLimiter(RateLimitPolicy(config.requests_per_s), context.clock), self._executor
         )
         self._config = config
         self._rule = ZoneClassResolver(identities.get)

@@ -18,8 +18,8 @@ from kube.client import Client
 from kube.errors import BadRequest, Conflict, Invalid, NotFound
 from kube.objects import ObjectKey
 from kube.timestamp import format_time
+from kube.workqueue import WorkerPool
 from server.sources.hosted.manifest import HOSTED_ZONES, Manifest
-from server.work import WorkQueue
 from zonemodel.hosted_zone import ServerState, ServerStatus
 
 MAX_ENTRIES: Final = 32
@@ -59,7 +59,7 @@ class StatusReporter:
         self._now = now
         self._reports: dict[ObjectKey, StatusReport] = {}
         self._written_versions: dict[ObjectKey, str] = {}
-        self._queue = WorkQueue("report", self._write_status)
+        self._queue = WorkerPool("report", self._write_status)
 
     def report(self, key: ObjectKey, report: StatusReport) -> bool:
         """Say this about the manifest from now on, and see to it that the entry says so; return whether it is news.

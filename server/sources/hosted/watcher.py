@@ -17,6 +17,7 @@ import structlog
 from kube.client import Client
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
+from kube.workqueue import WorkerPool
 from server.sources.hosted.cache import CacheWriter, SnapshotCache
 from server.sources.hosted.content import SnapshotContent
 from server.sources.hosted.manifest import (
@@ -30,7 +31,6 @@ from server.sources.hosted.manifest import (
 )
 from server.sources.hosted.status import StatusReport, StatusReporter
 from server.sources.hosted.store import SnapshotStore
-from server.work import WorkQueue
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from zonemodel.hosted_zone import ServerState
@@ -62,7 +62,7 @@ class HostedZoneWatcher:
         self._informer.add_index(_DOMAIN_INDEX, _index_by_domain)
         self._informer.subscribe(self._on_change)
         self._reporter = StatusReporter(client, name, self._get_manifest)
-        self._queue = WorkQueue("snapshot", self._reconcile)
+        self._queue = WorkerPool("snapshot", self._reconcile)
         self._cached_contact_s: float | None = None
         self._synced = asyncio.Event()
 
@@ -122,7 +122,7 @@ class HostedZoneWatcher:
         await self._informer.synced.wait()
         for served in self.store:
             self._queue.add(served.key)  # one that came from the cache may be gone
-        await self._queue.idle.wait()
+        await self._queue.join()
         self._catalog.complete = True
         self._synced.set()
 

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from standalone.apiserver.cleanup.workqueue import WorkQueue, run_concurrently
+from kube.workqueue import WorkerPool
+from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
@@ -28,7 +29,7 @@ class CrdFinalizer:
     def __init__(self, api: ApiContext) -> None:
         self._api = api
         self._terminating: set[str] = set()
-        self._queue = WorkQueue[str]("definition termination", self._finalize)
+        self._queue = WorkerPool[str]("definition termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
         """Go on with definitions that were terminating when the last process ended."""

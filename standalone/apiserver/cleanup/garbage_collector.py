@@ -10,7 +10,8 @@ from collections.abc import Awaitable
 from enum import Enum, auto
 from typing import Any
 
-from standalone.apiserver.cleanup.workqueue import WorkQueue
+from kube.workqueue import WorkerPool
+from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import (
     FOREGROUND_FINALIZER,
@@ -44,7 +45,7 @@ class GarbageCollector:
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
-        self._queue = WorkQueue[Key]("garbage collection", self._reconcile)
+        self._queue = WorkerPool[Key]("garbage collection", self._reconcile, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
         """Look at everything that may have been left undone by an earlier process."""

@@ -9,7 +9,8 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
-from standalone.apiserver.cleanup.workqueue import WorkQueue, run_concurrently
+from kube.workqueue import WorkerPool
+from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
 from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
@@ -21,6 +22,8 @@ from standalone.store.record import Event, EventType, Record
 
 JsonObject = dict[str, Any]
 
+RETRY_DELAY_S = 1.0
+
 
 class NamespaceController:
     """Follows every event; `run` does the work."""
@@ -28,7 +31,7 @@ class NamespaceController:
     def __init__(self, api: ApiContext) -> None:
         self._api = api
         self._terminating: set[str] = set()
-        self._queue = WorkQueue[str]("namespace termination", self._finalize)
+        self._queue = WorkerPool[str]("namespace termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
         """Go on with namespaces that were terminating when the last process ended."""
@@ -50,7 +53,7 @@ class NamespaceController:
             if self._api.store.is_namespace_empty(key.namespace):
                 self._queue.add(key.namespace)
             else:
-                self._queue.requeue(key.namespace)  # one look for many that go, not one look for each
+                self._queue.add_after(key.namespace, RETRY_DELAY_S)  # coalesces a burst of deletions
 
     def _enqueue_if_terminating(self, record: Record) -> None:
         if record.terminating and record.key.name not in self._terminating:
@@ -82,7 +85,7 @@ class NamespaceController:
             if changed != obj:
                 await store_or_delete(self._api, target, changed)
         if failures:
-            self._queue.requeue(name)
+            self._queue.add_after(name, RETRY_DELAY_S)
 
     async def _delete_all(self, records: list[Record]) -> list[str]:
         """Delete all; return the reasons of those that were refused."""

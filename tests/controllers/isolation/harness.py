@@ -23,10 +23,10 @@ from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.registration import enable_hosted
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.registration import enable_route53
-from controllers.runtime.queue import DelayQueue
 from kube.client import Client
 from kube.errors import NotFound
 from kube.transport import ClientConfig
+from kube.workqueue import WorkQueue
 from server.config import ServerConfig
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from standalone.up.install import publish_server_endpoint
@@ -60,7 +60,7 @@ class Harness:
         self._run = runner.run
         self._aws = aws
         self._cloudflare = FakeCloudflare()
-        self._queues: list[DelayQueue[Any]] = []
+        self._queues: list[WorkQueue[Any]] = []
         self._numbers = count()
 
     def new_domain(self) -> str:
@@ -182,8 +182,8 @@ class Harness:
                 idle = all(each.idle and min(each._due.values(), default=soon) >= soon for each in self._queues)
                 idle_polls = idle_polls + 1 if idle else 0
 
-    def _new_queue(self, *args: Any) -> DelayQueue[Any]:
-        self._queues.append(DelayQueue(*args))
+    def _new_queue(self, *args: Any) -> WorkQueue[Any]:
+        self._queues.append(WorkQueue(*args))
         return self._queues[-1]
 
     async def _start(self, stack: AsyncExitStack, folder: Path) -> None:
@@ -247,7 +247,7 @@ def start_harness(folder: Path) -> Iterator[Harness]:
         for name, value in route53_world.runtime_credentials().items():
             patch.setenv(name, value)
         harness, stack = Harness(runner, aws), AsyncExitStack()
-        patch.setattr("controllers.runtime.controller.DelayQueue", harness._new_queue)
+        patch.setattr("controllers.runtime.controller.WorkQueue", harness._new_queue)
         try:
             runner.run(harness._start(stack, folder))
             harness.apply(*_platform())

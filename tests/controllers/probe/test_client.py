@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any, cast
@@ -32,8 +31,8 @@ from controllers.probe.answer import (
     parse_answer,
 )
 from controllers.probe.client import MAX_INLINE_PARSE_OCTETS, MAX_SOCKETS, NetworkDnsClient, has_route
-from controllers.probe.ratelimit import IDLE_S, PRUNE_THRESHOLD, ServerRateLimiter
 from controllers.probe.round import ProbeRound, Server, probe
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
 QUESTION = Question("www.shop.test", dns.rdatatype.A)
 Script = Callable[[dns.message.Message, int], list[bytes]]
@@ -74,7 +73,7 @@ async def scripted(script: Script) -> AsyncIterator[tuple[Address, _Scripted]]:
 
 
 async def ask(server: Address, timeout_s: float = 10.0) -> Answer:
-    reply = await NetworkDnsClient(ServerRateLimiter(1000.0)).query(server, QUESTION, timeout_s)
+    reply = await NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))).query(server, QUESTION, timeout_s)
     return parse_answer(reply, QUESTION, "shop.test") if isinstance(reply, dns.message.Message) else reply
 
 
@@ -235,51 +234,15 @@ async def test_an_address_without_a_way_to_it_is_not_taken_for_silent(monkeypatc
         monkeypatch.setattr(socket.socket, "connect", without_ipv6)
         assert (await ask(nowhere)).outcome is AnswerKind.UNROUTABLE
         servers = [Server("ns1", (at, nowhere)), Server("ns2", (nowhere,))]
-        answers = await probe("shop.test", servers, [QUESTION], NetworkDnsClient(ServerRateLimiter(1000.0)), 2.0)
+        answers = await probe(
+            "shop.test", servers, [QUESTION], NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))), 2.0
+        )
     told = ProbeRound("shop.test", tuple(servers), answers).answers_for(QUESTION)
     # A server with another address is asked there; one without any is known to be out of reach.
     assert [(name, each.outcome) for name, each in told] == [
         (f"ns1 ({at})", AnswerKind.DATA),
         ("ns2", AnswerKind.UNROUTABLE),
     ]
-
-
-async def test_turns_that_come_late_do_not_come_all_at_once() -> None:
-    """Something holds up the event loop, and the turns of that time are over when it goes on."""
-    pace, server, sent = ServerRateLimiter(20.0), Address("192.0.2.1"), list[float]()
-
-    async def send() -> None:
-        await pace.acquire(server)
-        sent.append(time.monotonic())
-
-    asyncio.get_running_loop().call_later(0.4, time.sleep, 0.9)
-    await asyncio.gather(*(send() for _ in range(40)))
-    assert len(sent) == 40
-    assert max(sum(begin <= each < begin + 0.99 for each in sent) for begin in sent) <= 20
-
-
-async def test_a_pace_holds_also_for_the_newest_of_very_many_servers() -> None:
-    now = 1e6
-    pace = ServerRateLimiter(20.0, lambda: now)
-    for count in range(PRUNE_THRESHOLD + 1):
-        await pace.acquire(Address(f"host-{count}"))
-    async with asyncio.timeout(30.0):
-        late = asyncio.ensure_future(pace.acquire(Address(f"host-{PRUNE_THRESHOLD}")))
-        await asyncio.sleep(0)
-        assert not late.done()
-        now += 0.05
-        await late
-    now += 2 * IDLE_S
-    await pace.acquire(Address("host-new"))
-    assert set(pace._servers) == {Address("host-new")}
-
-
-async def test_no_server_is_asked_faster_than_its_pace() -> None:
-    loop = asyncio.get_running_loop()
-    pace, one, other = ServerRateLimiter(100.0), Address("192.0.2.1"), Address("192.0.2.2")
-    began = loop.time()
-    await asyncio.gather(*(pace.acquire(server) for server in (one, other) for _ in range(21)))
-    assert 0.19 <= loop.time() - began < 1.0
 
 
 @pytest.mark.parametrize(
@@ -294,7 +257,9 @@ def test_addresses_are_told_as_claims_write_them(kind: str, data: str) -> None:
 @pytest.mark.parametrize("name", [f"{'a.' * 130}shop.test", f"{'a' * 64}.shop.test", "a..shop.test", "."])
 async def test_a_name_that_cannot_be_asked_for_is_a_broken_answer_and_ends_nothing(name: str) -> None:
     async with scripted(lambda query, _: []) as (at, server):
-        reply = await NetworkDnsClient(ServerRateLimiter(1000.0)).query(at, Question(name, dns.rdatatype.A), 0.2)
+        reply = await NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))).query(
+            at, Question(name, dns.rdatatype.A), 0.2
+        )
     assert isinstance(reply, Answer)
     assert (reply.outcome, reply.rcode) == (AnswerKind.FAILED, "MALFORMED")
     assert server.queries == []
@@ -328,7 +293,10 @@ async def test_so_many_sockets_are_open_at_a_time_and_waiting_for_one_is_no_sile
     transport, server = await loop.create_datagram_endpoint(lambda: Holding(lambda *_: []), local_addr=("127.0.0.1", 0))
     host, port = transport.get_extra_info("sockname")[:2]
     # Two exchanges, as two providers have: the bound is one for the process.
-    exchanges = [NetworkDnsClient(ServerRateLimiter(1e9)), NetworkDnsClient(ServerRateLimiter(1e9))]
+    exchanges = [
+        NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1e9))),
+        NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1e9))),
+    ]
     try:
         async with asyncio.TaskGroup() as tasks:
             asked = [

@@ -19,10 +19,10 @@ from controllers.probe.address import Address
 from controllers.probe.answer import AnswerKind, ProbeRecord, Question
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import MAX_CNAME_HOPS, ProbePlan, Prober, ProbeScheduler
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.probe.round import CACHE_BASE_CHARS, CACHE_CHARS_PER_QUESTION, VALUE_OVERHEAD_CHARS, ProbeRound
 from controllers.providers.external.comparison import DesiredRecordSet, compare_records, evaluate_zone_authority
 from kube.objects import ObjectKey
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
@@ -74,7 +74,7 @@ async def hostile(say: Say, delay_s: float = 0.0) -> AsyncIterator[tuple[Address
 
 
 def prober() -> Prober:
-    return Prober(NetworkDnsClient(ServerRateLimiter(100_000.0)), 53)
+    return Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(100_000.0))), 53)
 
 
 def say_address(name: str, kind: str, reply: dns.message.Message) -> None:
@@ -117,7 +117,7 @@ async def test_a_way_to_the_zone_that_takes_too_long_says_nothing_of_the_zone(mo
         plan = ProbePlan(
             Fqdn(f"z{next(number)}.a.b.c.test"), (), resolvers=(Address("127.0.0.1", 9), address), timeout_s=0.2
         )
-        found = await Prober(NetworkDnsClient(ServerRateLimiter(100_000.0)), address.port).probe(plan)
+        found = await Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(100_000.0))), address.port).probe(plan)
     verdict = evaluate_zone_authority(found)
     assert verdict.reason is Reason.PROVIDER_UNAVAILABLE
     assert verdict.status is ConditionStatus.FALSE

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from standalone.apiserver.cleanup import workqueue
 from standalone.apiserver.context import WriteResult
 from standalone.apiserver.delete import delete
 from standalone.apiserver.server import ApiServer
@@ -150,7 +149,7 @@ async def test_what_the_disk_refuses_is_deleted_later(
             raise CommitError("the disk is full")
         return await delete(*arguments)
 
-    monkeypatch.setattr(workqueue, "RETRY_DELAY_S", 0.01)
+    monkeypatch.setattr("standalone.apiserver.cleanup.namespace.RETRY_DELAY_S", 0.01)
     monkeypatch.setattr(f"standalone.apiserver.cleanup.{cleaner}.delete", delete_at_last)
     for name in ("one", "two"):
         (await rest.post(widgets.path, widgets.make(name))).ok()

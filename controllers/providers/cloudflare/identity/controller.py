@@ -42,7 +42,6 @@ from controllers.providers.cloudflare.identity.resource import (
     IdentityReason,
     TokenStatus,
 )
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiters
 from controllers.providers.cloudflare.session import AccountRegistry, ApiToken, MissingToken, read_token
 from controllers.providers.cloudflare.webhook import validate_spec
 from controllers.providers.shared.api import READY
@@ -52,7 +51,7 @@ from controllers.runtime.recorder import EventType
 from kube.errors import NotFound
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectReference
-from kube.ratelimit import Backoff
+from kube.ratelimit import Backoff, KeyedRateLimiter
 from kube.timestamp import format_time
 
 ACTIVE: Final = "active"
@@ -152,7 +151,7 @@ class IdentityReconciler:
         context: ProviderContext,
         identities: Informer[CloudflareIdentity],
         accounts: AccountRegistry,
-        limiters: AccountRateLimiters,
+        limiters: KeyedRateLimiter,
         config: CloudflareConfig,
     ) -> None:
         self._context = context
@@ -221,7 +220,7 @@ class IdentityReconciler:
             self._accounts.remove(key)
         if account is None:
             if result.account is not None:
-                client.limiter = self._limiters.for_account(result.account.id)
+                client.limiter = self._limiters.for_key(result.account.id)
                 self._accounts.put(key, result.account.id, client)
             else:
                 self._accounts.retire(client)
@@ -234,7 +233,7 @@ class IdentityReconciler:
         return _CachedCheck(inputs, result, checked_at, checked_at + due_s, failures, format_time(now), next_check_time)
 
     def _create_client(self, key: ObjectKey, token: ApiToken) -> CloudflareClient:
-        return CloudflareClient(token.text, self._config.address, self._limiters.for_account(f"identity {key}"))
+        return CloudflareClient(token.text, self._config.address, self._limiters.for_key(f"identity {key}"))
 
     def _next_check_s(self, result: CheckResult, failures: int) -> float:
         intervals = self._config.intervals

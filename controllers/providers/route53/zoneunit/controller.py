@@ -41,7 +41,6 @@ from controllers.providers.route53.config import Intervals
 from controllers.providers.route53.contract import Parameters, evaluate_parameters
 from controllers.providers.route53.errors import NotFoundError, Route53Error, ServiceUnavailableError
 from controllers.providers.route53.identity.resource import Route53Identity
-from controllers.providers.route53.ratelimit import AccountRateLimiters
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.route53.zoneclass.rules import ResolvedZoneClass, ZoneClassResolver
 from controllers.providers.route53.zoneunit.batch import RejectionBackoff
@@ -85,7 +84,7 @@ from controllers.providers.shared.view import (
 )
 from controllers.runtime.controller import Requeue
 from kube.objects import ObjectKey
-from kube.ratelimit import Backoff
+from kube.ratelimit import Backoff, KeyedRateLimiter
 from zonemodel.name import Fqdn
 
 ZONE_NOT_ACCEPTED: Final = condition_unknown(
@@ -239,13 +238,13 @@ class AwsClientFactory:
     """What AWS is asked with."""
 
     sessions: SessionCache
-    limiters: AccountRateLimiters
+    limiters: KeyedRateLimiter
     executor: Executor
 
     def for_identity(self, identity: Route53Identity) -> Route53Api:
         """Return the account of an identity."""
         chain = CredentialChain(identity.key, identity.spec)
-        return Route53Api(chain, self.sessions, self.limiters.for_account(identity.spec.account_id), self.executor)
+        return Route53Api(chain, self.sessions, self.limiters.for_key(identity.spec.account_id), self.executor)
 
 
 class Route53Syncer:

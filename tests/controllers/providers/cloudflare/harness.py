@@ -22,13 +22,13 @@ from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig, Intervals
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, CloudflareIdentity, parse_identity
-from controllers.providers.cloudflare.ratelimit import RateLimitPolicy
 from controllers.providers.cloudflare.registration import enable_cloudflare
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client
 from kube.errors import NotFound
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import RateLimitPolicy
 from kube.transport import ClientConfig
 from standalone.up.install import install
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS
-from controllers.providers.cloudflare.ratelimit import RateLimitPolicy
+from kube.ratelimit import RateLimitPolicy
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
 from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, Harness, a, txt
 

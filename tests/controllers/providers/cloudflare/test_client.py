@@ -8,7 +8,7 @@ import pytest
 
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import Change, name_variants, parse_name
-from controllers.providers.cloudflare.config import ApiEndpoint
+from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import (
     AccessDeniedError,
     AlreadyExistsError,
@@ -23,7 +23,7 @@ from controllers.providers.cloudflare.errors import (
     classify_error,
     sanitize_message,
 )
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiter, RateLimitPolicy
+from kube.ratelimit import RateLimiter
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.cloudflare.fake.state import new_id
@@ -40,7 +40,7 @@ async def fake() -> AsyncIterator[FakeCloudflare]:
 
 @pytest.fixture
 async def client(fake: FakeCloudflare) -> AsyncIterator[CloudflareClient]:
-    found = CloudflareClient(TOKEN, ApiEndpoint(fake.url, records_per_page=2), AccountRateLimiter(RateLimitPolicy()))
+    found = CloudflareClient(TOKEN, ApiEndpoint(fake.url, records_per_page=2), RateLimiter(DEFAULT_RATE_LIMIT))
     yield found
     await found.close()
 
@@ -87,7 +87,7 @@ async def test_no_answer_is_never_an_empty_one(client: CloudflareClient, fake: F
         lambda: client.list_records(new_id()),
     ]
     for call in calls:
-        client.limiter = AccountRateLimiter(RateLimitPolicy())
+        client.limiter = RateLimiter(DEFAULT_RATE_LIMIT)
         with pytest.raises(UnavailableError):
             await call()
     assert fault.times < 100
@@ -132,28 +132,18 @@ async def test_credentials_of_the_environment_are_not_sent(
 ) -> None:
     monkeypatch.setenv("CLOUDFLARE_API_KEY", "somebody's key")
     monkeypatch.setenv("CLOUDFLARE_EMAIL", "somebody@example.com")
-    client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), AccountRateLimiter(RateLimitPolicy()))
+    client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), RateLimiter(DEFAULT_RATE_LIMIT))
     assert (await client.verify_token()).status == "active"
     assert "somebody" not in repr(fake.headers[-1])
     await client.close()
 
 
-async def test_a_pause_that_was_asked_for_is_kept() -> None:
-    now = 0.0
-    pace = AccountRateLimiter(RateLimitPolicy(rate_per_s=1.0, burst=3, max_wait_s=0.5, pause_s=10.0), lambda: now)
-    for _ in range(3):
-        await pace.acquire()
+async def test_long_pause_fails_without_sending_a_request(client: CloudflareClient, fake: FakeCloudflare) -> None:
+    client.limiter.pause(30.0)
     with pytest.raises(ThrottledError) as rejection:
-        await pace.acquire()
-    assert rejection.value.retry_after_s == pytest.approx(1.0)
-    now = 100.0
-    await pace.acquire()
-    assert 30.0 <= pace.pause(30.0) <= 36.0
-    with pytest.raises(ThrottledError) as rejection:
-        await pace.acquire()
-    assert rejection.value.retry_after_s >= 30.0
-    now = 140.0
-    await pace.acquire()
+        await client.list_records(new_id())
+    assert rejection.value.retry_after_s > 20.0
+    assert not fake.calls
 
 
 @pytest.mark.parametrize("label", ["xn--ib9b", "xn--", "xn--abc-", "xn--99999999", "xn--a", "_xn--x", "xn--bcher-kva"])

@@ -14,8 +14,8 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.config import ApiEndpoint
 from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
-from controllers.providers.cloudflare.ratelimit import AccountRateLimiter
 from kube.errors import KubeError
+from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import Backend
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
@@ -54,13 +54,13 @@ class TestBackend(BackendContract):
             account = fake.state.add_account()
             fake.state.add_token(TOKEN, account)
             zone_id = fake.state.add_zone(account, DOMAIN)
-            client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), AccountRateLimiter(RATE_LIMIT))
+            client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), RateLimiter(RATE_LIMIT))
             yield CloudflareBackend(client, zone_id, Fqdn(DOMAIN))
             await client.close()
 
 
 async def backend_of(world: Harness) -> tuple[CloudflareBackend, CloudflareClient]:
-    client = CloudflareClient(TOKEN, ApiEndpoint(world.cloudflare.url), AccountRateLimiter(RATE_LIMIT))
+    client = CloudflareClient(TOKEN, ApiEndpoint(world.cloudflare.url), RateLimiter(RATE_LIMIT))
     return CloudflareBackend(client, world.zone_id, Fqdn(DOMAIN)), client
 
 

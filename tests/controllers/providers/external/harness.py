@@ -14,7 +14,6 @@ from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS,
 from controllers.manager import Manager, ManagerConfig
 from controllers.probe.client import DnsClient, NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import provider_manifest
@@ -24,6 +23,7 @@ from controllers.providers.shared.registration import AttachedProvider, EnabledP
 from kube.client import Client
 from kube.errors import AlreadyExists, NotFound
 from kube.objects import ResourceRef
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from standalone.up.config import SYSTEM_NAMESPACE
@@ -90,7 +90,7 @@ class Harness:
 
     def _attach(self, context: ProviderContext) -> AttachedProvider:
         own = ProviderContext(context.client, context.informers, context.recorder, lambda: self.now)
-        exchange = self._exchange or NetworkDnsClient(ServerRateLimiter(self._config.queries_per_s))
+        exchange = self._exchange or NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(self._config.queries_per_s)))
         prober = _CountingProber(exchange, self._config.port, lambda: self.now, lambda: self.elapsed_s)
         self._prober = prober
         return AttachedProvider(lambda: ExternalProvider(own, prober, self._config))

@@ -14,10 +14,10 @@ from controllers.probe.address import Address
 from controllers.probe.answer import ProbeRecord, build_question
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
-from controllers.probe.ratelimit import ServerRateLimiter
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import build_desired, compare_records, evaluate_zone_authority
 from controllers.providers.shared.withdrawal import ServerObservation, build_observation, probe_key_for
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from tests.controllers.probe.reference_servers import KINDS, run_reference_server, zone_text
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
@@ -94,7 +94,7 @@ def record(name: str, kind: str, body: dict[str, Any], ttl: int = 300) -> UnitRe
 
 async def look(servers: tuple[Address, ...], *subjects: ProbeRecord) -> ProbeRound:
     plan = ProbePlan(ZONE, subjects, name_servers=servers, timeout_s=2.0)
-    return await Prober(NetworkDnsClient(ServerRateLimiter(1000.0)), 53).probe(plan)
+    return await Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))), 53).probe(plan)
 
 
 def word(found: ProbeRound, item: UnitWithdrawal) -> ServerObservation:

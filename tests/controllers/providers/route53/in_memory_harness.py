@@ -22,7 +22,6 @@ from controllers.core.providercontract.conversion_queue import ZoneClassConverte
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.contract import provider_manifest
 from controllers.providers.route53.identity.resource import Route53Identity, parse_identity
-from controllers.providers.route53.ratelimit import AccountRateLimiter, AccountRateLimiters
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.rules import ZoneClassResolver
 from controllers.providers.route53.zoneunit.controller import AwsClientFactory, ZoneUnitReconciler
@@ -40,6 +39,7 @@ from kube.client import Client
 from kube.errors import Invalid
 from kube.informer import Informer
 from kube.objects import ObjectKey
+from kube.ratelimit import KeyedRateLimiter, RateLimiter, RateLimitPolicy
 from standalone.patch.errors import PatchError
 from standalone.patch.json_patch import json_patch
 from tests.controllers.providers.route53 import harness
@@ -125,7 +125,9 @@ class InMemoryHarness:
         binding = Route53Config().binding
         controller_context = ControllerContext(context, binding, cast(ZoneClassConverter, _Stored()))
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
-        means = AwsClientFactory(SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(), self._threads)
+        means = AwsClientFactory(
+            SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0)), self._threads
+        )
         self._reconciler = ZoneUnitReconciler(controller_context, ZoneClassResolver(identities), means, INTERVALS)
 
     def clock(self) -> float:
@@ -297,21 +299,14 @@ class _Recorder:
         self._events.append((regarding.name, reason, message))
 
 
-class _NoopLimiter(AccountRateLimiter):
+class _NoopLimiter(RateLimiter):
     async def acquire(self) -> None:
         return
 
-    def pause(self, retry_after_s: float | None) -> None:
-        return
 
-
-class _NoopLimiters(AccountRateLimiters):
-    def __init__(self) -> None:
-        super().__init__(1.0, time.monotonic)
-        self._freely = _NoopLimiter(1.0, time.monotonic)
-
-    def for_account(self, account: str) -> AccountRateLimiter:
-        return self._freely
+class _NoopLimiters(KeyedRateLimiter):
+    def for_key(self, key: object) -> RateLimiter:
+        return _NoopLimiter(self._policy)
 
 
 def _ready(manifest: Object, *conditions: tuple[str, str]) -> Object:

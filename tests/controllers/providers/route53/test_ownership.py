@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
@@ -17,10 +16,10 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
-from controllers.providers.route53.ratelimit import AccountRateLimiter
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.errors import KubeError
 from kube.objects import ObjectKey
+from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
@@ -69,7 +68,7 @@ async def backend_of(aws: FakeAws) -> AsyncIterator[Route53Backend]:
         account = Route53Api(
             CredentialChain(ObjectKey("team", "identity"), spec),
             sessions,
-            AccountRateLimiter(10_000.0, time.monotonic),
+            RateLimiter(RateLimitPolicy(10_000.0)),
             threads,
         )
         yield Route53Backend(account, held.id, Fqdn(DOMAIN))

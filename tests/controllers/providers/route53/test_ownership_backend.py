@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
@@ -12,9 +11,9 @@ import pytest
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
-from controllers.providers.route53.ratelimit import AccountRateLimiter
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
+from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.backends.protocol import Backend
 from ownership.errors import BackendError, ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
@@ -37,7 +36,7 @@ def backend(aws: FakeAws) -> Iterator[Backend]:
     )
     with ThreadPoolExecutor(2) as threads:
         sessions = SessionCache(aws.url, lambda: datetime.now(UTC))
-        account = Route53Api(chain, sessions, AccountRateLimiter(10_000.0, time.monotonic), threads)
+        account = Route53Api(chain, sessions, RateLimiter(RateLimitPolicy(10_000.0)), threads)
         yield Route53Backend(account, zone.id, Fqdn(DOMAIN))
 
 

@@ -12,8 +12,8 @@ import pytest
 
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.errors import ServiceUnavailableError
-from controllers.providers.route53.ratelimit import AccountRateLimiter
 from controllers.providers.route53.session import CredentialChain, SessionCache
+from kube.ratelimit import RateLimiter, RateLimitPolicy
 
 
 class Pages:
@@ -53,7 +53,7 @@ def zones(following: str) -> Mapping[str, Any]:
 
 
 def account(pages: Pages, threads: ThreadPoolExecutor) -> Route53Api:
-    throttle = AccountRateLimiter(10_000.0, asyncio.get_running_loop().time)
+    throttle = RateLimiter(RateLimitPolicy(10_000.0), asyncio.get_running_loop().time)
     return Route53Api(cast(CredentialChain, None), cast(SessionCache, pages), throttle, threads)
 
 

@@ -1,25 +1,28 @@
-"""`DelayQueue`: the keys that need work, each at most once, with delays and per-key back-off.
-
-Plain event-loop state without locks: use it from one loop. Never runs the work.
-"""
+"""A deduplicating work queue with delays and per-key backoff, modelled on client-go. Not thread-safe."""
 
 from __future__ import annotations
 
 import asyncio
 import heapq
 import math
-from collections.abc import Hashable
+from collections.abc import Awaitable, Callable, Hashable
 from itertools import count
 from typing import Final, Generic, TypeVar
 
+import structlog
+
+from kube.errors import KubeError
 from kube.ratelimit import Backoff
+
+_log = structlog.get_logger(__name__)
 
 K = TypeVar("K", bound=Hashable)
 
 DEFAULT_BACKOFF: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
+_POOL_BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=60.0)
 
 
-class DelayQueue(Generic[K]):
+class WorkQueue(Generic[K]):
     """A key is ready, in work or idle; besides, one wake-up may be due later.
 
     Of several delays for one key the earliest counts. A key that is added while in work becomes ready again when its
@@ -104,6 +107,11 @@ class DelayQueue(Generic[K]):
         if key in self._dirty:
             self._dirty.discard(key)
             self.add(key)
+        self._ready.task_done()
+
+    async def join(self) -> None:
+        """Wait until no key is queued or being processed. Delayed keys do not count."""
+        await self._ready.join()
 
     def _schedule_timer(self) -> None:
         """Keep one timer for the earliest delay."""
@@ -124,3 +132,51 @@ class DelayQueue(Generic[K]):
                 self.add(key)
         if self._heap:
             self._schedule_timer()
+
+
+class WorkerPool(WorkQueue[K]):
+    """A work queue that calls `handler` for each key and retries failures with backoff.
+
+    Exceptions other than `expected_errors` are logged with a traceback.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        handler: Callable[[K], Awaitable[None]],
+        format_key: Callable[[K], str] = str,
+        expected_errors: tuple[type[Exception], ...] = (KubeError, OSError),
+    ) -> None:
+        super().__init__(_POOL_BACKOFF)
+        self._name = name
+        self._handler = handler
+        self._format_key = format_key
+        self._expected_errors = expected_errors
+
+    async def run(self, workers: int = 1) -> None:
+        """Process keys until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            for _ in range(workers):
+                group.create_task(self._work())
+
+    async def _work(self) -> None:
+        while True:
+            key = await self.get()
+            try:
+                await self._handler(key)
+            except Exception as error:  # noqa: BLE001 - one failing key must not stop the others
+                self._handle_error(key, error)
+            else:
+                self.forget(key)
+            finally:
+                self.done(key)
+            await asyncio.sleep(0)  # get() does not yield to the event loop while there is a backlog
+
+    def _handle_error(self, key: K, error: Exception) -> None:
+        retry_after_s = error.retry_after_s if isinstance(error, KubeError) else None
+        self.retry(key, min_delay_s=retry_after_s or 0.0)
+        log = _log.bind(work=self._name, key=self._format_key(key))
+        if isinstance(error, self._expected_errors):
+            log.warning("work item failed; retrying", error=type(error).__name__, message=str(error))
+        else:
+            log.error("work item failed unexpectedly; retrying", exc_info=error)

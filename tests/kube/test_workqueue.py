@@ -3,12 +3,13 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 
+import pytest
 import uvloop
 from hypothesis import given
 from hypothesis import strategies as st
 
-from controllers.runtime.queue import DelayQueue
 from kube.ratelimit import Backoff
+from kube.workqueue import WorkerPool, WorkQueue
 from tests.kube.virtual_loop import VirtualTimeLoop
 
 
@@ -16,7 +17,7 @@ def now() -> float:
     return asyncio.get_running_loop().time()
 
 
-async def drain(queue: DelayQueue[str], within_s: float = 0.0) -> list[str]:
+async def drain(queue: WorkQueue[str], within_s: float = 0.0) -> list[str]:
     """Take and finish keys until none is ready for so long."""
     taken: list[str] = []
     while True:
@@ -30,7 +31,7 @@ async def drain(queue: DelayQueue[str], within_s: float = 0.0) -> list[str]:
 
 
 async def test_keys_come_once_and_in_order() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     for key in "abcab":
         queue.add(key)
     assert len(queue) == 3
@@ -39,7 +40,7 @@ async def test_keys_come_once_and_in_order() -> None:
 
 
 async def test_a_key_in_work_is_not_given_again_until_done() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     assert await queue.get() == "a"
     assert not queue.idle
@@ -54,7 +55,7 @@ async def test_a_key_in_work_is_not_given_again_until_done() -> None:
 
 
 async def test_a_waiting_getter_is_woken() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     getter = asyncio.create_task(queue.get())
     await asyncio.sleep(1)
     queue.add("a")
@@ -62,7 +63,7 @@ async def test_a_waiting_getter_is_woken() -> None:
 
 
 async def test_a_getter_that_gives_up_loses_no_key() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     getters = [asyncio.create_task(queue.get()) for _ in range(2)]
     await asyncio.sleep(0)
     queue.add("a")
@@ -72,7 +73,7 @@ async def test_a_getter_that_gives_up_loses_no_key() -> None:
 
 
 async def test_delays_pass_before_a_key_is_ready() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     start = now()
     queue.add_after("late", 60)
     queue.add_after("soon", 5)
@@ -86,7 +87,7 @@ async def test_delays_pass_before_a_key_is_ready() -> None:
 
 
 async def test_the_earliest_delay_counts() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     start = now()
     for delay_s in (30, 10, 20):
         queue.add_after("a", delay_s)
@@ -96,7 +97,7 @@ async def test_the_earliest_delay_counts() -> None:
 
 
 async def test_an_event_does_not_cancel_a_later_wake_up() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     queue.add_after("a", 30)
     queue.add("a")
     assert await drain(queue, 29) == ["a"]
@@ -104,7 +105,7 @@ async def test_an_event_does_not_cancel_a_later_wake_up() -> None:
 
 
 async def test_a_delay_that_ends_while_the_key_is_in_work_is_kept() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     await queue.get()
     queue.add_after("a", 1)
@@ -115,7 +116,7 @@ async def test_a_delay_that_ends_while_the_key_is_in_work_is_kept() -> None:
 
 
 async def test_retries_back_off_per_key_until_forgotten() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     delays = [queue.retry("a") for _ in range(12)]
     assert 0.1 <= delays[0] <= 0.2
     for number, delay_s in enumerate(delays[1:]):
@@ -129,18 +130,18 @@ async def test_retries_back_off_per_key_until_forgotten() -> None:
 
 
 async def test_retries_are_spread() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     assert len({round(queue.retry(str(number)), 6) for number in range(50)}) > 40
 
 
 async def test_retries_keep_to_the_bounds_of_the_caller() -> None:
-    queue: DelayQueue[str] = DelayQueue(Backoff(first_s=8, base_s=8, cap_s=8))
+    queue: WorkQueue[str] = WorkQueue(Backoff(first_s=8, base_s=8, cap_s=8))
     assert queue.retry("a", max_delay_s=0.5) == 0.5
     assert queue.retry("a", min_delay_s=30) == 30
 
 
 async def test_a_resting_key_is_held_back_and_runs_once_after_it() -> None:
-    queue: DelayQueue[str] = DelayQueue()
+    queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     queue.done(await queue.get(), cooldown_s=10)
     start = now()
@@ -167,7 +168,7 @@ STEPS = st.lists(
 @given(STEPS)
 def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str, float]]) -> None:
     async def scenario() -> None:
-        queue: DelayQueue[str] = DelayQueue()
+        queue: WorkQueue[str] = WorkQueue()
         working: set[str] = set()
         wanted: set[str] = set()
         unanswered: Counter[str] = Counter()
@@ -217,9 +218,31 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
 
 def test_a_delay_that_is_over_when_it_is_set_does_not_break_the_next_one_under_uvloop() -> None:
     async def play() -> str:
-        queue: DelayQueue[str] = DelayQueue()
+        queue: WorkQueue[str] = WorkQueue()
         queue.add_after("passed", 1e-9)
         queue.add_after("sooner", 1e-10)
         return await queue.get()
 
     assert uvloop.run(play()) in {"passed", "sooner"}
+
+
+@pytest.mark.parametrize("error", [OSError("disk full"), ValueError("bug")])
+async def test_pool_retries_a_failed_key_without_blocking_other_keys_or_join(error: Exception) -> None:
+    handled: list[str] = []
+
+    async def handle(key: str) -> None:
+        handled.append(key)
+        if len(handled) == 1:
+            raise error
+
+    pool = WorkerPool("test", handle)
+    pool.add("a")
+    pool.add("b")
+    async with asyncio.TaskGroup() as group:
+        task = group.create_task(pool.run())
+        await pool.join()
+        assert handled == ["a", "b"]
+        await asyncio.sleep(100)
+        task.cancel()
+    assert handled == ["a", "b", "a"]
+    assert pool.failures("a") == 0

@@ -1,0 +1,30 @@
+"""Concurrency and error handling shared by the cleanup controllers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+
+from standalone.apiserver.status import ApiError
+from standalone.store.errors import StoreError
+from standalone.store.record import Record
+
+RETRYABLE_ERRORS = (ApiError, StoreError)
+MAX_CONCURRENT_DELETES = 32
+"""Objects that are being deleted at a time."""
+
+
+async def run_concurrently(records: Sequence[Record], work: Callable[[Record], Awaitable[None]]) -> None:
+    """Work on several records at a time, whose commits are shared; when all have ended, raises the first that `work` raised."""
+    remaining = iter(records)
+
+    async def worker() -> None:
+        for record in remaining:  # one iterator for all: each takes what the others have not
+            await work(record)
+
+    results = await asyncio.gather(
+        *(worker() for _ in range(min(MAX_CONCURRENT_DELETES, len(records)))), return_exceptions=True
+    )
+    for failure in results:
+        if failure is not None:
+            raise failure
