@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from tests.cluster.harness import run_cluster
-from tests.controllers.isolation.harness import INTRUDER, forged, zone
+from tests.conformance.harness import INTRUDER, forged, zone
 from tests.product import claim
 
 POLICY = "dns-api-controller-objects"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.controllers.isolation.harness import Harness, start_harness
+from tests.conformance.harness import Harness, start_harness
 
 
 @pytest.fixture(scope="module")

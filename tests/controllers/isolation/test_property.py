@@ -20,7 +20,7 @@ from controllers.api.condition import ACCEPTED
 from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory
 from controllers.core.declaration.owner import OcclusionIndex
 from kube.errors import Forbidden, Invalid, RetryableError
-from tests.controllers.isolation.harness import (
+from tests.conformance.harness import (
     CLASSES,
     INTRUDER,
     OWNER,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from kube.errors import Forbidden, Invalid, RetryableError
-from tests.controllers.isolation.harness import (
+from tests.conformance.harness import (
     CLOUDS,
     INTRUDER,
     OWNER,

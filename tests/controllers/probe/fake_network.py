@@ -67,7 +67,7 @@ class FakeNetwork:
         if zone is None:
             reply.set_rcode(dns.rcode.REFUSED)
             return reply
-        return _authoritative(zone, query.question[0].name, query.question[0].rdtype, reply)
+        return authoritative_reply(zone, query.question[0].name, query.question[0].rdtype, reply)
 
     def _resolve(self, host: str, name: str, kind: str, reply: dns.message.Message) -> dns.message.Message:
         if (rcode := self.resolvers[host]) is not None:
@@ -77,7 +77,7 @@ class FakeNetwork:
         return reply
 
 
-def _authoritative(
+def authoritative_reply(
     zone: dns.zone.Zone, name: dns.name.Name, kind: dns.rdatatype.RdataType, reply: dns.message.Message
 ) -> dns.message.Message:
     assert zone.origin is not None

@@ -1,4 +1,4 @@
-"""Two tenants on one manager with the hosted, Route 53 and Cloudflare providers.
+"""One manager with every provider and two tenants, shared by the conformance and isolation suites.
 
 The API server, controllers and name server are real and share one event loop, which runs only during a call. The clouds are fakes.
 """
@@ -6,37 +6,29 @@ The API server, controllers and name server are real and share one event loop, w
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, contextmanager, suppress
-from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from controllers.api.group import HOSTED_ZONES, NAMESPACES
+from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECONCILE_REQUEST
 from controllers.manager import Manager, ManagerConfig
-from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig
-from controllers.providers.cloudflare.registration import enable_cloudflare
-from controllers.providers.hosted.config import HostedConfig
-from controllers.providers.hosted.registration import enable_hosted
-from controllers.providers.route53.config import Route53Config
-from controllers.providers.route53.registration import enable_route53
 from kube.client import Client
 from kube.errors import NotFound
+from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from kube.workqueue import WorkQueue
-from server.config import ServerConfig
-from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
-from standalone.up.install import publish_server_endpoint
+from standalone.up.config import SYSTEM_NAMESPACE
+from tests.conformance.drivers import DRIVERS, CloudDriver, Driver, NameServerDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare_world
-from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53_world
-from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.product import claim
 from tests.server import hosted_api
-from tests.server.async_server import ANY_PORT, query_server, run_server, wait_until
+from tests.server.async_server import wait_until
 from tests.standalone.preinstalled import preinstalled_api
 
 Object = dict[str, Any]
@@ -51,15 +43,15 @@ CLASSES = ("delete", "retain")
 """Each provider has two shared ZoneClasses, named after their deletion policy, with separate identities for one account."""
 REFS = {**route53_world.REFS, **cloudflare_world.REFS, "HostedZone": HOSTED_ZONES, "Namespace": NAMESPACES}
 IMMINENT_S = 0.3
+TIMEOUT_S = 60.0
 
 
 class Harness:
-    """Synchronous handle on the installation; see `started`."""
+    """Synchronous handle on the installation; see `start_harness`."""
 
-    def __init__(self, runner: asyncio.Runner, aws: FakeAws) -> None:
+    def __init__(self, runner: asyncio.Runner) -> None:
         self._run = runner.run
-        self._aws = aws
-        self._cloudflare = FakeCloudflare()
+        self._runner = runner
         self._queues: list[WorkQueue[Any]] = []
         self._numbers = count()
 
@@ -78,6 +70,23 @@ class Harness:
 
     def get(self, manifest: Object) -> Object | None:
         return self._run(self._get(manifest))
+
+    def list_objects(self, ref: ResourceRef) -> list[Object]:
+        return list(self._run(self._client.list(ref)).items)
+
+    def request_reconcile(self, manifest: Object) -> None:
+        patch = {"metadata": {"annotations": {RECONCILE_REQUEST: str(next(self._numbers))}}}
+        with suppress(NotFound):
+            self._run(self._client.patch_merge(REFS["Zone"], patch, **key_of(manifest)))
+
+    def poll(self, describe: Callable[[], object]) -> Iterator[None]:
+        """Run the installation between iterations. On timeout, fail with the description."""
+        deadline, delay_s = time.monotonic() + TIMEOUT_S, 0.01
+        while time.monotonic() < deadline:
+            yield
+            self._run(asyncio.sleep(delay_s))
+            delay_s = min(1.5 * delay_s, 0.2)
+        pytest.fail(f"Timed out: {describe()}")
 
     def reason(self, manifest: Object, condition: str = "Programmed") -> str | None:
         return self._run(self._reason(manifest, condition))
@@ -109,6 +118,14 @@ class Harness:
         self._run(self._stop_manager())
         self._run(self._start_manager())
 
+    @contextmanager
+    def manager_stopped(self) -> Iterator[None]:
+        self._run(self._stop_manager())
+        try:
+            yield
+        finally:
+            self._run(self._start_manager())
+
     def adoption_of(self, manifest: Object) -> Object | None:
         """Return the `spec.adoption` that refers to a programmed Zone or RecordSet."""
         data = (self.get(manifest) or {})["status"].get("provider", {}).get("data", {})
@@ -128,40 +145,31 @@ class Harness:
 
         A cloud answers from the closest enclosing zone, as name servers shared between zones do.
         """
-        if provider == "hosted":
-            replies = [self._run(query_server(self._server, name, rdtype)) for rdtype in ("A", "TXT")]
+        driver = self.drivers[provider]
+        if isinstance(driver, NameServerDriver):
+            replies = [driver.query(name, rdtype) for rdtype in ("A", "TXT")]
             return {
                 (rrset.name.to_text(True), rrset.rdtype.name, "" if rrset.rdtype.name == "SOA" else str(rdata))
                 for reply in replies
                 for rrset in (*reply.answer, *reply.authority)
                 for rdata in rrset
             }
-        zones = list(self._enclosing_zones(provider, name))
+        assert isinstance(driver, CloudDriver)
+        zones = [each for each in driver.zones() if is_within(name, each[0])]
         apex = max((each for each, _ in zones), key=len, default="")
-        records = {record for each, content in zones if each == apex for record in content if record[1] != "SOA"}
+        records = {
+            (owner, rdtype, text)
+            for each, content in zones
+            if each == apex
+            for owner, rdtype, _, text in content
+            if rdtype != "SOA"
+        }
         referral = {each for each in records if each[1] == "NS" and each[0] != apex and is_within(name, each[0])}
         encloser = name
         while encloser and not any(is_within(each[0], encloser) for each in records):
             encloser = encloser.partition(".")[2]
         source = name if encloser == name else f"*.{encloser}"
         return {(apex, "SOA", ""), *(referral or (each for each in records if each[0] == source))}
-
-    def _enclosing_zones(self, provider: str, name: str) -> Iterator[tuple[str, Records]]:
-        if provider == "cloudflare":
-            state = self._cloudflare.state
-            for zone_id, found in state.zones.items():
-                if is_within(name, found["name"]):
-                    yield found["name"], {(r["name"], r["type"], r["content"]) for r in state.records[zone_id].values()}
-            return
-        for hosted_zone in list(self._aws.route53.zones.values()):
-            records = {
-                (each["Name"].rstrip(".").replace("\\052", "*"), each["Type"], value["Value"])
-                for each in (record_set.to_response() for record_set in hosted_zone.sorted())
-                for value in each["ResourceRecords"]
-            }
-            apex = next(owner for owner, rdtype, _ in records if rdtype == "SOA")
-            if is_within(name, apex):
-                yield apex, records
 
     async def _get(self, manifest: Object) -> Object | None:
         with suppress(NotFound):
@@ -187,12 +195,10 @@ class Harness:
         return self._queues[-1]
 
     async def _start(self, stack: AsyncExitStack, folder: Path) -> None:
-        self._aws.identities.add_user(route53_world.KEY_ID, route53_world.SECRET, route53_world.ACCOUNT)
-        self._aws.route53.polls_until_insync = 0
-        await stack.enter_async_context(self._cloudflare)
-        self._cloudflare.state.add_token(cloudflare_world.TOKEN, self._cloudflare.state.add_account())
         api = await stack.enter_async_context(preinstalled_api(folder))
         self._client = await stack.enter_async_context(Client(ClientConfig(api.url), field_manager="test"))
+        self.drivers = {each.name: each(self._runner, self._client) for each in DRIVERS}
+        self._providers = tuple([await each.start(stack) for each in self.drivers.values()])
         await self._start_manager()
         stack.push_async_callback(self._stop_manager)
         for path, hook in self._hooks.items():
@@ -204,27 +210,12 @@ class Harness:
             api.register_admission(
                 ref.group, ref.version, ref.plural, hook.subresource, hook.operations, admit, name="test"
             )
-        self._server = await stack.enter_async_context(
-            run_server(ServerConfig((ANY_PORT,), name=SERVER_NAME, client=self._client))
-        )
-        await publish_server_endpoint(self._client, "127.0.0.1", self._server.ports[0])
 
     async def _start_manager(self) -> None:
-        aws = replace(route53_world.INTERVALS, change_poll_s=0.01)
-        intervals = replace(cloudflare_world.INTERVALS, rejection_retry_s=600.0, retry_s=600.0, max_retry_s=600.0)
-        providers = (
-            enable_hosted(HostedConfig(SYSTEM_NAMESPACE)),
-            enable_route53(Route53Config(requests_per_s=2000.0, endpoint_url=self._aws.url, intervals=aws)),
-            enable_cloudflare(
-                CloudflareConfig(
-                    address=ApiEndpoint(self._cloudflare.url),
-                    intervals=intervals,
-                    rate_limit=cloudflare_world.RATE_LIMIT,
-                )
-            ),
-        )
         self._queues.clear()
-        manager = Manager(self._client, ManagerConfig("manager", SYSTEM_NAMESPACE, providers, lease_duration_s=900.0))
+        manager = Manager(
+            self._client, ManagerConfig("manager", SYSTEM_NAMESPACE, self._providers, lease_duration_s=900.0)
+        )
         self._hooks = {hook.path: hook for hook in manager.admission.hooks()}
         self._manager = asyncio.create_task(manager.run())
         await wait_until(lambda: self._queues, "the manager leads")
@@ -239,38 +230,37 @@ def start_harness(folder: Path) -> Iterator[Harness]:
     """Run the installation, with its namespaces and shared ZoneClasses."""
     with (
         pytest.MonkeyPatch.context() as patch,
-        serving(FakeAws()) as aws,
         asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner,
     ):
-        for name in ("AWS_PROFILE", "AWS_SESSION_TOKEN"):
-            patch.delenv(name, raising=False)
-        for name, value in route53_world.runtime_credentials().items():
-            patch.setenv(name, value)
-        harness, stack = Harness(runner, aws), AsyncExitStack()
+        harness, stack = Harness(runner), AsyncExitStack()
         patch.setattr("controllers.runtime.controller.WorkQueue", harness._new_queue)
         try:
             runner.run(harness._start(stack, folder))
-            harness.apply(*_platform())
+            harness.apply(*_platform(harness))
             harness.wait_until_idle()
             yield harness
         finally:
             runner.run(stack.aclose())
 
 
-def _platform() -> Iterator[Object]:
+def _platform(harness: Harness) -> Iterator[Object]:
     for name in (PLATFORM, OWNER, INTRUDER):
         yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": name}}}
     yield _named(cloudflare_world.secret(), PLATFORM, cloudflare_world.SECRET)
     for name in CLASSES:
         yield _named(route53_world.identity(), PLATFORM, name)
         yield _named(cloudflare_world.identity(), PLATFORM, name)
-        for each in (
-            claim.zone_class(),
-            route53_world.zone_class(identity=name, zoneDeletionPolicy=name.title()),
-            cloudflare_world.zone_class({"zoneDeletionPolicy": name.title()}, identityRef={"name": name}),
-        ):
-            each["spec"]["allowedZones"] = {"namespaces": {"from": "All"}}
-            yield _named(each, PLATFORM, f"{provider_of(each)}-{name}")
+        yield from (zone_class(driver, name, name) for driver in harness.drivers.values())
+
+
+def zone_class(driver: Driver, name: str, policy: str) -> Object:
+    spec = {
+        "provider": {"name": f"{driver.name}.dns.appthrust.io", "version": "v1alpha1"},
+        "controllerName": f"{driver.name}.dns.appthrust.io/controller",
+        "allowedZones": {"namespaces": {"from": "All"}},
+        **driver.class_spec(policy),
+    }
+    return _named(claim.manifest("ZoneClass", "", spec), PLATFORM, f"{driver.name}-{name}")
 
 
 def zone(namespace: str, provider: str, domain: str, zone_class: str = "delete", **more: Any) -> Object:

@@ -1,0 +1,383 @@
+"""One driver per provider: it starts the provider's backend, and reads and edits it without the controllers."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import socket
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, AsyncExitStack, contextmanager
+from dataclasses import replace
+from typing import Any
+
+import dns.asyncquery
+import dns.flags
+import dns.message
+import dns.name
+import dns.rcode
+import dns.rdata
+import dns.zone
+import dns.zonefile
+import pytest
+
+from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig
+from controllers.providers.cloudflare.registration import enable_cloudflare
+from controllers.providers.external.config import ExternalConfig
+from controllers.providers.external.registration import enable_external
+from controllers.providers.hosted.config import SERVER_SERVICE, HostedConfig, Intervals
+from controllers.providers.hosted.registration import enable_hosted
+from controllers.providers.route53.config import Route53Config
+from controllers.providers.route53.registration import enable_route53
+from controllers.providers.shared.registration import EnabledProvider
+from kube.client import Client
+from server.config import ServerConfig
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from standalone.up.install import publish_server_endpoint
+from tests.controllers.probe.fake_network import SOA, authoritative_reply
+from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.cloudflare.fake.errors import FaultKind as CloudflareFault
+from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.controllers.providers.route53 import harness as route53
+from tests.controllers.providers.route53.fake.errors import FaultKind as AwsFault
+from tests.controllers.providers.route53.fake.server import FakeAws, serving
+from tests.controllers.providers.route53.fake.zone import HostedZone
+from tests.product import claim
+from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, run_server
+
+Object = dict[str, Any]
+RRset = set[tuple[int, str]]
+"""The TTL and canonical text of each record."""
+Record = tuple[str, str, int, str]
+"""Owner name without the trailing dot, type, TTL and RFC 1035 text."""
+TTL = 60
+
+
+def rrset(rdtype: str, *texts: str, ttl: int = TTL) -> RRset:
+    """Canonicalize record data with dnspython, independently of the product's codecs."""
+    parsed = (dns.rdata.from_text("IN", rdtype, each, origin=dns.name.root, relativize=False) for each in texts)
+    return {(ttl, each.to_text()) for each in parsed}
+
+
+class Driver(ABC):
+    """Access to one provider's backend. Names have no trailing dot."""
+
+    name: str
+
+    def __init__(self, runner: asyncio.Runner, client: Client) -> None:
+        self._run = runner.run
+        self._client = client
+
+    @abstractmethod
+    async def start(self, stack: AsyncExitStack) -> EnabledProvider:
+        """Start the backend and return the provider configured to use it."""
+
+    @abstractmethod
+    def class_spec(self, policy: str) -> Object:
+        """Return the provider-specific ZoneClass fields for the deletion policy "delete" or "retain"."""
+
+    @abstractmethod
+    def has_zone(self, domain: str) -> bool: ...
+
+    @abstractmethod
+    def lookup(self, domain: str, name: str, rdtype: str) -> RRset: ...
+
+    @abstractmethod
+    def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
+        """Replace the A records of a name out of band."""
+
+    @abstractmethod
+    def revision(self) -> object:
+        """Return a value that changes with every write to the backend."""
+
+    @abstractmethod
+    def outage(self) -> AbstractContextManager[None]: ...
+
+    def apply_manual_changes(self, obj: Object) -> bool:
+        """Make the edits that the provider leaves to an operator, and return whether there were any."""
+        return False
+
+
+class CloudDriver(Driver):
+    """A backend whose zones are shared with other writers and can be adopted."""
+
+    @abstractmethod
+    def zones(self) -> Iterator[tuple[str, set[Record]]]: ...
+
+    @abstractmethod
+    def create_zone(self, domain: str) -> Object:
+        """Create a zone out of band and return the `spec.adoption` for it."""
+
+    @abstractmethod
+    def delete_zone(self, domain: str) -> None: ...
+
+    @abstractmethod
+    def record_adoption(self, domain: str, name: str) -> Object:
+        """Return the `spec.adoption` for the A records of a name."""
+
+    def has_zone(self, domain: str) -> bool:
+        return domain in dict(self.zones())
+
+    def lookup(self, domain: str, name: str, rdtype: str) -> RRset:
+        records = (each for each in dict(self.zones()).get(domain, ()) if each[:2] == (name, rdtype))
+        return {each for _, _, ttl, text in records for each in rrset(rdtype, text, ttl=ttl)}
+
+
+class Route53Driver(CloudDriver):
+    name = "route53"
+
+    async def start(self, stack: AsyncExitStack) -> EnabledProvider:
+        patch = stack.enter_context(pytest.MonkeyPatch.context())
+        for name in ("AWS_PROFILE", "AWS_SESSION_TOKEN"):
+            patch.delenv(name, raising=False)
+        for name, value in route53.runtime_credentials().items():
+            patch.setenv(name, value)
+        self._aws = stack.enter_context(serving(FakeAws()))
+        self._aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
+        self._aws.route53.polls_until_insync = 0
+        intervals = replace(route53.INTERVALS, change_poll_s=0.01)
+        return enable_route53(Route53Config(requests_per_s=2000.0, endpoint_url=self._aws.url, intervals=intervals))
+
+    def class_spec(self, policy: str) -> Object:
+        return {"identityRef": {"name": policy}, "parameters": {"zoneDeletionPolicy": policy.title()}}
+
+    def zones(self) -> Iterator[tuple[str, set[Record]]]:
+        for zone in list(self._aws.route53.zones.values()):
+            records = {
+                (_from_octal(each["Name"]).rstrip("."), each["Type"], int(each["TTL"]), _from_octal(value["Value"]))
+                for each in (record_set.to_response() for record_set in zone.sorted())
+                for value in each["ResourceRecords"]
+            }
+            yield zone.name.rstrip("."), records
+
+    def create_zone(self, domain: str) -> Object:
+        request = {"Name": domain, "CallerReference": domain, "HostedZoneConfig": {}}
+        with self._aws.lock:
+            self._aws.route53.create_hosted_zone(route53.ACCOUNT, request)
+            return {"hostedZoneId": self._zone(domain).id}
+
+    def delete_zone(self, domain: str) -> None:
+        with self._aws.lock:
+            del self._aws.route53.zones[self._zone(domain).id]
+
+    def record_adoption(self, domain: str, name: str) -> Object:
+        return {"enabled": True}
+
+    def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
+        values = addresses or [text for _, text in self.lookup(domain, name, "A")]
+        record_set = route53.api_record_set(name, "A", *values, ttl=TTL)
+        with self._aws.lock:
+            self._zone(domain).apply([("UPSERT" if addresses else "DELETE", record_set)])
+
+    def revision(self) -> object:
+        return self._aws.count()
+
+    def outage(self) -> AbstractContextManager[None]:
+        return self._aws.faults.persistent(AwsFault.UNAVAILABLE)
+
+    def _zone(self, domain: str) -> HostedZone:
+        (zone,) = (each for each in self._aws.route53.zones.values() if each.name == f"{domain}.")
+        return zone
+
+
+def _from_octal(text: str) -> str:
+    """Convert Route 53's octal escapes to the decimal escapes of RFC 1035."""
+    return re.sub(r"\\([0-7]{3})", lambda match: f"\\{int(match[1], 8):03d}", text.replace("\\052", "*"))
+
+
+class CloudflareDriver(CloudDriver):
+    name = "cloudflare"
+
+    async def start(self, stack: AsyncExitStack) -> EnabledProvider:
+        self._api = await stack.enter_async_context(FakeCloudflare())
+        self._state = self._api.state
+        self._account = self._state.add_account()
+        self._state.add_token(cloudflare.TOKEN, self._account)
+        intervals = replace(cloudflare.INTERVALS, rejection_retry_s=600.0, retry_s=0.4, max_retry_s=600.0)
+        return enable_cloudflare(
+            CloudflareConfig(address=ApiEndpoint(self._api.url), intervals=intervals, rate_limit=cloudflare.RATE_LIMIT)
+        )
+
+    def class_spec(self, policy: str) -> Object:
+        return {"identityRef": {"name": policy}, "parameters": {"zoneDeletionPolicy": policy.title()}}
+
+    def zones(self) -> Iterator[tuple[str, set[Record]]]:
+        for zone_id, zone in self._state.zones.items():
+            records = {
+                (each["name"], each["type"], each["ttl"], f"{each.get('priority', '')} {each['content']}".strip())
+                for each in self._state.records[zone_id].values()
+            }
+            yield zone["name"], records
+
+    def create_zone(self, domain: str) -> Object:
+        return {"zoneID": self._state.add_zone(self._account, domain, status="active")}
+
+    def delete_zone(self, domain: str) -> None:
+        del self._state.zones[self._zone_id(domain)]
+
+    def record_adoption(self, domain: str, name: str) -> Object:
+        records = self._state.records[self._zone_id(domain)].values()
+        return {"recordIDs": [each["id"] for each in records if (each["name"], each["type"]) == (name, "A")]}
+
+    def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
+        zone_id, remaining = self._zone_id(domain), list(addresses)
+        for record_id in self.record_adoption(domain, name)["recordIDs"]:
+            if remaining:
+                self._state.records[zone_id][record_id]["content"] = remaining.pop()
+            else:
+                del self._state.records[zone_id][record_id]
+        for address in remaining:
+            self._state.add_record(zone_id, type="A", name=name, content=address, ttl=TTL)
+
+    def revision(self) -> object:
+        return len(self._api.writes)
+
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        self._api.fail(CloudflareFault.SERVER_ERROR, times=10**9)
+        try:
+            yield
+        finally:
+            self._api.faults.clear()
+
+    def _zone_id(self, domain: str) -> str:
+        (zone_id,) = (key for key, zone in self._state.zones.items() if zone["name"] == domain)
+        return zone_id
+
+
+class NameServerDriver(Driver):
+    """A backend that is observed with DNS queries."""
+
+    _port: int
+
+    def query(self, name: str, rdtype: str) -> dns.message.Message:
+        query = dns.message.make_query(name, rdtype, flags=0, use_edns=0)
+        return self._run(dns.asyncquery.udp(query, "127.0.0.1", WAIT_TIMEOUT_S, self._port))
+
+    def has_zone(self, domain: str) -> bool:
+        return bool(self.lookup(domain, domain, "SOA"))
+
+    def lookup(self, domain: str, name: str, rdtype: str) -> RRset:
+        reply = self.query(name, rdtype)
+        return {
+            (each.ttl, rdata.to_text())
+            for each in (*reply.answer, *reply.authority)
+            if (each.name.to_text(True), each.rdtype.name) == (name, rdtype)
+            for rdata in each
+        }
+
+
+class HostedDriver(NameServerDriver):
+    name = "hosted"
+
+    async def start(self, stack: AsyncExitStack) -> EnabledProvider:
+        config = ServerConfig((ANY_PORT,), name=SERVER_NAME, client=self._client)
+        self._port = (await stack.enter_async_context(run_server(config))).ports[0]
+        await publish_server_endpoint(self._client, "127.0.0.1", self._port)
+        return enable_hosted(HostedConfig(SYSTEM_NAMESPACE, intervals=Intervals(outage_s=1.0)))
+
+    def class_spec(self, policy: str) -> Object:
+        return {"parameters": claim.zone_class()["spec"]["parameters"]}
+
+    def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
+        (zone,) = (each for each in self._hosted_zones() if each["spec"].get("domainName") == domain)
+        owner = name.removesuffix(f".{domain}")
+        records = [each for each in zone["spec"]["recordSets"] if (each["name"], each["type"]) != (owner, "A")]
+        if addresses:
+            records.append({"name": owner, "type": "A", "ttl": TTL, "a": {"addresses": addresses}})
+        key = {field: zone["metadata"][field] for field in ("namespace", "name")}
+        self._run(self._client.patch_merge(HOSTED_ZONES, {"spec": {"recordSets": records}}, **key))
+
+    def revision(self) -> object:
+        return {each["metadata"]["uid"]: each["metadata"]["generation"] for each in self._hosted_zones()}
+
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        self._run(self._client.delete(ENDPOINT_SLICES, namespace=SYSTEM_NAMESPACE, name=SERVER_SERVICE))
+        try:
+            yield
+        finally:
+            self._run(publish_server_endpoint(self._client, "127.0.0.1", self._port))
+
+    def _hosted_zones(self) -> list[Object]:
+        return list(self._run(self._client.list(HOSTED_ZONES)).items)
+
+
+class ExternalDriver(NameServerDriver):
+    """A third party's name server, and an operator who copies `status.provider.data.pending` into its zones."""
+
+    name = "external"
+
+    async def start(self, stack: AsyncExitStack) -> EnabledProvider:
+        patch = stack.enter_context(pytest.MonkeyPatch.context())
+        patch.setattr("controllers.probe.prober.MIN_INTERVAL_S", 0.05)
+        patch.setattr("controllers.probe.prober.INITIAL_RETRY_S", 0.5)
+        self._zones: dict[str, dns.zone.Zone] = {}
+        self._available = True
+        self._socket = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        self._socket.bind(("127.0.0.1", 0))
+        self._port = self._socket.getsockname()[1]
+        loop = asyncio.get_running_loop()
+        loop.add_reader(self._socket, self._answer)
+        stack.callback(loop.remove_reader, self._socket)
+        return enable_external(ExternalConfig(queries_per_s=10_000.0))
+
+    def class_spec(self, policy: str) -> Object:
+        servers, deletion = [f"127.0.0.1:{self._port}"], "Observe" if policy == "delete" else "Forget"
+        return {"parameters": {"nameServers": servers, "probeTimeout": "1s", "deletionPolicy": deletion}}
+
+    def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
+        self._zones[domain].delete_rdataset(f"{name}.", "A")
+        for address in addresses:
+            self._edit(f"{name}. {TTL} IN A {address}")
+
+    def revision(self) -> object:
+        return [each.to_text() for each in self._zones.values()]
+
+    @contextmanager
+    def outage(self) -> Iterator[None]:
+        self._available = False
+        try:
+            yield
+        finally:
+            self._available = True
+
+    def apply_manual_changes(self, obj: Object) -> bool:
+        if obj["kind"] == "Zone" and (domain := obj["spec"]["domainName"]) not in self._zones:
+            self._zones[domain] = dns.zone.from_text(f"{SOA}@ NS ns1.example.", f"{domain}.", relativize=False)
+            return True
+        pending = obj.get("status", {}).get("provider", {}).get("data", {}).get("pending", ())
+        return sum(map(self._edit, pending)) > 0
+
+    def _edit(self, line: str) -> bool:
+        text = line.removeprefix("; remove: ")
+        (change,) = dns.zonefile.read_rrsets(text, rdclass=None, default_ttl=TTL)
+        zone = self._enclosing_zone(change.name)
+        assert zone is not None, f"{line} is outside every zone"
+        before = set(zone.get_rdataset(change.name, change.rdtype) or ())
+        with zone.writer() as transaction:
+            (transaction.add if text == line else transaction.delete)(change)
+        return before != set(zone.get_rdataset(change.name, change.rdtype) or ())
+
+    def _enclosing_zone(self, name: dns.name.Name) -> dns.zone.Zone | None:
+        return next((zone for domain, zone in self._zones.items() if f".{name}".lower().endswith(f".{domain}.")), None)
+
+    def _answer(self) -> None:
+        wire, peer = self._socket.recvfrom(65535)
+        reply = dns.message.make_response(dns.message.from_wire(wire))
+        (question,) = reply.question
+        zone = self._enclosing_zone(question.name)
+        if zone is None:
+            reply.set_rcode(dns.rcode.REFUSED)
+        elif question.name not in zone and (wildcard := zone.get_rrset(f"*.{question.name.parent()}", question.rdtype)):
+            wildcard.name = question.name
+            reply.flags |= dns.flags.AA
+            reply.answer.append(wildcard)
+        else:
+            authoritative_reply(zone, question.name, question.rdtype, reply)
+        if self._available:
+            self._socket.sendto(reply.to_wire(), peer)
+
+
+DRIVERS: tuple[type[Driver], ...] = (HostedDriver, Route53Driver, CloudflareDriver, ExternalDriver)
