@@ -36,6 +36,7 @@ from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.apps.registry import AppsConfig, attach_apps
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.core.declaration.grant import evaluate_grants
+from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.withdrawal.informer import WithdrawalInformers
@@ -216,10 +217,12 @@ class Manager:
     async def _run_controllers(self) -> None:
         """Run fresh controllers: what a former leadership remembered may be out of date."""
         reconciler = CoreReconciler(self._client, self._core, self._recorder)
-        with closing(reconciler), closing(UnprogrammedMetrics()) as unprogrammed:
+        assert self._core.withdrawals is not None
+        waivers = WaiverReconciler(self._client, self._core.withdrawals, self._recorder)
+        with closing(reconciler), closing(waivers), closing(UnprogrammedMetrics()) as unprogrammed:
             unprogrammed.watch(self._core)
             async with AsyncExitStack() as stack:
-                controllers: list[Controller[Any]] = [*reconciler.controllers]
+                controllers: list[Controller[Any]] = [reconciler.controller, waivers.controller]
                 conversions = [reconciler.conversions]
                 for provider in self._providers:
                     running = await stack.enter_async_context(provider.lead())

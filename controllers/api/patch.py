@@ -18,15 +18,6 @@ def resource_version_precondition(resource_version: str) -> PatchOperation:
     return {"op": "replace", "path": "/metadata/resourceVersion", "value": resource_version}
 
 
-def replacing_merge_patch(value: Model) -> dict[str, Any]:
-    """Return a merge patch (RFC 7386) that leaves nothing of what stood there in the fields of this type.
-
-    A merge keeps what a patch leaves out: a field that is not there any more has to be named.
-    """
-    nulls = dict.fromkeys(info.alias or name for name, info in type(value).model_fields.items())
-    return {**nulls, **value.dump()}
-
-
 def diff(old: Model, new: Model, path: str) -> list[PatchOperation]:
     """Return the operations that turn `old` at the JSON pointer `path` into `new`; both are of one type."""
     return list(_diff_fields(old, new, path))

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Iterable
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final, Generic, Protocol, TypeVar
 
 import structlog
 
@@ -21,6 +21,7 @@ from controllers.runtime.tracing import span
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, ResourceNotServed, RetryableError, Unauthorized
 from kube.fencing import writes_allowed
 from kube.informer import Change, Informer
+from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 from kube.workqueue import DEFAULT_BACKOFF, WorkQueue
 
@@ -173,6 +174,29 @@ class Controller(Generic[K]):
 
 
 T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+
+
+class EventSource(Protocol[T_co]):
+    """An informer or a channel."""
+
+    def subscribe(self, handler: Callable[[T_co], None]) -> Callable[[], None]:
+        """Call `handler` for every event, and return the function that unsubscribes it."""
+
+
+class Channel(Generic[T]):
+    """A source of events that originate in this process rather than in the API server."""
+
+    def __init__(self) -> None:
+        self._handlers: list[Callable[[T], None]] = []
+
+    def subscribe(self, handler: Callable[[T], None]) -> Callable[[], None]:
+        self._handlers.append(handler)
+        return lambda: self._handlers.remove(handler)
+
+    def publish(self, event: T) -> None:
+        for handler in self._handlers:
+            handler(event)
 
 
 class Watches:
@@ -181,16 +205,32 @@ class Watches:
     def __init__(self) -> None:
         self._unsubscribes: list[Callable[[], None]] = []
 
-    def watch(self, informer: Informer[T], keys: Callable[[Change[T]], Iterable[K]], controller: Controller[K]) -> None:
-        """Have the controller look at `keys(change)` whenever an object of the cache changes."""
+    def watch(self, source: EventSource[T], keys: Callable[[T], Iterable[K]], controller: Controller[K]) -> None:
+        """Enqueue `keys(event)` on the controller for every event of the source."""
 
-        def handle(change: Change[T]) -> None:
-            for key in keys(change):
+        def handle(event: T) -> None:
+            for key in keys(event):
                 controller.enqueue(key)
 
-        self._unsubscribes.append(informer.subscribe(handle))
+        self._unsubscribes.append(source.subscribe(handle))
+
+    def on_delete(self, informer: Informer[T], handler: Callable[[ObjectKey], None]) -> None:
+        """Call `handler` with the key of every object that is removed from the informer's cache."""
+        self._unsubscribes.append(
+            informer.subscribe(lambda change: handler(change.key) if change.new is None else None)
+        )
 
     def close(self) -> None:
         """End every subscription."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
+
+
+def own_key(change: Change[T]) -> tuple[ObjectKey]:
+    """Map a change to the key of the changed object."""
+    return (change.key,)
+
+
+def old_and_new(change: Change[T]) -> list[T]:
+    """Return the versions of the object before and after the change, omitting one that does not exist."""
+    return [obj for obj in (change.old, change.new) if obj is not None]

@@ -1,20 +1,80 @@
-"""Many small writes at a time, but not all at once.
-
-Writes that the API refused: they are not tried again, for a time, unless something about them is different.
-
-Owns that memory. Losing it costs refused requests, never a write: after a while each is tried again.
-"""
+"""Kind-independent write primitives: patches as values, bounded concurrency and a cache of rejected writes."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Coroutine, Hashable, Iterable
+from collections.abc import Callable, Coroutine, Generator, Hashable, Iterable, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar
 
-from kube.errors import Invalid
+from kube.client import Client
+from kube.errors import Conflict, Invalid, KubeError
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from zonemodel.model import Model
 
 MAX_CONCURRENT_WRITES: Final = 16
+DUPLICATE_CAUSE: Final = "FieldValueDuplicate"
+
+
+@dataclass(frozen=True, slots=True)
+class Patch:
+    """A JSON Patch request. An `incremental` patch applies only to the content that it was computed from."""
+
+    ref: ResourceRef
+    key: ObjectKey
+    operations: Sequence[dict[str, Any]]
+    subresource: str | None = None
+    incremental: bool = True
+
+
+PatchSequence = Generator[Patch, str, None]
+"""Patches to send in order. Each `yield` returns the object's new resourceVersion or raises the request's KubeError."""
+
+
+def status_patch(ref: ResourceRef, meta: ObjectMeta, status: Model) -> Patch:
+    """Build a patch that replaces the whole status, and that fails with Conflict if the object has changed."""
+    operations: list[dict[str, Any]] = [
+        {"op": "replace", "path": "/metadata/resourceVersion", "value": meta.resource_version},
+        {"op": "add", "path": "/status", "value": status.dump()},
+    ]
+    return Patch(ref, meta.key, operations, "status", incremental=False)
+
+
+async def send_patch(client: Client, patch: Patch) -> dict[str, Any]:
+    """Send a patch and return the updated object. Raises Conflict if the patch was computed from a stale object."""
+    try:
+        return await client.patch_json(
+            patch.ref,
+            patch.operations,
+            name=patch.key.name,
+            namespace=patch.key.namespace,
+            subresource=patch.subresource,
+        )
+    except Invalid as error:
+        # A validation failure has causes; a failed `test` operation has none. A duplicate list entry means that the
+        # cache had not yet seen the entry being added.
+        if not patch.incremental or any(cause.reason != DUPLICATE_CAUSE for cause in error.causes):
+            raise
+        raise Conflict(error.message, code=error.code, reason=error.reason) from error
+
+
+async def send_patches(client: Client, sequences: Iterable[PatchSequence]) -> None:
+    """Run the sequences concurrently. When all have ended, raise the first error that a sequence did not handle."""
+
+    async def send(sequence: PatchSequence) -> None:
+        with closing(sequence), suppress(StopIteration):
+            patch = next(sequence)
+            while True:
+                try:
+                    updated = await send_patch(client, patch)
+                except KubeError as error:
+                    patch = sequence.throw(error)
+                else:
+                    patch = sequence.send(updated["metadata"]["resourceVersion"])
+
+    await run_concurrently(map(send, sequences))
 
 
 async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:

@@ -6,6 +6,7 @@ Owns the status of waivers. Whether a waiver takes effect is the composition's t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import datetime
 
 from controllers.api.condition import (
@@ -24,11 +25,12 @@ from controllers.api.record_withdrawal import (
     WithdrawalReason,
 )
 from controllers.core.withdrawal.informer import CLAIM_INDEX, WithdrawalInformers, claim_key_of
-from controllers.core.withdrawal.projection import replace_status
 from controllers.core.withdrawal.waiver import waiver_mismatch
-from controllers.runtime.controller import Controller, Watches
+from controllers.runtime.controller import Controller, Watches, own_key
 from controllers.runtime.recorder import EventRecorder, EventType
+from controllers.runtime.writes import send_patch, status_patch
 from kube.client import Client
+from kube.errors import NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectReference
 from kube.timestamp import format_time, utc_now
@@ -50,7 +52,7 @@ class WaiverReconciler:
         self._wall_clock = wall_clock
         self.controller: Controller[ObjectKey] = Controller("withdrawal-waiver", self.reconcile, workers=1)
         self._watches = Watches()
-        self._watches.watch(informers.waivers, keys_for_waiver, self.controller)
+        self._watches.watch(informers.waivers, own_key, self.controller)
         self._watches.watch(informers.claims, self._keys_for_claim, self.controller)
 
     def close(self) -> None:
@@ -65,7 +67,8 @@ class WaiverReconciler:
         status = build_status(waiver, self._informers.claims.get(claim_key_of(waiver)), format_time(self._wall_clock()))
         if status == waiver.status:
             return
-        await replace_status(self._client, RECORD_WITHDRAWAL_WAIVERS, waiver.meta, status)
+        with suppress(NotFound):
+            await send_patch(self._client, status_patch(RECORD_WITHDRAWAL_WAIVERS, waiver.meta, status))
         regarding = ObjectReference.from_meta(RECORD_WITHDRAWAL_WAIVERS, waiver.meta)
         for item in changed_conditions(waiver.status.conditions, status.conditions):
             kind = EventType.WARNING if item.status is ConditionStatus.FALSE else EventType.NORMAL
@@ -95,8 +98,3 @@ def build_status(
         observed_generation=waiver.meta.generation,
         conditions=merge_conditions(waiver.status.conditions, [accepted], now),
     )
-
-
-def keys_for_waiver(change: Change[RecordWithdrawalWaiver]) -> Iterator[ObjectKey]:
-    """The waiver itself."""
-    yield change.key

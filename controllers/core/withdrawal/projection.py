@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import Condition, ConditionStatus, find_condition, merge_conditions
-from controllers.api.patch import replacing_merge_patch
 from controllers.api.record_withdrawal import (
     ClassBinding,
     RecordWithdrawal,
@@ -32,10 +31,6 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.core.withdrawal.inventory import WithdrawalAcceptance, WithdrawalInventory
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.projection import ProjectedStatus
-from kube.client import Client
-from kube.errors import NotFound
-from kube.objects import ObjectMeta, ResourceRef
-from zonemodel.model import Model
 
 NO_OBSERVATION_MESSAGE: Final = "No current identity-bound withdrawal observation is available."
 
@@ -209,13 +204,3 @@ def _can_delay(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> bool:
         return False
     withdrawn = find_condition(status.conditions, WithdrawalCondition.WITHDRAWN)
     return withdrawn is not None and withdrawn.status is ConditionStatus.UNKNOWN
-
-
-async def replace_status(client: Client, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
-    """Replace the status of this very version of an object. Raises Conflict when there is a newer one; one that has gone needs none."""
-    metadata = {"resourceVersion": meta.resource_version, "uid": meta.uid}
-    patch = {"metadata": metadata, "status": replacing_merge_patch(status)}
-    try:
-        await client.patch_merge(ref, patch, name=meta.name, namespace=meta.namespace, subresource="status")
-    except NotFound:
-        return

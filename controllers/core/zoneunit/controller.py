@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from typing import Final, TypeVar
@@ -40,9 +41,8 @@ from controllers.core.declaration.zone_rule import deletion_blocked_reason, vali
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter
-from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_key
-from controllers.core.withdrawal.projection import changed_withdrawals, replace_status
+from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import (
     Composition,
@@ -72,9 +72,9 @@ from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
 from controllers.runtime import metrics
 from controllers.runtime.controller import Controller, Requeue, Watches
 from controllers.runtime.recorder import EventRecorder, EventType
-from controllers.runtime.writes import RejectionCache, run_concurrently
+from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
 from kube.client import Client
-from kube.errors import Invalid
+from kube.errors import Invalid, NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.timestamp import format_time, utc_now
@@ -166,12 +166,6 @@ class CoreReconciler:
         self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
         self.controller = Controller("core", self.reconcile, workers=4, max_cooldown_s=MAX_COOLDOWN_S)
         self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
-        withdrawal_informers = informers.withdrawals
-        self._waivers = (
-            WaiverReconciler(client, withdrawal_informers, recorder, wall_clock)
-            if withdrawal_informers is not None
-            else None
-        )
         self._blocked_zones = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
         self._watches = Watches()
         self._register_watches()
@@ -180,13 +174,6 @@ class CoreReconciler:
         """Stop following the caches."""
         self._watches.close()
         self._blocked_zones.close()
-        if self._waivers is not None:
-            self._waivers.close()
-
-    @property
-    def controllers(self) -> tuple[Controller[ObjectKey], ...]:
-        """Everything of core that runs while the manager leads."""
-        return (self.controller,) if self._waivers is None else (self.controller, self._waivers.controller)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Bring one zone's ledger and statuses to what its claims say."""
@@ -323,7 +310,8 @@ class CoreReconciler:
     ) -> None:
         status = projected.status
         if isinstance(status, RecordWithdrawalStatus):
-            await replace_status(self._client, ref, claim.meta, status)
+            with suppress(NotFound):
+                await send_patch(self._client, status_patch(ref, claim.meta, status))
         else:
             status = await self._write_status_with_fallback(ref, claim.meta, status, claim.status, inputs.provider)
         regarding = ObjectReference.from_meta(ref, claim.meta)

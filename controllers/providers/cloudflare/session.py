@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.identity.resource import IdentityReason, SecretKeyRef
+from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.informer import Informer
@@ -72,9 +72,6 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
     return ApiToken(text, f"{meta.uid}/{meta.resource_version}")
 
 
-IdentityCallback = Callable[[ObjectKey], None]
-
-
 @dataclass(frozen=True, slots=True)
 class Account:
     """One account as an identity reaches it; `serial` is new with every token."""
@@ -85,15 +82,16 @@ class Account:
 
 
 class AccountRegistry:
-    """By the key of the identity. `changed` is called when an account can be operated on, or no longer."""
+    """The Cloudflare accounts that have a verified token, by identity key."""
 
-    def __init__(self, on_change: IdentityCallback) -> None:
-        self._on_change = on_change
+    def __init__(self) -> None:
         self._accounts: dict[ObjectKey, Account] = {}
         self._retired: list[CloudflareClient] = []
         self._generations = count(1)
-        self.on_token_rejected: IdentityCallback = lambda _: None
-        """Called when the API refuses a token that has worked before."""
+        self.changed: Channel[ObjectKey] = Channel()
+        """Publishes an identity's key when its account is added, replaced or removed."""
+        self.token_rejected: Channel[ObjectKey] = Channel()
+        """Publishes an identity's key when Cloudflare rejects a token that was verified earlier."""
 
     def get(self, identity: ObjectKey) -> Account | None:
         """Return the account of an identity, None while its token is not known to work."""
@@ -103,12 +101,12 @@ class AccountRegistry:
         """Have an account operated on with a client from now on."""
         self._retire(identity)
         self._accounts[identity] = Account(account_id, client, next(self._generations))
-        self._on_change(identity)
+        self.changed.publish(identity)
 
     def remove(self, identity: ObjectKey) -> None:
         """Have an account left alone from now on."""
         if self._retire(identity):
-            self._on_change(identity)
+            self.changed.publish(identity)
 
     def retire(self, client: CloudflareClient) -> None:
         """Have a client closed in the end."""

@@ -1,46 +1,40 @@
-"""The provider's controllers as the manager runs them: classes, zones, and the rounds that ask servers.
-
-Owns registration only.
-
-The provider as a part of the product. Off unless it is switched on.
-"""
+"""Registration and controller wiring of the external provider, which is disabled by default."""
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
 from functools import partial
 from typing import Final
 
-from controllers.core.providercontract.conversion_queue import Converter
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import ENDPOINT, provider_manifest
-from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
-from controllers.providers.external.zoneunit.controller import ZoneUnitReconciler
-from controllers.providers.shared.context import ControllerContext, ProviderContext
-from controllers.providers.shared.controllers import ProbingProvider, ProviderControllers
+from controllers.providers.external.zoneclass.controller import setup_zone_class_controller
+from controllers.providers.external.zoneunit.controller import setup_zone_unit_controller
+from controllers.providers.shared.context import ProviderContext
 from controllers.providers.shared.registration import (
     AttachedProvider,
     EnabledProvider,
     ProviderOptions,
     ProviderRegistration,
+    RunningProvider,
 )
+from controllers.runtime.controller import Watches
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
 
-class ExternalProvider(ProbingProvider[ProbeSettings]):
-    """Everything of the provider while its manager leads; `converter` asks the conversion webhook of our Provider, if it has one."""
-
-    def __init__(
-        self, context: ProviderContext, prober: Prober, config: ExternalConfig, *, converter: Converter | None = None
-    ) -> None:
-        super().__init__("external", context, prober)
-        self.provider_controllers = ProviderControllers(
-            "external", context, config.binding, evaluate_parameters, self._make_reconciler, converter=converter
+@asynccontextmanager
+async def lead(manager: ProviderContext, prober: Prober, config: ExternalConfig) -> AsyncIterator[RunningProvider]:
+    """Set up the provider's controllers for one leadership term."""
+    client, context = manager.client, manager.for_controllers(config.binding)
+    with closing(Watches()) as watches:
+        controllers = (
+            setup_zone_class_controller(client, context, watches),
+            *setup_zone_unit_controller(client, context, watches, prober),
         )
-
-    def _make_reconciler(self, context: ControllerContext) -> ZoneUnitReconciler:
-        return ZoneUnitReconciler(context, self.scheduler)
+        yield RunningProvider(controllers, context.stored_classes.queue)
 
 
 def enable_external(config: ExternalConfig) -> EnabledProvider:
@@ -53,7 +47,7 @@ def _attach(config: ExternalConfig, context: ProviderContext) -> AttachedProvide
     prober = Prober(
         NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(config.queries_per_s))), config.port, context.wall_clock
     )
-    return AttachedProvider(lambda: ExternalProvider(context, prober, config))
+    return AttachedProvider(lambda: lead(context, prober, config))
 
 
 def _configure(options: ProviderOptions) -> EnabledProvider:

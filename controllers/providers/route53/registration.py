@@ -34,10 +34,10 @@ def enable_route53(config: Route53Config) -> EnabledProvider:
 
 
 def _attach(config: Route53Config, context: ProviderContext) -> AttachedProvider:
-    from controllers.providers.route53.provider import Route53Provider  # the AWS SDK need not be installed before this
+    from controllers.providers.route53.provider import lead  # the AWS SDK need not be installed before this
 
     identities = Informer(context.client, ROUTE53_IDENTITIES, parse_identity)
-    return AttachedProvider(lambda: Route53Provider(context, identities, config), (identities,))
+    return AttachedProvider(lambda: lead(context, identities, config), (identities,))
 
 
 def _configure(options: ProviderOptions) -> EnabledProvider:

@@ -19,6 +19,8 @@ from pydantic import Field
 
 from controllers.api.condition import Condition, Conditions, find_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
+from controllers.api.zone_class import ZoneClass
+from kube.objects import ObjectKey
 from zonemodel.model import Model
 
 VERSION: Final = "v1alpha1"
@@ -64,6 +66,12 @@ class IdentityStatus(Model):
 
 
 IdentityStatusT = TypeVar("IdentityStatusT", bound=IdentityStatus)
+
+
+def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
+    """Return the key of the identity that a ZoneClass references, if any."""
+    ref = zone_class.spec.identity_ref
+    return ObjectKey(zone_class.meta.namespace, ref.name) if ref is not None else None
 
 
 def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_type: str) -> Condition | None:

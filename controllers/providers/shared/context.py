@@ -1,9 +1,4 @@
-"""What every provider's controllers work with: the client, the caches they share, the event recorder and the clocks.
-
-Owns the shared caches and their indexes. Decides nothing.
-
-`LedgerContext`: what the two reconcilers of a provider have in common, as one value.
-"""
+"""The informers, indexes, event recorder and clocks that a provider's controllers share."""
 
 from __future__ import annotations
 
@@ -16,8 +11,10 @@ from typing import Final
 from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.providercontract.conversion_queue import ZoneClassConverter
-from controllers.providers.shared.api import ProviderBinding
+from controllers.core.providercontract.conversion import ConversionClient
+from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter, ZoneClassConverter
+from controllers.providers.shared.api import ProviderBinding, identity_key
+from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.informer import Informer
@@ -30,6 +27,8 @@ CLASS_INDEX: Final = "ledger/class"
 """Parts 0 by the key of their ZoneClass."""
 DOMAIN_INDEX: Final = "ledger/domain"
 """Parts 0 by domain name."""
+IDENTITY_INDEX: Final = "zoneclass/identity"
+"""ZoneClasses by the key of their identity."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +41,7 @@ class SharedInformers:
 
     def register_indexes(self) -> None:
         """Add the indexes that gathering and event mapping need; call once, before the informers run."""
+        self.zone_classes.add_index(IDENTITY_INDEX, lambda each: (key,) if (key := identity_key(each)) else ())
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(
             CLASS_INDEX, lambda unit: (unit.spec.zone.zone_class_ref.key,) if unit.spec.part == 0 else ()
@@ -61,31 +61,35 @@ class ProviderContext:
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = time.monotonic
 
+    def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
+        """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
+        converted: Channel[ObjectKey] = Channel()
+        classes = ZoneClassConverter(
+            ConversionQueue(converter or ConversionClient(), converted.publish), binding.provider
+        )
+        return ControllerContext(
+            self.informers, self.recorder, binding, classes, converted, self.wall_clock, self.clock
+        )
+
 
 @dataclass(frozen=True, slots=True)
 class ControllerContext:
-    """Whose ledgers are looked after, and with what; `stored` gives classes in the storage version."""
+    """State that one provider's controllers share during a leadership term. It deliberately has no API client."""
 
-    shared: ProviderContext
+    informers: SharedInformers
+    recorder: EventRecorder
     binding: ProviderBinding
     stored_classes: ZoneClassConverter
-
-    @property
-    def informers(self) -> SharedInformers:
-        return self.shared.informers
-
-    @property
-    def recorder(self) -> EventRecorder:
-        return self.shared.recorder
+    converted_classes: Channel[ObjectKey]
+    """Publishes the key of a ZoneClass when its conversion to the storage version finishes."""
+    wall_clock: Callable[[], datetime]
+    now: Callable[[], float]
+    """Monotonic clock, in seconds."""
 
     def provider(self) -> Provider | None:
         """Return the Provider of the binding, None while it does not exist."""
         return self.informers.providers.get(ObjectKey("", self.binding.provider_name))
 
-    def now(self) -> float:
-        """Return the moment on the clock that waiting times are measured with, in seconds."""
-        return self.shared.clock()
-
     def now_rfc3339(self) -> str:
         """Return the time of day for conditions (RFC 3339)."""
-        return format_time(self.shared.wall_clock())
+        return format_time(self.wall_clock())

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
-from typing import Any, Protocol
+from typing import Any
 
 from controllers.api.endpoint import EndpointConversion
 from controllers.core.providercontract.conversion_queue import ConversionQueue
@@ -24,14 +24,12 @@ from zonemodel.extras import missing_extra_message
 FlagValue = str | int | float | bool
 
 
-class RunningProvider(Protocol):
-    """A provider while its manager leads; nothing of a former leadership is left in it."""
+@dataclass(frozen=True, slots=True)
+class RunningProvider:
+    """What the manager runs for a provider during one leadership term."""
 
-    @property
-    def controllers(self) -> Sequence[Controller[Any]]: ...
-
-    @property
-    def conversions(self) -> ConversionQueue: ...
+    controllers: Sequence[Controller[Any]]
+    conversions: ConversionQueue
 
 
 @dataclass(frozen=True, slots=True)

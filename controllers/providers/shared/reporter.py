@@ -1,19 +1,13 @@
-"""`Pace`: spaces repeated work by what it costs. Never sleeps and knows no clock.
+"""Computes a provider's status and finalizer patches; the calling controller sends them with `send_patches`.
 
-What a provider writes to a ledger: its finalizer and the status of each part.
-
-Owns the form of each write and what its failure means. Every write names the state that it replaces; a state that has moved on is
-raised as Conflict, and the zone is looked at again.
-
-`Reporter`: answers ledgers. Writes what a provider found out into their statuses, and holds and releases their parts.
-
-Owns the statuses and provider finalizers of the ledgers of one provider, the memory of its own writes until the caches show them, what
-is held back and for how long, and the events of a Zone's conditions. Never judges anything.
+`StatusReporter` is a state machine. It delays transient conditions, remembers writes that the informer has not seen yet,
+and falls back to a short status when the full one is too large.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -29,8 +23,11 @@ from controllers.api.condition import (
     summarize_condition,
 )
 from controllers.api.group import PROVIDER_FINALIZER, ZONE_UNITS
+from controllers.api.meta import ApiObject
 from controllers.api.patch import PatchOperation, resource_version_precondition
+from controllers.api.zone_class import ZoneClassStatus
 from controllers.api.zone_unit import UnitProviderStatus, ZoneUnit, ZoneUnitStatus
+from controllers.providers.shared.api import IdentityStatus
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.status import (
     EMPTY_STATUS,
@@ -44,10 +41,9 @@ from controllers.providers.shared.status import (
     compute_statuses,
 )
 from controllers.runtime.controller import Requeue
-from controllers.runtime.recorder import EventType
-from controllers.runtime.writes import RejectionCache, run_concurrently
-from kube.client import Client
-from kube.errors import Conflict, Invalid, NotFound, TooLarge
+from controllers.runtime.recorder import EventRecorder, EventType
+from controllers.runtime.writes import Patch, PatchSequence, RejectionCache, status_patch
+from kube.errors import Invalid, NotFound, TooLarge
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference, ResourceRef
 
@@ -73,71 +69,24 @@ class Debouncer:
         self.ready_at = ended + min((ended - started) * (self.period_factor - 1), self.max_delay_s)
 
 
-FINALIZERS_PATH: Final = "/metadata/finalizers"
-DUPLICATE_CAUSE: Final = "FieldValueDuplicate"
-"""The CauseType of what is in a list twice."""
-
-
-class ProviderUnitWriter:
-    """Writes through one client; raises KubeError."""
-
-    def __init__(self, client: Client) -> None:
-        self._client = client
-
-    async def add_finalizer(self, unit: ZoneUnit) -> str:
-        """Put the provider's finalizer on a part; returns its new resourceVersion."""
-        finalizers = list(unit.meta.finalizers)
-        if finalizers:
-            operations: list[PatchOperation] = [
-                {"op": "test", "path": FINALIZERS_PATH, "value": finalizers},
-                {"op": "add", "path": f"{FINALIZERS_PATH}/-", "value": PROVIDER_FINALIZER},
-            ]
-        else:
-            operations = [
-                resource_version_precondition(unit.meta.resource_version),
-                {"op": "add", "path": FINALIZERS_PATH, "value": [PROVIDER_FINALIZER]},
-            ]
-        return _resource_version(await patch_object(self._client, ZONE_UNITS, unit.key, operations))
-
-    async def remove_finalizer(self, unit: ZoneUnit) -> None:
-        """Take the provider's finalizer off a part."""
-        path = f"{FINALIZERS_PATH}/{unit.meta.finalizers.index(PROVIDER_FINALIZER)}"
-        operations = [{"op": "test", "path": path, "value": PROVIDER_FINALIZER}, {"op": "remove", "path": path}]
-        try:
-            await patch_object(self._client, ZONE_UNITS, unit.key, operations)
-        except NotFound:
-            return
-
-    async def write_status(self, unit: ZoneUnit, operations: Sequence[PatchOperation]) -> str | None:
-        """Patch a part's status; returns its new resourceVersion, None when the part is gone."""
-        try:
-            return _resource_version(await patch_object(self._client, ZONE_UNITS, unit.key, operations, "status"))
-        except NotFound:
-            return None
-
-
-async def patch_object(
-    client: Client,
-    ref: ResourceRef,
-    key: ObjectKey,
-    operations: Sequence[PatchOperation],
-    subresource: str | None = None,
-) -> dict[str, Any]:
-    """Patch an object and return it as it is now. Raises Conflict when it is not what was patched; KubeError."""
+def replace_status(
+    ref: ResourceRef, obj: ApiObject[Any, Any], status: ZoneClassStatus | IdentityStatus, recorder: EventRecorder
+) -> PatchSequence:
+    """Yield a patch if the status of a ZoneClass or identity differs, then record an event per changed condition."""
+    if status == obj.status:
+        return
     try:
-        return await client.patch_json(ref, operations, name=key.name, namespace=key.namespace, subresource=subresource)
-    except Invalid as error:
-        # A refused object has its faults as causes; a failed `test` operation has none. An entry that is there twice was added by a
-        # view that had missed its first addition: nobody puts one there twice on purpose.
-        if any(cause.reason != DUPLICATE_CAUSE for cause in error.causes):
-            raise
-        raise Conflict(error.message, code=error.code, reason=error.reason) from error
+        yield status_patch(ref, obj.meta, status)
+    except NotFound:
+        return
+    for condition in changed_conditions(obj.status.conditions, status.conditions):
+        kind = EventType.NORMAL if condition.status is ConditionStatus.TRUE else EventType.WARNING
+        recorder.event(ObjectReference.from_meta(ref, obj.meta), kind, condition.reason, summarize_condition(condition))
 
 
-def _resource_version(obj: Mapping[str, Any]) -> str:
-    return str(obj["metadata"]["resourceVersion"])
-
-
+FINALIZERS_PATH: Final = "/metadata/finalizers"
+MAX_COOLDOWN_S: Final = 2.0
+"""Longest pause between two reconciles of a zone during a burst of events."""
 DEBOUNCE_FACTOR: Final = 10
 MAX_DEBOUNCE_S: Final = 1.0
 DEFAULT_STATUS_DELAYS: Final[Mapping[StatusDelay, float]] = {StatusDelay.PENDING: 0.0, StatusDelay.OUTAGE: 5.0}
@@ -170,10 +119,9 @@ class StatusReporter:
         self._context = context
         self._delays_s = delays_s
         self._related = related
-        self._writer = ProviderUnitWriter(context.shared.client)
-        self._statuses: MutationCache[ZoneUnitStatus] = MutationCache(context.shared.clock)
-        self._finalizers: MutationCache[bool] = MutationCache(context.shared.clock)
-        self._rejections: RejectionCache[ObjectKey] = RejectionCache(context.shared.clock)
+        self._statuses: MutationCache[ZoneUnitStatus] = MutationCache(context.now)
+        self._finalizers: MutationCache[bool] = MutationCache(context.now)
+        self._rejections: RejectionCache[ObjectKey] = RejectionCache(context.now)
         self._states: dict[ObjectKey, _ReportState] = {}
 
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
@@ -204,32 +152,30 @@ class StatusReporter:
         self._statuses.forget(part)
         self._finalizers.forget(part)
 
-    async def add_finalizers(self, parts: Iterable[ZoneUnit]) -> None:
-        """Put the provider's finalizer on all parts that are not being deleted; to be done before anything is created."""
-        await run_concurrently(self._add_finalizer(part) for part in parts if not part.deleting)
+    def add_finalizers(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
+        """Return the patches that add the provider's finalizer. Send them before creating any external resource."""
+        return [self._add_finalizer(part) for part in parts if not part.deleting]
 
-    async def save_state(self, main: ZoneUnit, unit_state: ProviderFields) -> None:
-        """Write part 0's `status.provider.state` at once, an intent before a request that must not be repeated.
+    def save_state(self, main: ZoneUnit, unit_state: ProviderFields) -> list[PatchSequence]:
+        """Return the patch that sets `status.provider.state`, to record an intent before a non-idempotent request.
 
-        Raises Conflict, as any write does, when the ledger has moved on.
+        It fails with Conflict if the ZoneUnit has changed, so it never overwrites another manager's intent.
         """
         old = self.get_status(main)
         new = old.model_copy(update={"provider": UnitProviderStatus(state=dict(unit_state)) if unit_state else None})
-        if operations := build_status_patch(old, new):
-            # An intent that another manager noted and that our cache has not shown yet must not be written over.
-            await self._write_status(main, old, new, operations, is_intent=True)
+        return [self._patch_status(main, old, new, is_intent=True)]
 
-    async def report(
+    def report(
         self,
         zone: ObjectKey,
         parts: Sequence[ZoneUnit],
         result: ZoneResult,
         items: Sequence[Sequence[ZoneUnitItem]],
         results: Sequence[Sequence[ItemResult]],
-    ) -> None:
-        """Write the statuses that changed; `items` and `results` go part by part, in the order of `parts`.
+    ) -> list[PatchSequence]:
+        """Return the patches for the statuses that changed. `items` and `results` have one entry per part.
 
-        Raises Invalid for one that the API refuses, and for a time without asking again when it would be the same once more.
+        If the API server recently rejected the same status, its sequence raises Invalid again without a request.
         """
         state, now = self._get_state(zone), self._context.now()
         current = [self.get_status(part) for part in parts]
@@ -239,35 +185,31 @@ class StatusReporter:
             parts, current, result, items, results, frozenset(expired), self._context.now_rfc3339()
         )
         state.delayed_since = {delay: state.delayed_since.get(delay, now) for delay in update.delays}
-        changed = [
-            (part, old, operations)
-            for part, old in zip(parts, current, strict=True)
-            if not is_drained(part) and (operations := build_status_patch(old, update.statuses[part.spec.part]))
-        ]
-        await run_concurrently(
-            self._write_status(part, old, update.statuses[part.spec.part], operations)
-            for part, old, operations in changed
-        )
-        if changed:
-            state.debouncer.record_run(now, self._context.now())
 
-    async def finalize_drained(self, parts: Iterable[ZoneUnit]) -> None:
-        """Let go of further parts that are being deleted, empty, and wait for nobody but us."""
-        await run_concurrently(self._writer.remove_finalizer(part) for part in parts if is_drained(part))
+        def patch(part: ZoneUnit, old: ZoneUnitStatus) -> PatchSequence:
+            yield from self._patch_status(part, old, update.statuses[part.spec.part])
+            if self.get_status(part) is not old:
+                state.debouncer.record_run(now, self._context.now())
 
-    async def finalize(self, zone: ObjectKey, parts: Iterable[ZoneUnit]) -> None:
-        """Report the deletion of everything in the deleting parts and release them, once nothing is left outside."""
+        return [patch(part, old) for part, old in zip(parts, current, strict=True) if not is_drained(part)]
+
+    def finalize_drained(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
+        """Return the patches that remove the finalizer from empty, terminating parts other than part 0."""
+        return [_remove_finalizer(part) for part in parts if is_drained(part)]
+
+    def finalize(self, zone: ObjectKey, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
+        """Return the patches that report all record sets as deleted and remove the finalizers. Send them after cleanup."""
         self.forget_zone(zone)
+        return [self._finalize(part for part in parts if part.deleting)]
+
+    def _finalize(self, parts: Iterable[ZoneUnit]) -> PatchSequence:
         for part in parts:
-            if not part.deleting:
-                continue
             if part.spec.record_sets:
                 old = self.get_status(part)
                 cleared = old.model_copy(update={"observed_generation": part.meta.generation, "record_sets": ()})
-                if operations := build_status_patch(old, cleared):
-                    await self._write_status(part, old, cleared, operations)
+                yield from self._patch_status(part, old, cleared)
             if PROVIDER_FINALIZER in part.meta.finalizers:
-                await self._writer.remove_finalizer(part)
+                yield from _remove_finalizer(part)
 
     def _remaining_delays_s(self, zone: ObjectKey) -> Iterator[float]:
         now, state = self._context.now(), self._get_state(zone)
@@ -278,19 +220,27 @@ class StatusReporter:
     def _get_state(self, zone: ObjectKey) -> _ReportState:
         return self._states.setdefault(zone, _ReportState())
 
-    async def _add_finalizer(self, part: ZoneUnit) -> None:
-        if not self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers):
-            self._finalizers.record(part.key, await self._writer.add_finalizer(part), True)
+    def _add_finalizer(self, part: ZoneUnit) -> PatchSequence:
+        if self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers):
+            return
+        if part.meta.finalizers:
+            operations: list[PatchOperation] = [
+                {"op": "test", "path": FINALIZERS_PATH, "value": list(part.meta.finalizers)},
+                {"op": "add", "path": f"{FINALIZERS_PATH}/-", "value": PROVIDER_FINALIZER},
+            ]
+        else:
+            operations = [
+                resource_version_precondition(part.meta.resource_version),
+                {"op": "add", "path": FINALIZERS_PATH, "value": [PROVIDER_FINALIZER]},
+            ]
+        version = yield Patch(ZONE_UNITS, part.key, operations)
+        self._finalizers.record(part.key, version, True)
 
-    async def _write_status(
-        self,
-        part: ZoneUnit,
-        old: ZoneUnitStatus,
-        new: ZoneUnitStatus,
-        operations: Sequence[PatchOperation],
-        *,
-        is_intent: bool = False,
-    ) -> None:
+    def _patch_status(
+        self, part: ZoneUnit, old: ZoneUnitStatus, new: ZoneUnitStatus, *, is_intent: bool = False
+    ) -> PatchSequence:
+        if not (operations := build_status_patch(old, new)):
+            return
         provider = self._context.provider()  # another one that comes during the request is a reason to try again
 
         def cache_key() -> object:
@@ -298,16 +248,15 @@ class StatusReporter:
 
         if (cached_error := self._rejections.get(part.key, cache_key)) is not None:
             raise cached_error
-        if (
-            is_intent or old == EMPTY_STATUS
-        ):  # an empty status is replaced as a whole: there must be none, whatever our cache shows
+        # An empty status is replaced as a whole, which must not overwrite one that the informer has not seen yet.
+        if is_intent or old == EMPTY_STATUS:
             operations = [resource_version_precondition(self._latest_version(part)), *operations]
         try:
-            version = await self._writer.write_status(part, operations)
+            version = yield from _try_status_patch(part, operations)
         except TooLarge as error:
             new = _oversize_status(part, old, error.message, self._context.now_rfc3339())
             operations = build_status_patch(old, new)
-            version = await self._writer.write_status(part, operations) if operations else None
+            version = (yield from _try_status_patch(part, operations)) if operations else None
         except Invalid as error:
             self._rejections.record(part.key, cache_key(), error)
             raise
@@ -328,6 +277,21 @@ class StatusReporter:
         regarding = ObjectReference.from_meta(ZONE_UNITS, part.meta)
         related = self._related(part.spec.zone.ref.key) if self._related is not None else None
         self._context.recorder.event(regarding, kind, condition.reason, summarize_condition(condition), related)
+
+
+def _try_status_patch(part: ZoneUnit, operations: Sequence[PatchOperation]) -> Generator[Patch, str, str | None]:
+    """Yield a status patch and return the new resourceVersion, or None if the part no longer exists."""
+    try:
+        return (yield Patch(ZONE_UNITS, part.key, operations, "status"))
+    except NotFound:
+        return None
+
+
+def _remove_finalizer(part: ZoneUnit) -> PatchSequence:
+    path = f"{FINALIZERS_PATH}/{part.meta.finalizers.index(PROVIDER_FINALIZER)}"
+    operations = [{"op": "test", "path": path, "value": PROVIDER_FINALIZER}, {"op": "remove", "path": path}]
+    with suppress(NotFound):
+        yield Patch(ZONE_UNITS, part.key, operations)
 
 
 def is_drained(part: ZoneUnit) -> bool:

@@ -1,8 +1,4 @@
-"""Whether a ZoneClass that is bound to a provider's controller can be followed.
-
-Pure. Owns what is the same for every provider: whose class it is, and whether its Provider is the one that the controller runs. What the
-class itself has to say is the provider's own rule.
-"""
+"""Provider-independent ZoneClass acceptance checks, and the status patch that reports their result."""
 
 from __future__ import annotations
 
@@ -10,13 +6,27 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.condition import (
+    ACCEPTED,
+    ConditionResult,
+    ConditionType,
+    Reason,
+    condition_false,
+    condition_unknown,
+    merge_conditions,
+)
+from controllers.api.group import ZONE_CLASSES
 from controllers.api.provider import Provider
-from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.core.providercontract.contract import storage_version
-from controllers.core.providercontract.conversion_queue import ConvertedClass
+from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING, ConvertedClass
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.reporter import replace_status
+from controllers.providers.shared.status import build_condition
+from controllers.runtime.writes import PatchSequence
+from kube.objects import ObjectKey
 from zonemodel.field import FieldError
 
 P = TypeVar("P")
@@ -49,6 +59,25 @@ def evaluate_zone_class(
             return ZoneClassEvaluation(condition)
     result = rule(zone_class)
     return ZoneClassEvaluation(result) if isinstance(result, ConditionResult) else ZoneClassEvaluation(ACCEPTED, result)
+
+
+def zone_class_patches(context: ControllerContext, key: ObjectKey, rule: ZoneClassRule[P]) -> list[PatchSequence]:
+    """Return the patch that updates the Accepted condition of a ZoneClass, or nothing for another controller's class."""
+    zone_class = context.informers.zone_classes.get(key)
+    if zone_class is None or zone_class.deleting or not is_managed_class(zone_class, context.binding):
+        context.stored_classes.forget(key)
+        return []
+    provider = context.provider()
+    stored = context.stored_classes.get(zone_class, provider)
+    if stored is CONVERSION_PENDING:
+        return []
+    condition = evaluate_zone_class(stored, provider, context.binding, rule).condition
+    desired = build_condition(ConditionType.ACCEPTED, condition, zone_class.meta.generation)
+    status = ZoneClassStatus(
+        observed_generation=zone_class.meta.generation,
+        conditions=merge_conditions(zone_class.status.conditions, [desired], context.now_rfc3339()),
+    )
+    return [replace_status(ZONE_CLASSES, zone_class, status, context.recorder)]
 
 
 def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:

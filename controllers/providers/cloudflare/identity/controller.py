@@ -10,20 +10,16 @@ outage of the API takes no working identity away: what is known of a token stays
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Final
 
 from controllers.api.condition import (
     Condition,
     ConditionStatus,
     ConditionType,
-    changed_conditions,
     merge_conditions,
-    summarize_condition,
 )
-from controllers.api.patch import resource_version_precondition
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import TokenInfo
@@ -44,13 +40,16 @@ from controllers.providers.cloudflare.identity.resource import (
 )
 from controllers.providers.cloudflare.session import AccountRegistry, ApiToken, MissingToken, read_token
 from controllers.providers.cloudflare.webhook import validate_spec
+from controllers.providers.cloudflare.zoneunit.state import IDENTITIES_BY_SECRET, CloudflareInformers
 from controllers.providers.shared.api import READY
-from controllers.providers.shared.context import ProviderContext
-from controllers.runtime.controller import Requeue
-from controllers.runtime.recorder import EventType
-from kube.errors import NotFound
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.credential_schedule import CredentialCheck, CredentialSchedule
+from controllers.providers.shared.reporter import replace_status
+from controllers.runtime.controller import Controller, Requeue, Watches, own_key
+from controllers.runtime.writes import send_patches
+from kube.client import Client
 from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectReference
+from kube.objects import ObjectKey
 from kube.ratelimit import Backoff, KeyedRateLimiter
 from kube.timestamp import format_time
 
@@ -127,50 +126,35 @@ def _build_token_status(token: TokenInfo) -> TokenStatus:
 MIN_REQUEUE_S: Final = 1.0
 
 
-@dataclass(slots=True)
-class _CachedCheck:
-    """The last check of one identity; `inputs` is the state of identity and Secret that it was made for.
-
-    `made` and `due` are on the clock of waiting times; `at` and `following` are times of day for people.
-    """
-
-    inputs: tuple[str, int, str]
-    result: CheckResult
-    checked_at: float
-    due: float
-    failures: int
-    last_check_time: str
-    next_check_time: str
-
-
 class IdentityReconciler:
     """Reconciles one identity by key."""
 
     def __init__(
         self,
-        context: ProviderContext,
+        client: Client,
+        context: ControllerContext,
         identities: Informer[CloudflareIdentity],
         accounts: AccountRegistry,
         limiters: KeyedRateLimiter,
         config: CloudflareConfig,
     ) -> None:
+        self._kube = client
         self._context = context
         self._identities = identities
         self._accounts = accounts
         self._limiters = limiters
         self._config = config
-        self._checks: dict[ObjectKey, _CachedCheck] = {}
+        self._checks: CredentialSchedule[CheckResult] = CredentialSchedule(context)
         intervals = config.intervals
         self._backoff = Backoff(intervals.retry_s, intervals.retry_s, intervals.max_retry_s)
 
-    def expire_check(self, key: ObjectKey) -> None:
-        """Have the identity checked at the next look, unless that was done a moment ago.
+    def expire_check(self, key: ObjectKey) -> tuple[ObjectKey]:
+        """Make the token check due, unless it has just run, and return the key to reconcile.
 
-        The API may refuse a token for one request that it calls active for another: the two do not chase each other.
+        Cloudflare can reject a request while it still reports the token as active, which must not cause a busy loop.
         """
-        check, now = self._checks.get(key), self._context.clock()
-        if check is not None and now - check.checked_at >= self._config.intervals.rejection_retry_s:
-            check.due = now
+        self._checks.expire(key, self._config.intervals.rejection_retry_s)
+        return (key,)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Bring one identity's status, and whether its account can be operated on, to what the API says."""
@@ -186,36 +170,34 @@ class IdentityReconciler:
             )
             await self._write_status(identity, self._build_status(identity, [rejection], None))
             return None
-        token = await read_token(self._context.client, key.namespace, identity.spec.access_token.secret_ref)
+        accepted = _build_condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
+        token = await read_token(self._kube, key.namespace, identity.spec.access_token.secret_ref)
         if isinstance(token, MissingToken):
             self._forget(key)
             not_ready = _build_condition(READY, False, token.reason, token.message)
-            await self._write_status(identity, self._build_status(identity, [*_accepted_conditions(), not_ready], None))
+            await self._write_status(identity, self._build_status(identity, [accepted, not_ready], None))
             return None
         check = await self._check_if_due(identity, token)
         ready = _build_condition(
             READY, check.result.status is ConditionStatus.TRUE, check.result.reason, check.result.message
         )
-        await self._write_status(identity, self._build_status(identity, [*_accepted_conditions(), ready], check))
-        return Requeue(max(check.due - self._context.clock(), MIN_REQUEUE_S))
+        await self._write_status(identity, self._build_status(identity, [accepted, ready], check))
+        return self._checks.requeue(check)
 
-    async def _check_if_due(self, identity: CloudflareIdentity, token: ApiToken) -> _CachedCheck:
+    async def _check_if_due(self, identity: CloudflareIdentity, token: ApiToken) -> CredentialCheck[CheckResult]:
         """Return the check of the present token, made anew when it is due."""
-        key, clock = identity.key, self._context.clock
+        key = identity.key
         inputs = (identity.meta.uid, identity.meta.generation, token.version)
-        previous = self._checks.get(key)
-        same = previous is not None and previous.inputs == inputs
-        if previous is not None and same and clock() < previous.due:
+        previous = self._checks.last(key, inputs)
+        if previous is not None and not self._checks.is_due(previous):
             return previous
-        account = self._accounts.get(key) if same else None
+        account = self._accounts.get(key) if previous is not None else None
         client = account.client if account is not None else self._create_client(key, token)
         result = await check_token(client, self._context.wall_clock())
-        failures = (
-            previous.failures + 1 if previous is not None and same and result.transient else int(result.transient)
-        )
-        if previous is not None and same and result.transient and previous.result.status is ConditionStatus.TRUE:
+        failures = previous.failures + 1 if previous is not None and result.transient else int(result.transient)
+        if previous is not None and result.transient and previous.result.status is ConditionStatus.TRUE:
             result = previous.result
-        check = self._checks[key] = self._schedule_check(inputs, result, failures)
+        check = self._checks.record(key, inputs, result, failures, self._next_check_s(result, failures))
         if result.account is None:
             self._accounts.remove(key)
         if account is None:
@@ -225,12 +207,6 @@ class IdentityReconciler:
             else:
                 self._accounts.retire(client)
         return check
-
-    def _schedule_check(self, inputs: tuple[str, int, str], result: CheckResult, failures: int) -> _CachedCheck:
-        now, due_s = self._context.wall_clock(), self._next_check_s(result, failures)
-        next_check_time = format_time(now + timedelta(seconds=due_s))
-        checked_at = self._context.clock()
-        return _CachedCheck(inputs, result, checked_at, checked_at + due_s, failures, format_time(now), next_check_time)
 
     def _create_client(self, key: ObjectKey, token: ApiToken) -> CloudflareClient:
         return CloudflareClient(token.text, self._config.address, self._limiters.for_key(f"identity {key}"))
@@ -246,11 +222,11 @@ class IdentityReconciler:
         return due_s
 
     def _forget(self, key: ObjectKey) -> None:
-        self._checks.pop(key, None)
+        self._checks.forget(key)
         self._accounts.remove(key)
 
     def _build_status(
-        self, identity: CloudflareIdentity, desired: list[Condition], check: _CachedCheck | None
+        self, identity: CloudflareIdentity, desired: list[Condition], check: CredentialCheck[CheckResult] | None
     ) -> CloudflareIdentityStatus:
         """Return the status to have."""
         old, generation = identity.status, identity.meta.generation
@@ -261,33 +237,35 @@ class IdentityReconciler:
             observed_generation=generation,
             account=check.result.account if check is not None else None,
             access_token=check.result.token if check is not None else None,
-            conditions=merge_conditions(kept, conditions, format_time(self._context.wall_clock())),
+            conditions=merge_conditions(kept, conditions, self._context.now_rfc3339()),
             last_credential_check_time=check.last_check_time if check is not None else old.last_credential_check_time,
             next_credential_check_time=check.next_check_time if check is not None else None,
         )
 
     async def _write_status(self, identity: CloudflareIdentity, status: CloudflareIdentityStatus) -> None:
-        if status == identity.status:
-            return
-        meta = identity.meta
-        operations = [
-            resource_version_precondition(meta.resource_version),
-            {"op": "add", "path": "/status", "value": status.dump()},
-        ]
-        try:
-            await self._context.client.patch_json(
-                CLOUDFLARE_IDENTITIES, operations, name=meta.name, namespace=meta.namespace, subresource="status"
-            )
-        except NotFound:
-            return
-        regarding = ObjectReference.from_meta(CLOUDFLARE_IDENTITIES, meta)
-        for condition in changed_conditions(identity.status.conditions, status.conditions):
-            kind = EventType.NORMAL if condition.status is ConditionStatus.TRUE else EventType.WARNING
-            self._context.recorder.event(regarding, kind, condition.reason, summarize_condition(condition))
+        await send_patches(
+            self._kube, [replace_status(CLOUDFLARE_IDENTITIES, identity, status, self._context.recorder)]
+        )
 
 
-def _accepted_conditions() -> Iterator[Condition]:
-    yield _build_condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
+def setup_identity_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    informers: CloudflareInformers,
+    accounts: AccountRegistry,
+    config: CloudflareConfig,
+) -> Controller[ObjectKey]:
+    """Create the CloudflareIdentity controller and register its watches."""
+    identities, limiters = informers.identities, KeyedRateLimiter(config.rate_limit, context.now)
+    reconciler = IdentityReconciler(client, context, identities, accounts, limiters, config)
+    controller = Controller("cloudflare-identity", reconciler.reconcile, workers=2)
+    watches.watch(identities, own_key, controller)
+    watches.watch(
+        informers.secrets, lambda change: identities.keys_by_index(IDENTITIES_BY_SECRET, change.key), controller
+    )
+    watches.watch(accounts.token_rejected, reconciler.expire_check, controller)
+    return controller
 
 
 def _build_condition(kind: str, ok: bool, reason: IdentityReason, message: str) -> Condition:

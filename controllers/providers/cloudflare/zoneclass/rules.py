@@ -12,7 +12,7 @@ from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionResult, Reason
 from controllers.api.zone_class import ZoneClass
 from controllers.providers.cloudflare.contract import Parameters, parse_payload
 from controllers.providers.cloudflare.identity.resource import CloudflareIdentity, evaluate_acceptance
-from controllers.providers.cloudflare.zoneunit.state import identity_key
+from controllers.providers.shared.api import identity_key
 from kube.objects import ObjectKey
 
 IdentityGetter = Callable[[ObjectKey], CloudflareIdentity | None]

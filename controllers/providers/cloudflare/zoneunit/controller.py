@@ -52,7 +52,6 @@ from controllers.providers.cloudflare.zoneunit.state import (
     Intents,
     ZoneCache,
     gather,
-    identity_key,
     parse_intents,
     reconcile_key,
 )
@@ -66,10 +65,11 @@ from controllers.providers.cloudflare.zoneunit.zone import (
     recorded_account_id,
     zone_data,
 )
-from controllers.providers.shared.api import DeletionPolicy
+from controllers.providers.shared.api import DeletionPolicy, identity_key
 from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.ownership import OWNED_BY_ANOTHER_ZONE, ZoneOwners
-from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import ItemResult, ProviderFields, StatusDelay, ZoneResult
 from controllers.providers.shared.view import (
     IDENTITY_REASONS,
@@ -78,7 +78,9 @@ from controllers.providers.shared.view import (
     determine_phase,
     evaluate_unit_class,
 )
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.writes import send_patches
+from kube.client import Client
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 
@@ -282,12 +284,14 @@ class ZoneUnitReconciler:
 
     def __init__(
         self,
+        client: Client,
         context: ControllerContext,
         informers: CloudflareInformers,
         accounts: AccountRegistry,
         config: CloudflareConfig,
     ) -> None:
         intervals = config.intervals
+        self._kube = client
         self._context = context
         self._informers = informers
         self._accounts = accounts
@@ -327,7 +331,7 @@ class ZoneUnitReconciler:
                 return None
         else:
             due_s = await self._sync(view, main, cache)
-            await self._reporter.finalize_drained(view.parts)
+            await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         requeue = self._reporter.requeue_after(key, due_s)
         cache.cache_key, cache.due = cache_key, self._context.now() + requeue.after_s
         return requeue
@@ -347,7 +351,7 @@ class ZoneUnitReconciler:
             return self._config.intervals.resync_s
         if view.account is None:
             return self._config.intervals.resync_s  # its token is about to be checked, which is told of
-        await self._reporter.add_finalizers(view.parts)
+        await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         return await self._sync_zone_and_records(view, main, cache, items, evaluation.parameters, view.account)
 
     async def _sync_zone_and_records(
@@ -365,7 +369,7 @@ class ZoneUnitReconciler:
         intents = parse_intents(status.provider.state if status.provider is not None else None)
 
         async def save_intents(new_intents: Intents) -> None:
-            await self._reporter.save_state(main, new_intents.dump())
+            await send_patches(self._kube, self._reporter.save_state(main, new_intents.dump()))
 
         recorded_account = recorded_account_id(status)
         zone = await ensure_zone(account, main.spec.zone, zone_id, parameters, intents, save_intents, recorded_account)
@@ -405,7 +409,7 @@ class ZoneUnitReconciler:
         """Bring a deleting ledger to its end; returns when to look again, None when it is let go."""
         main = view.main
         if main is None:
-            await self._reporter.finalize(view.key, view.parts)
+            await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
             return None
         evaluation = evaluate_unit_class(view, main, self._config.binding, self._rule)
         status = self._reporter.get_status(main)
@@ -414,7 +418,7 @@ class ZoneUnitReconciler:
         items = cache.items.get_items(view.parts)
 
         async def save_intents(new_intents: Intents) -> None:
-            await self._reporter.save_state(main, new_intents.dump())
+            await send_patches(self._kube, self._reporter.save_state(main, new_intents.dump()))
 
         finalizer = ZoneFinalizer(
             view,
@@ -430,18 +434,18 @@ class ZoneUnitReconciler:
         )
         result = await finalizer.run([item for part in items for item in part], self._statuses(view), status)
         if result.done:
-            await self._reporter.finalize(view.key, view.parts)
+            await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
             return None
         results = [[result.results.get(item.key, ItemResult(result.programmed)) for item in part] for part in items]
         zone_result = ZoneResult(ACCEPTED, result.programmed, data=result.data, unit_state=result.intents.dump())
-        await self._reporter.report(view.key, view.parts, zone_result, items, results)
+        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone_result, items, results))
         return self._requeue_s(view, cache, result.failure, result.requeue_s)
 
     async def _report(
         self, view: CloudflareView, items: Sequence[DesiredRecordSets], zone: ZoneResult, result: RecordSetSyncResult
     ) -> None:
         results = [[result.results[item.key] for item in part] for part in items]
-        await self._reporter.report(view.key, view.parts, zone, items, results)
+        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
 
     async def _report_blocked(
         self,
@@ -466,7 +470,7 @@ class ZoneUnitReconciler:
             ]
             for part in items
         ]
-        await self._reporter.report(view.key, view.parts, zone, items, results)
+        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
 
     def _statuses(self, view: CloudflareView) -> list[ZoneUnitStatus]:
         return [self._reporter.get_status(part) for part in view.parts]
@@ -481,7 +485,7 @@ class ZoneUnitReconciler:
             if isinstance(failure, InvalidTokenError) and view.zone_class is not None:
                 identity = identity_key(view.zone_class)
                 if identity is not None:
-                    self._accounts.on_token_rejected(identity)
+                    self._accounts.token_rejected.publish(identity)
             return max(self._backoff.delay_s(cache.failures - 1), failure.retry_after_s)
         cache.failures = 0
         resync_s = intervals.resync_s * random.uniform(0.9, 1.1)
@@ -514,3 +518,25 @@ def _blocked_item_condition(zone: ConditionResult) -> ConditionResult:
 
 def _identity_name(view: CloudflareView) -> ObjectKey | None:
     return identity_key(view.zone_class) if view.zone_class is not None else None
+
+
+def setup_zone_unit_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    informers: CloudflareInformers,
+    accounts: AccountRegistry,
+    config: CloudflareConfig,
+) -> Controller[ObjectKey]:
+    """Create the ZoneUnit controller and register its watches."""
+    reconciler = ZoneUnitReconciler(client, context, informers, accounts, config)
+    controller = Controller("cloudflare-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context)
+    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(informers.identities, lambda change: keys.zones_using_identity(change.key), controller)
+    watches.watch(accounts.changed, keys.zones_using_identity, controller)
+    return controller

@@ -28,7 +28,6 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
 from controllers.api.group import RECONCILE_REQUEST
-from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import (
     AUTO_TTL,
@@ -50,6 +49,7 @@ from controllers.providers.cloudflare.contract import (
 )
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, CloudflareIdentity, parse_identity
 from controllers.providers.cloudflare.session import Account, AccountRegistry, secret_informer
+from controllers.providers.shared.api import identity_key
 from controllers.providers.shared.context import ControllerContext, ProviderContext
 from controllers.providers.shared.view import ItemCache, ZoneUnitView, gather_zone_unit
 from kube.informer import Informer
@@ -253,8 +253,6 @@ def parse_intents(state: Mapping[str, Any] | None) -> Intents:
     return Intents(parse_time(zone.get("since")) if isinstance(zone, Mapping) else None, records)
 
 
-CLASSES_BY_IDENTITY: Final = "cloudflare/identity"
-"""ZoneClasses by the key of the identity that they name."""
 IDENTITIES_BY_SECRET: Final = "cloudflare/secret"
 """CloudflareIdentities by the key of the Secret that they name."""
 
@@ -268,23 +266,10 @@ class CloudflareInformers:
 
     @classmethod
     def create(cls, context: ProviderContext) -> CloudflareInformers:
-        """Return caches with their indexes, those on the shared ones too."""
+        """Create the informers and their indexes."""
         identities = Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity)
         identities.add_index(IDENTITIES_BY_SECRET, _index_by_secret)
-        context.informers.zone_classes.add_index(CLASSES_BY_IDENTITY, _index_by_identity)
         return cls(identities, secret_informer(context.client))
-
-
-def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
-    """Return the key of the identity that a class names."""
-    ref = zone_class.spec.identity_ref
-    return ObjectKey(zone_class.meta.namespace, ref.name) if ref is not None else None
-
-
-def _index_by_identity(zone_class: ZoneClass) -> Iterator[ObjectKey]:
-    key = identity_key(zone_class)
-    if key is not None:
-        yield key
 
 
 def _index_by_secret(identity: CloudflareIdentity) -> Iterator[ObjectKey]:

@@ -21,7 +21,7 @@ from controllers.api.group import RECONCILE_REQUEST
 from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawalStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.probe.answer import ProbeRecord, build_question
-from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
+from controllers.probe.prober import ProbePlan, Prober, ProbeResult, ProbeScheduler
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import (
     apex_name_servers,
@@ -35,7 +35,8 @@ from controllers.providers.external.comparison import (
 from controllers.providers.external.contract import RecordSetData, ServerData, ZoneData
 from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings, evaluate_parameters
 from controllers.providers.shared.context import ControllerContext
-from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import BasicItem, ItemResult, ZoneResult, basic_items, invalid_item_result
 from controllers.providers.shared.view import (
     ZoneUnitPhase,
@@ -50,7 +51,9 @@ from controllers.providers.shared.withdrawal import (
     build_withdrawal_statuses,
     probe_key_for,
 )
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Channel, Controller, Requeue, Watches
+from controllers.runtime.writes import send_patches
+from kube.client import Client
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
@@ -144,7 +147,8 @@ class ProbeTrigger:
 class ZoneUnitReconciler:
     """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
 
-    def __init__(self, context: ControllerContext, scheduler: ProbeScheduler) -> None:
+    def __init__(self, client: Client, context: ControllerContext, scheduler: ProbeScheduler) -> None:
+        self._kube = client
         self._context = context
         self._scheduler = scheduler
         self._reporter = StatusReporter(context)
@@ -165,13 +169,13 @@ class ZoneUnitReconciler:
                 return Requeue(RESYNC_S)
             case ZoneUnitPhase.FINALIZE:
                 self._scheduler.forget(key)
-                await self._reporter.finalize(key, view.parts)
+                await send_patches(self._kube, self._reporter.finalize(key, view.parts))
                 return None
         main = view.main
         assert main is not None, "a ledger that is maintained has a part 0"
-        await self._reporter.add_finalizers(view.parts)
+        await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         await self._report(view, main)
-        await self._reporter.finalize_drained(view.parts)
+        await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         return self._reporter.requeue_after(key, RESYNC_S)
 
     async def _report(self, view: ZoneUnitView, main: ZoneUnit) -> None:
@@ -194,7 +198,7 @@ class ZoneUnitReconciler:
         result = ZoneResult(
             zone.accepted, zone.programmed, zone.name_servers, zone.data, deferrable=True, withdrawals=withdrawals
         )
-        await self._reporter.report(view.key, view.parts, result, items, results)
+        await send_patches(self._kube, self._reporter.report(view.key, view.parts, result, items, results))
 
     def _observe_withdrawals(
         self, view: ZoneUnitView, main: ZoneUnit, evidence: ProbeRound | None
@@ -207,7 +211,7 @@ class ZoneUnitReconciler:
             }
             observations = {uid: observation for uid, observation in found.items() if observation is not None}
         previous = self._reporter.get_status(main).withdrawals
-        now = self._context.shared.wall_clock()
+        now = self._context.wall_clock()
         return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), observations, now)
 
 
@@ -248,3 +252,21 @@ def class_binding(view: ZoneUnitView) -> ClassBinding | None:
     """Return the class of a ledger as results name it."""
     meta = view.zone_class.meta if view.zone_class is not None else None
     return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None
+
+
+def setup_zone_unit_controller(
+    client: Client, context: ControllerContext, watches: Watches, prober: Prober
+) -> tuple[Controller[ObjectKey], ...]:
+    """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
+    probed: Channel[ObjectKey] = Channel()
+    scheduler = ProbeScheduler("external", prober.probe, probed.publish, context.now)
+    reconciler = ZoneUnitReconciler(client, context, scheduler)
+    controller = Controller("external-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context)
+    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(probed, lambda zone: (zone,), controller)
+    return controller, *scheduler.controllers

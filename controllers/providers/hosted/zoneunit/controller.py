@@ -7,13 +7,16 @@ reported deleted.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit
-from controllers.probe.prober import ProbeScheduler
+from controllers.probe.prober import Prober, ProbeScheduler
+from controllers.probe.round import Server
 from controllers.providers.hosted.config import Intervals
+from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, SnapshotPublisher
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSets, SnapshotHistory, ZoneCache
 from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
@@ -21,6 +24,7 @@ from controllers.providers.hosted.zoneunit.view import (
     HostedInformers,
     HostedObject,
     HostedView,
+    ManifestObject,
     PublishAction,
     PublishDecision,
     decide_publication,
@@ -28,10 +32,14 @@ from controllers.providers.hosted.zoneunit.view import (
 )
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.shared.context import ControllerContext
-from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
+from controllers.runtime.writes import send_patches
+from kube.client import Client
+from kube.informer import Change
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference
 
@@ -44,15 +52,20 @@ class ZoneUnitReconciler:
     """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
 
     def __init__(
-        self, context: ControllerContext, informers: HostedInformers, intervals: Intervals, scheduler: ProbeScheduler
+        self,
+        client: Client,
+        context: ControllerContext,
+        informers: HostedInformers,
+        intervals: Intervals,
+        scheduler: ProbeScheduler,
     ) -> None:
+        self._kube = client
         self._context = context
         self._informers = informers
         self._intervals = intervals
-        shared = context.shared
-        self._mutations: MutationCache[HostedObject] = MutationCache(shared.clock)
-        writer = HostedZoneWriter(shared.client)
-        self._publisher = SnapshotPublisher(writer, self._mutations, shared.wall_clock, shared.clock)
+        self._mutations: MutationCache[HostedObject] = MutationCache(context.now)
+        writer = HostedZoneWriter(client)
+        self._publisher = SnapshotPublisher(writer, self._mutations, context.wall_clock, context.now)
         delays_s = {StatusDelay.PENDING: intervals.pending_s, StatusDelay.OUTAGE: intervals.outage_s}
         self._reporter = StatusReporter(context, delays_s, _hosted_zone_reference)
         self._caches: dict[ObjectKey, ZoneCache] = {}
@@ -87,7 +100,7 @@ class ZoneUnitReconciler:
     async def _sync(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Requeue:
         state = self._caches.setdefault(view.key, ZoneCache())
         if decision.action is PublishAction.SERVE or view.manifest is not None:
-            await self._reporter.add_finalizers(view.parts)
+            await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         items = state.items.get_items(view.parts)
         publication = await self._publish(view, main, decision, state, items)
         history = state.history or SnapshotHistory()
@@ -102,14 +115,14 @@ class ZoneUnitReconciler:
             zone = build_zone_result(view.key, publication, history, rollout, decision)
             published = PublishedState(decision.header, history, rollout)
             previous = self._reporter.get_status(main).withdrawals
-            now_time = self._context.shared.wall_clock()
+            now_time = self._context.wall_clock()
             withdrawals = self._withdrawals.observe(view, main, published, previous, now_time)
             zone = replace(zone, withdrawals=withdrawals)
-            await self._reporter.report(view.key, view.parts, zone, items, results)
+            await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
         page_due_s = await self._publisher.delete_unused_pages(
             view, publication.manifest, state, rollout.served_revision, now, self._intervals.page_retention_s
         )
-        await self._reporter.finalize_drained(view.parts)
+        await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         history.compact(rollout.served_revision, view.pages)
         # Work left undone is come back to whatever the clock says by now: nothing else remembers it.
         rejection_retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
@@ -142,7 +155,7 @@ class ZoneUnitReconciler:
             return Requeue(DELETION_POLL_S)
         self._caches.pop(view.key, None)
         self._withdrawals.forget(view)
-        await self._reporter.finalize(view.key, view.parts)
+        await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
         return None
 
     def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
@@ -155,3 +168,42 @@ class ZoneUnitReconciler:
 
 def _hosted_zone_reference(key: ObjectKey) -> ObjectReference:
     return ObjectReference(HOSTED_ZONES.api_version, HOSTED_ZONES.kind, key.namespace, key.name)
+
+
+def setup_zone_unit_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    informers: HostedInformers,
+    prober: Prober,
+    intervals: Intervals,
+) -> tuple[Controller[ObjectKey], ...]:
+    """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
+    probed: Channel[ObjectKey] = Channel()
+    scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)
+    reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler)
+    controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context, by_domain=True)
+    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(probed, lambda zone: (zone,), controller)
+    live: tuple[Server, ...] = ()
+
+    def zones_for_endpoint_slice(_: Change[ServerSlice]) -> list[ObjectKey]:
+        nonlocal live
+        previous, live = live, live_endpoints(each for _key, each in informers.endpoint_slices.items())
+        return keys.all_zones() if live != previous else []
+
+    def zones_for_hosted_zone(change: Change[HostedObject]) -> Iterator[ObjectKey]:
+        for obj in old_and_new(change):
+            yield obj.zone_key
+            if isinstance(obj, ManifestObject) and (change.old is None or change.new is None):
+                yield from keys.zones_with_domain(obj.spec.domain_name)
+
+    watches.on_delete(informers.hosted_zones, reconciler.forget_object)
+    watches.watch(informers.hosted_zones, zones_for_hosted_zone, controller)
+    watches.watch(informers.endpoint_slices, zones_for_endpoint_slice, controller)
+    return controller, *scheduler.controllers

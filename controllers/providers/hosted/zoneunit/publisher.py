@@ -53,9 +53,8 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishDecision,
     parse_hosted_object,
 )
-from controllers.providers.shared.reporter import patch_object
 from controllers.runtime.metrics import DRIFT_REPAIRS
-from controllers.runtime.writes import run_concurrently
+from controllers.runtime.writes import Patch, run_concurrently, send_patch
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
 from kube.mutation_cache import MutationCache
@@ -133,7 +132,9 @@ class HostedZoneWriter:
             obj = await self._create_manifest(key, _build_object(key.namespace, key.name, owner, spec))
         else:
             try:
-                obj = await patch_object(self._client, HOSTED_ZONES, key, _build_replace_patch(previous, owner, spec))
+                obj = await send_patch(
+                    self._client, Patch(HOSTED_ZONES, key, _build_replace_patch(previous, owner, spec))
+                )
             except NotFound as error:
                 raise Conflict(error.message, code=error.code, reason=error.reason) from error
         parsed = parse_hosted_object(obj)

@@ -12,15 +12,12 @@ from __future__ import annotations
 import asyncio
 from concurrent.futures import Executor
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import Final
 
 from controllers.api.condition import (
     Condition,
     ConditionStatus,
-    changed_conditions,
     merge_conditions,
-    summarize_condition,
 )
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.errors import (
@@ -40,14 +37,15 @@ from controllers.providers.route53.identity.resource import (
 from controllers.providers.route53.session import CredentialChain, SessionCache, is_region
 from controllers.providers.route53.webhook import IdentityFieldError, format_identity_errors, validate_identity
 from controllers.providers.shared.api import READY
-from controllers.providers.shared.context import ProviderContext
-from controllers.runtime.controller import Requeue
-from controllers.runtime.recorder import EventType
-from kube.errors import NotFound
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.credential_schedule import CredentialCheck, CredentialSchedule
+from controllers.providers.shared.reporter import replace_status
+from controllers.runtime.controller import Controller, Requeue, Watches, own_key
+from controllers.runtime.writes import send_patches
+from kube.client import Client
 from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectReference
+from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
-from kube.timestamp import format_time
 
 READY_MESSAGE: Final = "The credential works and belongs to spec.accountID."
 ACCOUNT_MISMATCH_MESSAGE: Final = (
@@ -99,23 +97,7 @@ def _result_from_error(failure: Route53Error) -> CheckResult:
     return CheckResult(IdentityReason.RECONCILE_ERROR, failure.message)
 
 
-MIN_REQUEUE_S: Final = 0.05
 MAX_TOLERATED_FAILURES: Final = 2
-
-
-@dataclass(slots=True)
-class _CachedCheck:
-    """The last check of one state of an identity; `due` is the moment of the next one, None for none.
-
-    `at` and `next_at` are both as times of day.
-    """
-
-    generation: int
-    result: CheckResult
-    due: float | None
-    failures: int
-    last_check_time: str
-    next_check_time: str | None
 
 
 class IdentityReconciler:
@@ -123,18 +105,20 @@ class IdentityReconciler:
 
     def __init__(
         self,
-        context: ProviderContext,
+        client: Client,
+        context: ControllerContext,
         identities: Informer[Route53Identity],
         config: Route53Config,
         sessions: SessionCache,
         executor: Executor,
     ) -> None:
+        self._kube = client
         self._context = context
         self._identities = identities
         self._config = config
         self._sessions = sessions
         self._executor = executor
-        self._checks: dict[ObjectKey, _CachedCheck] = {}
+        self._checks: CredentialSchedule[CheckResult] = CredentialSchedule(context)
         intervals = config.intervals
         self._backoff = Backoff(intervals.retry_s, 2 * intervals.retry_s, intervals.max_retry_s)
 
@@ -142,40 +126,30 @@ class IdentityReconciler:
         """Judge an identity, check its credential when that is due, and write what is new."""
         identity = self._identities.get(key)
         if identity is None or identity.deleting:
-            self._checks.pop(key, None)
+            self._checks.forget(key)
             self._sessions.forget(key)
             return None
         errors = list(validate_identity(identity.spec, self._config.allowed_accounts, is_region))
         if errors:
-            self._checks.pop(key, None)
+            self._checks.forget(key)
             self._sessions.forget(key)
-            await self._write_status(
-                identity, _build_rejected_status(identity, errors, format_time(self._context.wall_clock()))
-            )
+            await self._write_status(identity, _build_rejected_status(identity, errors, self._context.now_rfc3339()))
             return None
-        cached, now = self._checks.get(key), self._context.clock()
-        if (
-            cached is None
-            or cached.generation != identity.meta.generation
-            or (cached.due is not None and cached.due <= now)
-        ):
-            cached = await self._check(key, identity, cached)
-        await self._write_status(identity, self._build_status(identity, cached))
-        return Requeue(max(cached.due - self._context.clock(), MIN_REQUEUE_S)) if cached.due is not None else None
+        check = await self._check_if_due(identity)
+        await self._write_status(identity, self._build_status(identity, check))
+        return self._checks.requeue(check)
 
-    async def _check(self, key: ObjectKey, identity: Route53Identity, last: _CachedCheck | None) -> _CachedCheck:
+    async def _check_if_due(self, identity: Route53Identity) -> CredentialCheck[CheckResult]:
+        key, inputs = identity.key, (identity.meta.uid, identity.meta.generation)
+        previous = self._checks.last(key, inputs)
+        if previous is not None and not self._checks.is_due(previous):
+            return previous
         check = await check_identity(CredentialChain(key, identity.spec), self._sessions, self._executor)
-        previous = last if last is not None and last.generation == identity.meta.generation else None
         failures = 0 if check.ready else (previous.failures if previous is not None else 0) + 1
         wait_s = self._next_check_s(check, failures, self._config.intervals)
-        timestamp, due, next_at = self._context.wall_clock(), None, None
-        if wait_s is not None:
-            due, next_at = self._context.clock() + wait_s, format_time(timestamp + timedelta(seconds=wait_s))
         if previous is not None and previous.result.ready and _is_tolerated_failure(check, failures):
             check = previous.result
-        cached = _CachedCheck(identity.meta.generation, check, due, failures, format_time(timestamp), next_at)
-        self._checks[key] = cached
-        return cached
+        return self._checks.record(key, inputs, check, failures, wait_s)
 
     def _next_check_s(self, check: CheckResult, failures: int, intervals: Intervals) -> float | None:
         if check.ready:
@@ -184,7 +158,7 @@ class IdentityReconciler:
             return None
         return max(self._backoff.delay_s(failures - 1), check.retry_after_s or 0.0)
 
-    def _build_status(self, identity: Route53Identity, cached: _CachedCheck) -> Route53IdentityStatus:
+    def _build_status(self, identity: Route53Identity, cached: CredentialCheck[CheckResult]) -> Route53IdentityStatus:
         check = cached.result
         status = ConditionStatus.TRUE if check.ready else ConditionStatus.FALSE
         desired = (
@@ -200,23 +174,23 @@ class IdentityReconciler:
         )
 
     async def _write_status(self, identity: Route53Identity, status: Route53IdentityStatus) -> None:
-        old = identity.status
-        if status == old:
-            return
-        meta = identity.meta
-        dumped = status.dump()
-        cleared = {name: None for name in old.dump() if name not in dumped}  # a merge patch drops what is null
-        patch = {"metadata": {"resourceVersion": meta.resource_version}, "status": {**cleared, **dumped}}
-        try:
-            await self._context.client.patch_merge(
-                ROUTE53_IDENTITIES, patch, name=meta.name, namespace=meta.namespace, subresource="status"
-            )
-        except NotFound:
-            return
-        regarding = ObjectReference.from_meta(ROUTE53_IDENTITIES, meta)
-        for condition in changed_conditions(old.conditions, status.conditions):
-            kind = EventType.NORMAL if condition.status is ConditionStatus.TRUE else EventType.WARNING
-            self._context.recorder.event(regarding, kind, condition.reason, summarize_condition(condition))
+        await send_patches(self._kube, [replace_status(ROUTE53_IDENTITIES, identity, status, self._context.recorder)])
+
+
+def setup_identity_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    identities: Informer[Route53Identity],
+    config: Route53Config,
+    sessions: SessionCache,
+    executor: Executor,
+) -> Controller[ObjectKey]:
+    """Create the Route53Identity controller and register its watch."""
+    reconciler = IdentityReconciler(client, context, identities, config, sessions, executor)
+    controller = Controller("route53-identity", reconciler.reconcile)
+    watches.watch(identities, own_key, controller)
+    return controller
 
 
 def _is_tolerated_failure(check: CheckResult, failures: int) -> bool:

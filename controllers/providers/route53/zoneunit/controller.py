@@ -70,8 +70,9 @@ from controllers.providers.route53.zoneunit.state import (
 from controllers.providers.route53.zoneunit.zone import RETAINED_BY_POLICY, HostedZoneSyncer, ZoneSyncResult
 from controllers.providers.shared.api import READY, DeletionPolicy, current_condition
 from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.ownership import ZoneOwners
-from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import ItemResult, ProviderFields, StatusDelay, ZoneResult
 from controllers.providers.shared.view import (
     IDENTITY_REASONS,
@@ -82,7 +83,10 @@ from controllers.providers.shared.view import (
     evaluate_unit_class,
     gather_zone_unit,
 )
-from controllers.runtime.controller import Requeue
+from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.writes import send_patches
+from kube.client import Client
+from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff, KeyedRateLimiter
 from zonemodel.name import Fqdn
@@ -251,8 +255,14 @@ class Route53Syncer:
     """Asks Route 53 about zones. Failures become outcomes; KubeError is raised."""
 
     def __init__(
-        self, context: ControllerContext, reporter: StatusReporter, clients: AwsClientFactory, intervals: Intervals
+        self,
+        client: Client,
+        context: ControllerContext,
+        reporter: StatusReporter,
+        clients: AwsClientFactory,
+        intervals: Intervals,
     ) -> None:
+        self._kube = client
         self._context = context
         self._reporter = reporter
         self._clients = clients
@@ -330,8 +340,9 @@ class Route53Syncer:
 
     async def report(self, ctx: ReconcileContext, zone: ZoneResult, results: Results) -> None:
         """Write results to the ledger."""
-        await self._reporter.report(
-            ctx.view.key, ctx.view.parts, zone, ctx.desired, group_by_part(ctx.desired, results)
+        await send_patches(
+            self._kube,
+            self._reporter.report(ctx.view.key, ctx.view.parts, zone, ctx.desired, group_by_part(ctx.desired, results)),
         )
 
     async def _ensure_hosted_zone(
@@ -405,7 +416,7 @@ class Route53Syncer:
 
     def _zone_syncer(self, ctx: ReconcileContext, client: Route53Api, events: ProviderEvents) -> HostedZoneSyncer:
         async def save(state: ProviderState) -> None:
-            await self._reporter.save_state(ctx.main, state.dump())
+            await send_patches(self._kube, self._reporter.save_state(ctx.main, state.dump()))
 
         return HostedZoneSyncer(client, ctx.main.spec.zone, events, save, partial(self.owners.acquire, ctx.main))
 
@@ -447,13 +458,19 @@ class ZoneUnitReconciler:
     """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
 
     def __init__(
-        self, context: ControllerContext, rule: ZoneClassResolver, clients: AwsClientFactory, intervals: Intervals
+        self,
+        client: Client,
+        context: ControllerContext,
+        rule: ZoneClassResolver,
+        clients: AwsClientFactory,
+        intervals: Intervals,
     ) -> None:
+        self._kube = client
         self._context = context
         self._rule = rule
         self._intervals = intervals
         self._reporter = StatusReporter(context, {StatusDelay.PENDING: 0.0, StatusDelay.OUTAGE: intervals.outage_s})
-        self._syncer = Route53Syncer(context, self._reporter, clients, intervals)
+        self._syncer = Route53Syncer(client, context, self._reporter, clients, intervals)
         self._caches: dict[ObjectKey, ZoneCache] = {}
 
     def forget_unit(self, key: ObjectKey) -> None:
@@ -494,10 +511,10 @@ class ZoneUnitReconciler:
         elif not is_ready(resolved_class.identity):
             outcome = skipped_result(ctx, ACCEPTED, IDENTITY_NOT_READY, self._intervals.resync_s)
         else:
-            await self._reporter.add_finalizers(view.parts)
+            await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
             outcome = await self._syncer.sync(ctx, resolved_class, cache)
         await self._syncer.report(ctx, outcome.zone, outcome.items)
-        await self._reporter.finalize_drained(view.parts)
+        await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         return self._schedule_next(view, cache, cache_key, outcome)
 
     async def _sync_unresolved(
@@ -567,7 +584,7 @@ class ZoneUnitReconciler:
 
     async def _remove_finalizers(self, view: ZoneUnitView) -> None:
         self._caches.pop(view.key, None)
-        await self._reporter.finalize(view.key, view.parts)
+        await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
 
     def _schedule_next(
         self, view: ZoneUnitView, cache: ZoneCache, cache_key: CacheKey, outcome: ReconcileResult
@@ -584,3 +601,35 @@ class ZoneUnitReconciler:
             rejections = RejectionBackoff(self._intervals.rejection_retry_s, self._intervals.retry_s, self._context.now)
             self._caches[key] = ZoneCache(rejections)
         return self._caches[key]
+
+
+def setup_zone_unit_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    identities: Informer[Route53Identity],
+    clients: AwsClientFactory,
+    intervals: Intervals,
+) -> Controller[ObjectKey]:
+    """Create the ZoneUnit controller and register its watches."""
+    reconciler = ZoneUnitReconciler(client, context, ZoneClassResolver(identities.get), clients, intervals)
+    controller = Controller("route53-zone-unit", reconciler.reconcile, workers=8, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context)
+    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(identities, partial(_zones_for_identity, keys), controller)
+    return controller
+
+
+def _zones_for_identity(keys: KeyMapper, change: Change[Route53Identity]) -> Iterator[ObjectKey]:
+    """Yield the Zones that use an identity, unless its spec, acceptance and readiness are unchanged."""
+
+    def state(identity: Route53Identity) -> tuple[object, ...]:
+        conditions = (current_condition(identity, kind) for kind in (ConditionType.ACCEPTED, READY))
+        return identity.meta.generation, *(each.status if each is not None else None for each in conditions)
+
+    if change.old is None or change.new is None or state(change.old) != state(change.new):
+        yield from keys.zones_using_identity(change.key)

@@ -6,15 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from controllers.api.crd import custom_resource_definitions
-from controllers.api.group import RECORD_SETS
-from controllers.api.patch import replacing_merge_patch
-from controllers.api.record_set import RecordSetStatus
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS, RecordWithdrawalStatus, parse_record_withdrawal
 from controllers.api.zone import ProviderData
-from controllers.core.withdrawal.projection import replace_status
+from controllers.runtime.writes import send_patch, status_patch
 from kube.client import Client
-from kube.errors import KubeError
+from kube.errors import Conflict, NotFound
 from kube.transport import ClientConfig
 from standalone.up.install import install
 from tests.controllers.core import build
@@ -35,32 +31,25 @@ CLAIM = {
 GOOD = RecordWithdrawalStatus(observed_generation=1, provider=ProviderData(data={"serial": 1}))
 
 
-def test_a_replacement_names_what_is_not_there_any_more() -> None:
-    assert replacing_merge_patch(RecordSetStatus(observed_generation=1)) == {
-        "observedGeneration": 1,
-        "zone": None,
-        "provider": None,
-        "conditions": [],
-    }
-    assert RECORD_SETS.kind in {each["spec"]["names"]["kind"] for each in custom_resource_definitions()}
-
-
 async def test_a_claim_of_the_same_name_gets_nothing_of_what_was_decided_for_the_former_one(tmp_path: Path) -> None:
     async with InsecureApiServer(tmp_path) as api, Client(ClientConfig(api.url), field_manager="test") as client:
         await install(client)
         former = parse_record_withdrawal(await client.create(RECORD_WITHDRAWALS, CLAIM))
-        await replace_status(client, RECORD_WITHDRAWALS, former.meta, GOOD)
+        await send_patch(client, status_patch(RECORD_WITHDRAWALS, former.meta, GOOD))
         seen = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, namespace="default", name="old"))
         assert seen.status == GOOD
-        await replace_status(client, RECORD_WITHDRAWALS, seen.meta, RecordWithdrawalStatus(observed_generation=1))
+        await send_patch(
+            client, status_patch(RECORD_WITHDRAWALS, seen.meta, RecordWithdrawalStatus(observed_generation=1))
+        )
         found = await client.get(RECORD_WITHDRAWALS, namespace="default", name="old")
         assert "provider" not in found["status"]
 
         await client.delete(RECORD_WITHDRAWALS, namespace="default", name="old")
         await client.create(RECORD_WITHDRAWALS, CLAIM)
-        with pytest.raises(KubeError):
-            await replace_status(client, RECORD_WITHDRAWALS, seen.meta, GOOD)
+        with pytest.raises(Conflict):
+            await send_patch(client, status_patch(RECORD_WITHDRAWALS, seen.meta, GOOD))
         again = await client.get(RECORD_WITHDRAWALS, namespace="default", name="old")
         assert "status" not in again
         await client.delete(RECORD_WITHDRAWALS, namespace="default", name="old")
-        await replace_status(client, RECORD_WITHDRAWALS, seen.meta, GOOD)
+        with pytest.raises(NotFound):
+            await send_patch(client, status_patch(RECORD_WITHDRAWALS, seen.meta, GOOD))

@@ -17,7 +17,7 @@ from controllers.probe.prober import ProbePlan, Prober
 from controllers.probe.round import ProbeRound
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import provider_manifest
-from controllers.providers.external.registration import ExternalProvider
+from controllers.providers.external.registration import lead
 from controllers.providers.shared.context import ProviderContext
 from controllers.providers.shared.registration import AttachedProvider, EnabledProvider
 from kube.client import Client
@@ -93,7 +93,7 @@ class Harness:
         exchange = self._exchange or NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(self._config.queries_per_s)))
         prober = _CountingProber(exchange, self._config.port, lambda: self.now, lambda: self.elapsed_s)
         self._prober = prober
-        return AttachedProvider(lambda: ExternalProvider(own, prober, self._config))
+        return AttachedProvider(lambda: lead(own, prober, self._config))
 
     async def zone(self, *servers: object, **parameters: Any) -> None:
         """Create a class with these servers, and a Zone."""

@@ -41,6 +41,7 @@ from controllers.providers.external.zoneunit.controller import (
 )
 from controllers.providers.shared.status import BasicItem, ZoneResult
 from controllers.providers.shared.view import ZoneUnitView
+from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
 from tests.controllers.core.build import NOW, meta
 from tests.controllers.providers.shared.withdrawal_data import WITHDRAWAL
@@ -245,7 +246,7 @@ class FakeScheduler:
 class FakeContext:
     """Stands for a context and its surroundings."""
 
-    binding, shared = BINDING, property(lambda self: self)
+    binding = BINDING
 
     def wall_clock(self) -> datetime:
         return datetime(2026, 11, 30, tzinfo=UTC)
@@ -265,13 +266,14 @@ class FakeReporter:
 
     forget_zone = requeue_after
 
-    async def add_finalizers(self, *_: object) -> None:
-        """Nothing is written."""
+    def add_finalizers(self, *_: object) -> list[PatchSequence]:
+        return []
 
     finalize_drained = finalize = add_finalizers
 
-    async def report(self, zone: ObjectKey, parts: object, result: ZoneResult, *_: object) -> None:
+    def report(self, zone: ObjectKey, parts: object, result: ZoneResult, *_: object) -> list[PatchSequence]:
         self.reasons.append(result.programmed.reason)
+        return []
 
 
 async def reconcile_once(
@@ -291,7 +293,7 @@ async def reconcile_once(
     monkeypatch.setattr(controller, "gather_zone_unit", lambda *_: view)
     reports = FakeReporter()
     monkeypatch.setattr(controller, "StatusReporter", lambda _: reports)
-    await ZoneUnitReconciler(FakeContext(), scheduler).reconcile(view.key)  # type: ignore[arg-type] # as much of them as is used
+    await ZoneUnitReconciler(None, FakeContext(), scheduler).reconcile(view.key)  # type: ignore[arg-type] # as much of them as is used
     return reports.reasons[0] if reports.reasons else None
 
 

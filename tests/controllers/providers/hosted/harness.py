@@ -20,7 +20,7 @@ from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
 from controllers.providers.hosted.config import HostedConfig, Intervals
 from controllers.providers.hosted.contract import provider_manifest
-from controllers.providers.hosted.registration import HostedProvider
+from controllers.providers.hosted.registration import lead
 from controllers.providers.hosted.zoneunit.view import HostedInformers
 from controllers.providers.shared.context import ProviderContext, SharedInformers
 from controllers.runtime.recorder import EVENTS, EventRecorder
@@ -273,7 +273,7 @@ class Harness:
     async def _run_manager(self, own: HostedInformers, informers: Iterable[Informer[Any]]) -> None:
         recorder = EventRecorder(self.client, "hosted")
         context = ProviderContext(self.client, self.informers, recorder)
-        async with asyncio.TaskGroup() as tasks:
+        async with AsyncExitStack() as stack, asyncio.TaskGroup() as tasks:
             tasks.create_task(recorder.run())
             for informer in informers:
                 tasks.create_task(informer.run())
@@ -281,7 +281,9 @@ class Harness:
                 await informer.synced.wait()
             converter = ConversionClient(LocalResolver())
             prober = Prober(NetworkDnsClient(), DNS_PORT)
-            self.provider = HostedProvider(context, own, prober, self.config, converter=converter)
+            self.provider = await stack.enter_async_context(
+                lead(context, own, prober, self.config, converter=converter)
+            )
             tasks.create_task(self.provider.conversions.run())
             for controller in self.provider.controllers:
                 tasks.create_task(controller.run())

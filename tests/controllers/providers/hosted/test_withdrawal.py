@@ -17,10 +17,10 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.probe.address import Address
 from controllers.probe.answer import TIMED_OUT, Answer, AnswerKind, Question
-from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
+from controllers.probe.prober import ProbePlan, Prober, ProbeResult, ProbeScheduler
 from controllers.probe.round import ProbeRound, Server
 from controllers.providers.hosted.config import HostedConfig
-from controllers.providers.hosted.registration import HostedProvider, enable_hosted
+from controllers.providers.hosted.registration import enable_hosted
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import RolloutStatus
 from controllers.providers.hosted.zoneunit.view import HostedView
@@ -246,12 +246,13 @@ def surroundings(client: Client) -> ProviderContext:
     return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
-async def test_the_clock_of_proofs_outlives_a_leadership_and_not_a_process() -> None:
+async def test_the_clock_of_proofs_outlives_a_leadership_and_not_a_process(monkeypatch: pytest.MonkeyPatch) -> None:
     plan, clocks = ProbePlan(DOMAIN, servers=(Server("pod", ()),)), list[str]()
+    probers: list[Prober] = []
+    monkeypatch.setattr("controllers.providers.hosted.registration.lead", lambda *args: probers.append(args[2]))
     async with Client(ClientConfig("http://127.0.0.1:9"), field_manager="test") as client:
         attached, other = (enable_hosted(HostedConfig("dns")).attach(surroundings(client)) for _ in range(2))
         for each in (attached, attached, other):
-            async with each.lead() as leading:
-                assert isinstance(leading, HostedProvider)
-                clocks.append((await leading.scheduler._probe(plan)).clock)
+            each.lead()
+            clocks.append((await probers[-1].probe(plan)).clock)
     assert clocks[0] == clocks[1] != clocks[2]

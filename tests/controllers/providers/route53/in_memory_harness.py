@@ -18,7 +18,6 @@ from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, PROVIDERS,
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
-from controllers.core.providercontract.conversion_queue import ZoneClassConverter
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.contract import provider_manifest
 from controllers.providers.route53.identity.resource import Route53Identity, parse_identity
@@ -30,7 +29,6 @@ from controllers.providers.shared.context import (
     CLASS_INDEX,
     DOMAIN_INDEX,
     ZONE_INDEX,
-    ControllerContext,
     ProviderContext,
     SharedInformers,
 )
@@ -123,12 +121,14 @@ class InMemoryHarness:
             cast("Client", self), informers, cast("EventRecorder", _Recorder(self.events)), self.wall_clock, self.clock
         )
         binding = Route53Config().binding
-        controller_context = ControllerContext(context, binding, cast(ZoneClassConverter, _Stored()))
+        controller_context = context.for_controllers(binding)
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
         means = AwsClientFactory(
             SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0)), self._threads
         )
-        self._reconciler = ZoneUnitReconciler(controller_context, ZoneClassResolver(identities), means, INTERVALS)
+        self._reconciler = ZoneUnitReconciler(
+            context.client, controller_context, ZoneClassResolver(identities), means, INTERVALS
+        )
 
     def clock(self) -> float:
         return time.monotonic() + self._ahead_s
@@ -284,11 +284,6 @@ class _Cache:
     ) -> None:
         self.get = get
         self.by_index = index
-
-
-class _Stored:
-    def get(self, zone_class: ZoneClass, provider: object) -> ZoneClass:
-        return zone_class
 
 
 class _Recorder:

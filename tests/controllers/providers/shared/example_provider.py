@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass, field
-from typing import Annotated, Any, Self
+from functools import partial
+from typing import Annotated, Any
 
 from pydantic import Field
 
@@ -13,19 +15,19 @@ from controllers.api.crd import AGE, KindDefinition
 from controllers.api.group import PROVIDERS
 from controllers.api.meta import ApiObject, make_parser
 from controllers.api.zone_class import ZoneClass
-from controllers.core.providercontract.conversion_queue import ConversionQueue
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.api import ProviderBinding, identity_key
 from controllers.providers.shared.context import ControllerContext, ProviderContext
-from controllers.providers.shared.controllers import ProviderControllers
+from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.registration import (
     AttachedProvider,
     EnabledProvider,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,
+    RunningProvider,
 )
-from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import BasicItem, ItemResult, StatusDelay, ZoneResult, basic_items
 from controllers.providers.shared.view import (
     IDENTITY_REASONS,
@@ -35,8 +37,11 @@ from controllers.providers.shared.view import (
     evaluate_unit_class,
     gather_zone_unit,
 )
-from controllers.runtime.controller import Controller, Requeue
-from kube.informer import Change, Informer
+from controllers.providers.shared.zoneclass_rules import zone_class_patches
+from controllers.runtime.controller import Controller, Requeue, Watches, own_key
+from controllers.runtime.writes import send_patches
+from kube.client import Client
+from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.field import FieldError
 from zonemodel.model import Model
@@ -106,9 +111,11 @@ def provider_manifest() -> dict[str, Any]:
 class ZoneUnitReconciler:
     """The reconciler of zones."""
 
-    def __init__(self, context: ControllerContext, provider: NotebookProvider) -> None:
+    def __init__(self, client: Client, context: ControllerContext, identities: Informer[Pen], book: Notebook) -> None:
+        self._client = client
         self._context = context
-        self._provider = provider
+        self._rule = partial(resolve_pen, identities)
+        self._book = book
         self._reporter = StatusReporter(context, {StatusDelay.PENDING: 0.0, StatusDelay.OUTAGE: 0.2})
 
     def forget_unit(self, key: ObjectKey) -> None:
@@ -116,7 +123,7 @@ class ZoneUnitReconciler:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         view, reporter = gather_zone_unit(self._context, key), self._reporter
-        book, main = self._provider.book, view.main
+        book, main = self._book, view.main
         match determine_phase(view, self._context.binding):
             case ZoneUnitPhase.IGNORE:
                 reporter.forget_zone(key)
@@ -125,31 +132,33 @@ class ZoneUnitReconciler:
                 return Requeue(RESYNC_S)
             case ZoneUnitPhase.FINALIZE:
                 book.lines.pop(view.parts[0].spec.zone.domain_name, None)
-                await reporter.finalize(key, view.parts)
+                await send_patches(self._client, reporter.finalize(key, view.parts))
                 return None
         assert main is not None
         passed_on = PROPAGATED_REASONS | IDENTITY_REASONS
-        evaluation = evaluate_unit_class(view, main, self._context.binding, self._provider.rule, passed_on)
+        evaluation = evaluate_unit_class(view, main, self._context.binding, self._rule, passed_on)
         items, domain = basic_items(view.parts), main.spec.zone.domain_name
         if evaluation.parameters is None or book.torn:
             down = condition_false(Reason.PROVIDER_UNAVAILABLE, "The notebook is torn.")
             results = [[ItemResult(down) for _ in part] for part in items]
-            await reporter.report(key, view.parts, ZoneResult(evaluation.condition, down), items, results)
+            await send_patches(
+                self._client, reporter.report(key, view.parts, ZoneResult(evaluation.condition, down), items, results)
+            )
             return reporter.requeue_after(key, RESYNC_S)
-        await reporter.add_finalizers(view.parts)
+        await send_patches(self._client, reporter.add_finalizers(view.parts))
         noted = reporter.get_status(main).provider
         page = (noted.state or {}).get("page") if noted is not None else None
         if page is None:
             page = book.pages.setdefault(domain, len(book.pages) + 1)
-            await reporter.save_state(main, {"page": page})
+            await send_patches(self._client, reporter.save_state(main, {"page": page}))
         written = [[self._write(domain, item) for item in part] for part in items]
         zone = ZoneResult(evaluation.condition, WRITTEN, ("shelf.example",), data={"page": page}, state={"ink": "wet"})
-        await reporter.report(key, view.parts, zone, items, written)
-        await reporter.finalize_drained(view.parts)
+        await send_patches(self._client, reporter.report(key, view.parts, zone, items, written))
+        await send_patches(self._client, reporter.finalize_drained(view.parts))
         return reporter.requeue_after(key, RESYNC_S)
 
     def _write(self, domain: str, item: BasicItem) -> ItemResult:
-        lines, at = self._provider.book.lines.setdefault(domain, {}), (item.source.name, item.source.type.value)
+        lines, at = self._book.lines.setdefault(domain, {}), (item.source.name, item.source.type.value)
         if item.source.deletion_requested:
             lines.pop(at, None)
             return ItemResult(WRITTEN, deleted=True)
@@ -157,45 +166,56 @@ class ZoneUnitReconciler:
         return ItemResult(WRITTEN, data={"line": sorted(lines).index(at)}, state={"secret": True})
 
 
-class NotebookProvider:
-    """What the manager runs while it leads."""
+def resolve_pen(pens: Informer[Pen], zone_class: ZoneClass) -> PenSpec | ConditionResult:
+    pen = pens.get(key) if (key := identity_key(zone_class)) else None
+    return pen.spec if pen is not None else condition_unknown(Reason.IDENTITY_NOT_RESOLVED, "There is no such pen.")
 
-    def __init__(
-        self, provider_context: ProviderContext, pens: Informer[Pen], book: Notebook, binding: ProviderBinding
-    ) -> None:
-        self.book = book
-        self._shared = provider_context.informers
-        self._pens = pens
-        self._controllers = ProviderControllers(
-            "notebook", provider_context, binding, self.rule, lambda context: ZoneUnitReconciler(context, self)
+
+def setup_zone_class_controller(
+    client: Client, context: ControllerContext, watches: Watches, identities: Informer[Pen]
+) -> Controller[ObjectKey]:
+    """Create the ZoneClass controller and register its watches."""
+
+    async def reconcile(key: ObjectKey) -> None:
+        await send_patches(client, zone_class_patches(context, key, partial(resolve_pen, identities)))
+
+    controller = Controller("notebook-zone-class", reconcile, workers=1)
+    keys = KeyMapper(context)
+    watches.watch(context.informers.zone_classes, own_key, controller)
+    watches.watch(context.informers.providers, keys.classes_for_provider, controller)
+    watches.watch(context.converted_classes, lambda key: (key,), controller)
+    watches.watch(identities, lambda change: keys.classes_using_identity(change.key), controller)
+    return controller
+
+
+def setup_zone_unit_controller(
+    client: Client, context: ControllerContext, watches: Watches, identities: Informer[Pen], book: Notebook
+) -> Controller[ObjectKey]:
+    """Create the ZoneUnit controller and register its watches."""
+    reconciler = ZoneUnitReconciler(client, context, identities, book)
+    controller = Controller("notebook-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context)
+    watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(identities, lambda change: keys.zones_using_identity(change.key), controller)
+    return controller
+
+
+@asynccontextmanager
+async def lead(
+    manager: ProviderContext, pens: Informer[Pen], book: Notebook, binding: ProviderBinding
+) -> AsyncIterator[RunningProvider]:
+    """Set up the provider's controllers for one leadership term."""
+    client, context = manager.client, manager.for_controllers(binding)
+    with closing(Watches()) as watches:
+        controllers = (
+            setup_zone_class_controller(client, context, watches, pens),
+            setup_zone_unit_controller(client, context, watches, pens, book),
         )
-        self._controllers.watch(pens, self._zones_for_pen)
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        self._controllers.close()
-
-    @property
-    def controllers(self) -> Sequence[Controller[Any]]:
-        return self._controllers.controllers
-
-    @property
-    def conversions(self) -> ConversionQueue:
-        return self._controllers.conversions
-
-    def rule(self, zone_class: ZoneClass) -> PenSpec | ConditionResult:
-        ref = zone_class.spec.identity_ref
-        pen = self._pens.get(ObjectKey(zone_class.meta.namespace, ref.name)) if ref is not None else None
-        return pen.spec if pen is not None else condition_unknown(Reason.IDENTITY_NOT_RESOLVED, "There is no such pen.")
-
-    def _zones_for_pen(self, change: Change[Pen]) -> Iterator[ObjectKey]:
-        for key, zone_class in self._shared.zone_classes.items():
-            ref = zone_class.spec.identity_ref
-            if ref is not None and ObjectKey(key.namespace, ref.name) == change.key:
-                self._controllers.enqueue_class(key)
-        yield from ()
+        yield RunningProvider(controllers, context.stored_classes.queue)
 
 
 def registration(book: Notebook) -> ProviderRegistration:
@@ -204,7 +224,7 @@ def registration(book: Notebook) -> ProviderRegistration:
     def configure(choice: ProviderOptions) -> EnabledProvider:
         def attach(context: ProviderContext) -> AttachedProvider:
             pens = Informer(context.client, PENS, make_parser(PenSpec, PenStatus))
-            return AttachedProvider(lambda: NotebookProvider(context, pens, book, choice.binding), (pens,))
+            return AttachedProvider(lambda: lead(context, pens, book, choice.binding), (pens,))
 
         return EnabledProvider(attach, KINDS)
 

@@ -1,4 +1,4 @@
-"""Which zones a change concerns, whoever made it, and that nothing is followed any more when a leadership has ended."""
+"""Mapping of watch events to reconcile keys, and the lifetime of the watches."""
 
 from __future__ import annotations
 
@@ -6,111 +6,91 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from controllers.api.group import PROVIDERS, ZONE_CLASSES, ZONE_UNITS
 from controllers.api.provider import parse_provider
-from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
-from controllers.probe.prober import Prober
 from controllers.providers.external.config import BINDING
-from controllers.providers.external.parameters import ProbeSettings, evaluate_parameters
-from controllers.providers.shared.context import ControllerContext, ProviderContext, SharedInformers
-from controllers.providers.shared.controllers import ProbingProvider, ProviderControllers
-from controllers.runtime.controller import Requeue
+from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.registration import ProviderOptions, ProviderRegistration
+from controllers.providers.shared.reporter import StatusReporter
+from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from kube.transport import ClientConfig
 from tests.controllers.core import build
-from tests.controllers.probe.fake_network import build_network
-
-NEIGHBOUR = ObjectKey("team", "neighbour")
 
 
-class Units:
-    def __init__(self) -> None:
-        self.forgotten: list[ObjectKey] = []
-
-    async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        return None
-
-    def forget_unit(self, key: ObjectKey) -> None:
-        self.forgotten.append(key)
-
-
-class Provider(ProbingProvider[ProbeSettings]):
-    def __init__(self) -> None:
-        client = Client(ClientConfig("http://127.0.0.1:9"), field_manager="test")
-        self.informers = SharedInformers(
-            Informer(client, PROVIDERS, parse_provider),
-            Informer(client, ZONE_CLASSES, parse_zone_class),
-            Informer(client, ZONE_UNITS, parse_zone_unit),
-        )
-        self.informers.register_indexes()
-        context = ProviderContext(client, self.informers, EventRecorder(client, "test"))
-        super().__init__("test", context, Prober(build_network("", {}), 53))
-        self.units = Units()
-        self.provider_controllers = ProviderControllers(
-            "test", context, BINDING, evaluate_parameters, self._make, affected_zones=lambda _: (NEIGHBOUR,)
-        )
-
-    def _make(self, context: ControllerContext) -> Units:
-        return self.units
+@pytest.fixture
+def context() -> ProviderContext:
+    client = Client(ClientConfig("http://127.0.0.1:9"), field_manager="test")
+    informers = SharedInformers(
+        Informer(client, PROVIDERS, parse_provider),
+        Informer(client, ZONE_CLASSES, parse_zone_class),
+        Informer(client, ZONE_UNITS, parse_zone_unit),
+    )
+    informers.register_indexes()
+    return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
-def unit(**metadata: Any) -> ZoneUnit:
+@pytest.fixture
+def mapper(context: ProviderContext, monkeypatch: pytest.MonkeyPatch) -> KeyMapper:
+    monkeypatch.setattr(context.informers.zone_units, "by_index", lambda *_: [unit("neighbour")])
+    return KeyMapper(context.for_controllers(BINDING), by_domain=True)
+
+
+def unit(name: str = "example", **metadata: Any) -> ZoneUnit:
     spec = {
         "zone": {
-            "ref": {"namespace": "team", "name": "example"},
+            "ref": {"namespace": "team", "name": name},
             "observedGeneration": 1,
             "domainName": "example.com",
             "zoneClassRef": {"namespace": "team", "name": "hosted"},
         },
         "provider": build.PROVIDER,
     }
-    return parse_zone_unit({"metadata": build.meta("team", "example", **metadata), "spec": spec})
+    return parse_zone_unit({"metadata": build.meta("team", name, **metadata), "spec": spec})
 
 
 def keys(found: Iterable[ObjectKey]) -> set[str]:
     return {each.name for each in found}
 
 
-def test_neighbours_are_looked_at_when_a_ledger_comes_is_going_or_has_gone() -> None:
-    zone_unit, one, gone = Provider().provider_controllers, unit(), unit(**build.deleting())
+def test_zones_of_the_same_domain_are_reconciled_on_creation_and_deletion(mapper: KeyMapper) -> None:
+    one, gone = unit(), unit(**build.deleting())
     key = one.key
-    assert keys(zone_unit.zones_for_zone_unit(Change(key, None, one))) == {"example", "neighbour"}
-    assert keys(zone_unit.zones_for_zone_unit(Change(key, one, replace(one)))) == {"example"}
-    assert keys(zone_unit.zones_for_zone_unit(Change(key, one, gone))) == {"example", "neighbour"}
-    assert keys(zone_unit.zones_for_zone_unit(Change(key, gone, None))) == {"example", "neighbour"}
+    assert keys(mapper.zones_for_zone_unit(Change(key, None, one))) == {"example", "neighbour"}
+    assert keys(mapper.zones_for_zone_unit(Change(key, one, replace(one)))) == {"example"}
+    assert keys(mapper.zones_for_zone_unit(Change(key, one, gone))) == {"example", "neighbour"}
+    assert keys(mapper.zones_for_zone_unit(Change(key, gone, None))) == {"example", "neighbour"}
 
 
-def test_what_was_written_to_a_part_is_forgotten_when_it_has_gone() -> None:
-    provider = Provider()
-    for new, forgotten in ((unit(), []), (None, [unit().key])):
-        list(provider.provider_controllers.zones_for_zone_unit(Change(unit().key, unit(), new)))
-        assert provider.units.forgotten == forgotten
+def test_zone_class_status_change_reconciles_no_zone(mapper: KeyMapper) -> None:
+    accepted, edited = build.zone_class(), build.zone_class(parameters={"probeTimeout": "9s"})
+    assert keys(mapper.zones_for_zone_class(Change(accepted.key, build.zone_class(None), accepted))) == set()
+    assert keys(mapper.zones_for_zone_class(Change(accepted.key, accepted, edited))) == {"neighbour"}
 
 
-def test_the_status_of_a_class_concerns_no_zone() -> None:
-    zone_unit, asked = Provider().provider_controllers, list[ObjectKey]()
-
-    def zones_of_class(key: ObjectKey) -> Iterable[ObjectKey]:
-        asked.append(key)
-        return iter(())
-
-    zone_unit.zones_using_class = zones_of_class  # type: ignore[method-assign,assignment] # there are no zones here
-    judged: ZoneClass = build.zone_class()
-    list(zone_unit.zones_for_zone_class(Change(judged.key, build.zone_class(None), judged)))
-    assert asked == []
-    list(
-        zone_unit.zones_for_zone_class(Change(judged.key, judged, build.zone_class(parameters={"probeTimeout": "9s"})))
-    )
-    assert asked == [judged.key]
-
-
-async def test_nothing_is_followed_after_the_end() -> None:
-    async with Provider() as provider:
-        names = [each.name for each in provider.controllers]
-        assert names == ["test-zone-class", "test-zone-unit", "test-probe", "test-probe-slow"]
-        assert provider.provider_controllers._events._unsubscribes
-    assert not provider.provider_controllers._events._unsubscribes
+@pytest.mark.parametrize("provider", REGISTRATIONS, ids=lambda each: each.name)
+async def test_provider_watches_only_while_leading(
+    provider: ProviderRegistration, context: ProviderContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    forgotten: list[ObjectKey] = []
+    monkeypatch.setattr(StatusReporter, "forget_unit", lambda _, key: forgotten.append(key))
+    attached, shared = provider.enable(ProviderOptions("system", provider.binding)).attach(context), context.informers
+    informers: list[Informer[Any]] = [shared.providers, shared.zone_classes, shared.zone_units, *attached.informers]
+    async with attached.lead() as running:
+        queues = {each.name.removeprefix(f"{provider.name}-"): each.queue for each in running.controllers}
+        assert all(each._handlers for each in informers)
+        for new, expected in ((unit(), []), (None, [unit().key])):
+            for handler in shared.zone_units._handlers:
+                handler(Change(unit().key, unit(), new))
+            assert forgotten == expected
+        running.conversions.notify(ObjectKey("team", "class"))
+        assert len(queues["zone-unit"]) == len(queues["zone-class"]) == 1
+    assert not any(each._handlers for each in informers)

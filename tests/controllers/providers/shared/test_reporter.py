@@ -15,15 +15,14 @@ from controllers.api.group import API_VERSION, NAMESPACES, PROVIDERS, ZONE_CLASS
 from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
-from controllers.core.providercontract.conversion import ConversionClient
-from controllers.core.providercontract.conversion_queue import ConversionQueue, ZoneClassConverter
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext, ProviderContext, SharedInformers
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ZoneResult
 from controllers.runtime.recorder import EventRecorder
+from controllers.runtime.writes import send_patch, send_patches
 from kube.client import Client
-from kube.errors import Conflict, Invalid, StatusCause
+from kube.errors import Conflict, Invalid, NotFound, StatusCause, TooLarge
 from kube.informer import Informer
 from kube.transport import ClientConfig
 from tests.standalone.preinstalled import preinstalled_api
@@ -62,8 +61,7 @@ def reporter(client: Client) -> StatusReporter:
         Informer(client, ZONE_UNITS, parse_zone_unit),
     )
     context = ProviderContext(client, informers, EventRecorder(client, "test", instance="test"))
-    scheduler = ConversionQueue(ConversionClient(), lambda key: None)
-    return StatusReporter(ControllerContext(context, BINDING, ZoneClassConverter(scheduler, BINDING.provider)))
+    return StatusReporter(context.for_controllers(BINDING))
 
 
 async def made(client: Client) -> ZoneUnit:
@@ -80,29 +78,29 @@ async def state(client: Client) -> Any:
 async def test_an_intent_that_the_cache_does_not_show_is_not_written_over(client: Client) -> None:
     stale = await made(client)
     former, successor = reporter(client), reporter(client)
-    await former.save_state(stale, {"callerReference": "first"})
+    await send_patches(client, former.save_state(stale, {"callerReference": "first"}))
     with pytest.raises(Conflict):
-        await successor.save_state(stale, {"callerReference": "second"})
+        await send_patches(client, successor.save_state(stale, {"callerReference": "second"}))
     assert await state(client) == {"callerReference": "first"}
 
 
 async def test_a_later_intent_is_not_written_over_either(client: Client) -> None:
     unit = await made(client)
     former, successor = reporter(client), reporter(client)
-    await former.save_state(unit, {"step": "one"})
+    await send_patches(client, former.save_state(unit, {"step": "one"}))
     stale = parse_zone_unit(await client.get(ZONE_UNITS, name="zone", namespace=NAMESPACE))
-    await former.save_state(unit, {"step": "two"})
+    await send_patches(client, former.save_state(unit, {"step": "two"}))
     with pytest.raises(Conflict):
-        await successor.save_state(stale, {"step": "mine"})
+        await send_patches(client, successor.save_state(stale, {"step": "mine"}))
     assert await state(client) == {"step": "two"}
 
 
 async def test_own_writes_that_the_cache_does_not_show_are_no_obstacle(client: Client) -> None:
     unit = await made(client)
     writer = reporter(client)
-    await writer.add_finalizers([unit])
-    await writer.save_state(unit, {"step": "one"})
-    await writer.save_state(unit, {"step": "two"})
+    await send_patches(client, writer.add_finalizers([unit]))
+    await send_patches(client, writer.save_state(unit, {"step": "one"}))
+    await send_patches(client, writer.save_state(unit, {"step": "two"}))
     assert await state(client) == {"step": "two"}
 
 
@@ -120,13 +118,13 @@ async def test_a_status_that_is_refused_is_not_tried_again_before_it_is_another_
         patch.setattr(client, "patch_json", refuse)
         for _ in range(3):
             with pytest.raises(Invalid, match="no"):
-                await writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()])
+                await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
         assert len(tried) == 1
         other = replace(RESULT, name_servers=("ns2.example",))
         with pytest.raises(Invalid, match="no"):
-            await writer.report(unit.spec.zone.ref.key, [unit], other, [()], [()])
+            await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], other, [()], [()]))
         assert len(tried) == 2
-    await writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()])
+    await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
     found = await client.get(ZONE_UNITS, name="zone", namespace=NAMESPACE)
     assert found["status"]["zone"]["nameServers"] == ["ns1.example"]
 
@@ -150,11 +148,30 @@ async def test_a_status_that_is_refused_is_tried_again_when_the_provider_or_what
     with monkeypatch.context() as patch:
         patch.setattr(client, "patch_json", refuse)
         with pytest.raises(Invalid, match="no"):
-            await writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()])
+            await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
     if moved == "status":
         status = {"status": {"observedGeneration": 1}}
         written = await client.patch_merge(ZONE_UNITS, status, name="zone", namespace=NAMESPACE, subresource="status")
         unit = parse_zone_unit(written)
-    await writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()])
+    await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
     found = await client.get(ZONE_UNITS, name="zone", namespace=NAMESPACE)
     assert found["status"]["zone"]["nameServers"] == ["ns1.example"]
+
+
+async def test_oversize_status_falls_back_to_an_error_condition(client: Client) -> None:
+    unit, writer = await made(client), reporter(client)
+    [sequence] = writer.report(unit.key, [unit], RESULT, [()], [()])
+    next(sequence)
+    fallback = sequence.throw(TooLarge("request is too large"))
+    status = parse_zone_unit(await send_patch(client, fallback)).status
+    assert status.zone is None
+    assert [each.reason for each in status.conditions] == [Reason.RECONCILE_ERROR]
+
+
+async def test_deleted_zone_unit_fails_finalizer_patch_but_not_status_patch(client: Client) -> None:
+    unit, writer = await made(client), reporter(client)
+    await client.delete(ZONE_UNITS, name="zone", namespace=NAMESPACE)
+    await send_patches(client, writer.report(unit.key, [unit], RESULT, [()], [()]))
+    assert writer.get_status(unit) == unit.status
+    with pytest.raises(NotFound):
+        await send_patches(client, writer.add_finalizers([unit]))

@@ -1,0 +1,69 @@
+"""Mapping from watch events to the keys of the ZoneClasses and Zones to reconcile."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from controllers.api.provider import Provider
+from controllers.api.zone_class import ZoneClass
+from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, IDENTITY_INDEX, ControllerContext
+from controllers.runtime.controller import old_and_new
+from kube.informer import Change
+from kube.objects import ObjectKey
+
+
+class KeyMapper:
+    """Key functions for a provider's watches.
+
+    With `by_domain`, Zones of the same domain compete. All of them are reconciled when one is created or deleted, or
+    when its ZoneClass changes.
+    """
+
+    def __init__(self, context: ControllerContext, *, by_domain: bool = False) -> None:
+        self._provider_name = context.binding.provider_name
+        self._classes = context.informers.zone_classes
+        self._units = context.informers.zone_units
+        self._by_domain = by_domain
+
+    def classes_for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
+        if change.key.name == self._provider_name:
+            yield from (key for key, _ in self._classes.items())
+
+    def classes_using_identity(self, identity: ObjectKey) -> list[ObjectKey]:
+        return self._classes.keys_by_index(IDENTITY_INDEX, identity)
+
+    def all_zones(self) -> list[ObjectKey]:
+        """Return every Zone that has a ZoneUnit, including those of other providers."""
+        return [unit.spec.zone.ref.key for _, unit in self._units.items() if unit.spec.part == 0]
+
+    def zones_for_provider(self, change: Change[Provider]) -> Iterator[ObjectKey]:
+        if change.key.name == self._provider_name:
+            yield from self.all_zones()
+
+    def zones_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
+        """Yield the Zones of the ZoneClass, unless its spec is unchanged."""
+        if change.old is None or change.new is None or change.old.spec != change.new.spec:
+            yield from self.zones_using_class(change.key)
+
+    def zones_for_zone_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
+        old, new = change.old, change.new
+        for unit in old_and_new(change):
+            yield unit.spec.zone.ref.key
+            if old is None or new is None or old.deleting != new.deleting:
+                yield from self._competitors(unit)
+
+    def zones_using_class(self, zone_class: ObjectKey) -> Iterator[ObjectKey]:
+        for unit in self._units.by_index(CLASS_INDEX, zone_class):
+            yield unit.spec.zone.ref.key
+            yield from self._competitors(unit)
+
+    def zones_using_identity(self, identity: ObjectKey) -> Iterator[ObjectKey]:
+        for zone_class in self.classes_using_identity(identity):
+            yield from self.zones_using_class(zone_class)
+
+    def zones_with_domain(self, domain: str | None) -> list[ObjectKey]:
+        return [unit.spec.zone.ref.key for unit in self._units.by_index(DOMAIN_INDEX, domain)]
+
+    def _competitors(self, unit: ZoneUnit) -> list[ObjectKey]:
+        return self.zones_with_domain(unit.spec.zone.domain_name) if self._by_domain else []

@@ -1,0 +1,55 @@
+"""Each controller has its own package, and only those packages register watches or patch objects."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from pathlib import Path
+
+from controllers.registry import REGISTRATIONS
+from tests.rules.source import ROOT, sources
+
+PROVIDERS = ROOT / "controllers/providers"
+PACKAGES = {
+    ROOT / "controllers/core/zoneunit",
+    ROOT / "controllers/core/waiver",
+    *(PROVIDERS / each.name / role for each in REGISTRATIONS for role in ("zoneunit", "zoneclass")),
+    *(path.parent for path in PROVIDERS.glob("*/identity/controller.py")),
+    *(path.parent for path in ROOT.glob("controllers/apps/*/controller.py")),
+}
+
+
+def count_by_package(pattern: str) -> Counter[Path]:
+    """Count matches in `controllers`, except in the kind-independent runtime."""
+    return Counter(
+        source.path.parent
+        for source in sources("controllers")
+        if not source.module.startswith("controllers.runtime")
+        for _ in re.finditer(pattern, source.text)
+    )
+
+
+def test_each_controller_package_creates_one_controller() -> None:
+    created = count_by_package(r"\bController\(")
+    assert {package: created[package] for package in PACKAGES} == dict.fromkeys(PACKAGES, 1)
+
+
+def test_only_controller_packages_register_watches() -> None:
+    assert set(count_by_package(r"\.watch\([^)]*,")) == PACKAGES
+
+
+def test_only_controller_packages_send_patches() -> None:
+    senders = set(count_by_package(r"\b(send_patch(es)?|patch_json|patch_merge)\("))
+    assert {each for each in PACKAGES if each.is_relative_to(PROVIDERS)} <= senders <= PACKAGES
+
+
+def test_shared_provider_helpers_use_no_client() -> None:
+    assert count_by_package(r"(?<!kube)\.client\b|\bawait |\.subscribe\(")[PROVIDERS / "shared"] == 0
+
+
+def test_route53_and_cloudflare_use_the_same_file_names() -> None:
+    route53, cloudflare = (
+        {path.relative_to(PROVIDERS / name) for path in (PROVIDERS / name).rglob("*.py")}
+        for name in ("route53", "cloudflare")
+    )
+    assert route53 == cloudflare
