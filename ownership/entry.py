@@ -18,10 +18,9 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from ownership.errors import FormatError
-from ownership.member import Https, Member, MemberType, Srv, members_of
+from ownership.member import Https, Member, MemberType, Srv
 from ownership.naming import MARKER_LABEL, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
 from zonemodel.name import Fqdn
-from zonemodel.records import RecordBodies
 
 _HERITAGE: Final = "heritage=dnsweaver"
 _VERSION: Final = "2"
@@ -214,11 +213,6 @@ def build_entry(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: Mapping[st
     """Return the entry of a claim to one record; raises FormatError for what the format cannot carry."""
     marker = Marker(owner, member, tuple(sorted((metadata or {}).items())))
     return parse_entry(marker_name(fqdn), encode_marker(marker))
-
-
-def build_entries(owner: OwnerID, fqdn: Fqdn, bodies: RecordBodies) -> tuple[Entry, ...]:
-    """Return the claims to all records of a record set, sorted."""
-    return sorted_entries(build_entry(owner, fqdn, member) for member in members_of(bodies))
 
 
 def sorted_entries(entries: Iterable[Entry]) -> tuple[Entry, ...]:

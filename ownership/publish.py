@@ -113,7 +113,10 @@ class Publisher:
         To be called between the writes: claims have to come before what they are about, and go after it.
         """
         desired, to_remove = tuple(added), frozenset(removed)
-        return await self._commit(lambda current: (*(entry for entry in current if entry not in to_remove), *desired))
+        return await self._commit(
+            lambda current: (*(entry for entry in current if entry not in to_remove), *desired),
+            skip_if_absent=not desired,
+        )
 
     async def add(self, entries: Iterable[Entry]) -> CommitResult:
         """Add claims; to be called before the first write to what is claimed."""
@@ -121,10 +124,7 @@ class Publisher:
 
     async def remove(self, entries: Iterable[Entry]) -> CommitResult:
         """Take claims back; to be called after the last delete of what was claimed."""
-        removed = frozenset(entries)
-        return await self._commit(
-            lambda current: [entry for entry in current if entry not in removed], skip_if_absent=True
-        )
+        return await self.update((), entries)
 
     async def _commit(self, change: EntryUpdate, *, skip_if_absent: bool = False) -> CommitResult:
         """Try until no other owner is in the way; every attempt begins with reading."""

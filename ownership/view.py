@@ -1,7 +1,4 @@
-"""Who owns a record set: the question that a controller asks before it writes or deletes.
-
-Pure. `ME` is a claim of one's own, whether others share it or not; whether a record set may be deleted is a stricter question.
-"""
+"""An index of a zone's ownership entries by name and type, from the perspective of one owner."""
 
 from __future__ import annotations
 
@@ -30,19 +27,16 @@ class OwnerKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RecordSetOwnership:
-    """The answer for one record set.
+    """The owners of one record set.
 
-    `others` are the other owners that claim it, sorted. `members` are the records that I claim, `others_members` those that they
-    claim, which have to survive what I withdraw; both are spelled canonically. `reason` is for people: why it is ambiguous, or
-    why it may not be deleted; else empty. `doubt` is why somebody may claim it without its being told, else empty.
+    `members` belong to this owner and `foreign_members` to `other_owners`; both are in canonical form. `ambiguity` explains why they
+    may be incomplete, or is empty.
     """
 
     owner_kind: OwnerKind
     other_owners: tuple[OwnerID, ...] = ()
     members: frozenset[Member] = frozenset()
     foreign_members: frozenset[Member] = frozenset()
-    may_delete: bool = False
-    reason: str = ""
     ambiguity: str = ""
 
 
@@ -76,18 +70,11 @@ class ZoneOwnership:
         members = frozenset(entry.marker.member.identity for entry in entries if entry.owner == self.owner_id)
         foreign_members = frozenset(entry.marker.member.identity for entry in entries if entry.owner != self.owner_id)
         ambiguity = self._find_ambiguity(fqdn, entries)
-        if members:
-            shared = f"it is claimed by {', '.join(map(quote, others))} too" if others else ""
-            reason = ambiguity or shared
-            return RecordSetOwnership(OwnerKind.SELF, others, members, foreign_members, not reason, reason, ambiguity)
-        if others:
-            reason = f"it is claimed by {', '.join(map(quote, others))}"
-            return RecordSetOwnership(
-                OwnerKind.OTHER, others, foreign_members=foreign_members, reason=reason, ambiguity=ambiguity
-            )
-        if ambiguity:
-            return RecordSetOwnership(OwnerKind.AMBIGUOUS, reason=ambiguity, ambiguity=ambiguity)
-        return RecordSetOwnership(OwnerKind.UNOWNED, reason="nobody claims it")
+        if entries:
+            owner_kind = OwnerKind.SELF if members else OwnerKind.OTHER
+        else:
+            owner_kind = OwnerKind.AMBIGUOUS if ambiguity else OwnerKind.UNOWNED
+        return RecordSetOwnership(owner_kind, others, members, foreign_members, ambiguity)
 
     def own_entries(self, fqdn: Fqdn, kind: MemberType) -> tuple[Entry, ...]:
         """Return my claims to a record set, sorted: what to withdraw once it is gone.

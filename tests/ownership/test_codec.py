@@ -22,9 +22,9 @@ from ownership.codec.snapshot import (
     encode_page,
     next_snapshot,
 )
-from ownership.entry import Entry, build_entries, build_entry, sorted_entries
+from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import FormatError, SnapshotTooLargeError
-from ownership.member import Https, Member, MemberType, Srv
+from ownership.member import Https, Member, MemberType, Srv, members_of
 from ownership.naming import OwnerID
 from tests.effort import effort
 from tests.ownership import golden
@@ -301,7 +301,7 @@ def test_record_sets_are_claimed_record_by_record() -> None:
         mx=MXBody(records=(MXRecord(preference=10, exchange="mail.example.com"),)),
         caa=CAABody(records=(CAARecord(flags=0, tag="issue", value="ca.example.net; x=1, y=2"),)),
     )
-    found = [(each.type, each.marker.member.target) for each in build_entries(PROD, Fqdn("example.com"), bodies)]
+    found = [(each.type, each.target) for each in members_of(bodies)]
     assert sorted(found) == [
         ("A", "192.0.2.1"),
         ("A", "192.0.2.2"),

@@ -42,7 +42,7 @@ def view(content: FakeZone, me: OwnerID = ME) -> ZoneOwnership:
 
 def test_what_i_alone_claim_is_mine_and_may_be_deleted() -> None:
     members = frozenset({Member(A, "192.0.2.1"), Member(A, "192.0.2.2")})
-    assert view(zone()).lookup(name("mine"), A) == RecordSetOwnership(OwnerKind.SELF, (), members, may_delete=True)
+    assert view(zone()).lookup(name("mine"), A) == RecordSetOwnership(OwnerKind.SELF, (), members)
 
 
 def test_another_type_of_the_same_name_is_another_record_set() -> None:
@@ -51,22 +51,21 @@ def test_another_type_of_the_same_name_is_another_record_set() -> None:
 
 def test_what_another_claims_is_theirs_by_name() -> None:
     found = view(zone()).lookup(name("theirs"), A)
-    assert (found.owner_kind, found.other_owners, found.may_delete) == (OwnerKind.OTHER, (OTHER,), False)
-    assert found.reason == "it is claimed by 'test'"
+    assert (found.owner_kind, found.other_owners) == (OwnerKind.OTHER, (OTHER,))
 
 
 def test_what_both_claim_is_mine_and_stays() -> None:
     content = zone()
     run(Publisher(FakeBackend(content), OTHER).add([a(OTHER, "shared", "192.0.2.9")]))
     found = view(content).lookup(name("shared"), A)
-    assert (found.owner_kind, found.other_owners, found.may_delete) == (OwnerKind.SELF, (OTHER,), False)
+    assert (found.owner_kind, found.other_owners) == (OwnerKind.SELF, (OTHER,))
     assert found.members == {Member(A, "192.0.2.1")}
     assert found.foreign_members == {Member(A, "192.0.2.1"), Member(A, "192.0.2.9")}
 
 
 def test_what_nobody_claims_is_nobodys() -> None:
     found = view(zone()).lookup(name("free"), A)
-    assert (found.owner_kind, found.may_delete) == (OwnerKind.UNOWNED, False)
+    assert found.owner_kind is OwnerKind.UNOWNED
 
 
 def test_a_marker_in_the_zone_claims_like_an_entry() -> None:
@@ -78,15 +77,15 @@ def test_a_marker_in_the_zone_claims_like_an_entry() -> None:
 def test_a_marker_that_tells_no_record_makes_its_name_ambiguous() -> None:
     for kind in MemberType:
         found = view(zone()).lookup(name("old"), kind)
-        assert (found.owner_kind, found.may_delete) == (OwnerKind.AMBIGUOUS, False)
-        assert "a marker of 'test' does not tell which record" in found.reason
+        assert found.owner_kind is OwnerKind.AMBIGUOUS
+        assert "a marker of 'test' does not tell which record" in found.ambiguity
 
 
 def test_my_own_unclear_marker_is_no_reason_to_delete() -> None:
     content = zone()
     content.put(f"_dnsweaver.mine.{ZONE}", b"heritage=dnsweaver,instance=prod")
     found = view(content).lookup(name("mine"), A)
-    assert (found.owner_kind, found.may_delete) == (OwnerKind.SELF, False)
+    assert (found.owner_kind, found.ambiguity != "") == (OwnerKind.SELF, True)
 
 
 def test_an_owner_that_cannot_be_told_freezes_deletions_and_nothing_else() -> None:
@@ -95,10 +94,10 @@ def test_an_owner_that_cannot_be_told_freezes_deletions_and_nothing_else() -> No
     found = view(content)
     assert not found.may_delete
     mine, theirs, free = (found.lookup(name(host), A) for host in ("mine", "theirs", "free"))
-    assert (mine.owner_kind, mine.may_delete) == (OwnerKind.SELF, False)
+    assert (mine.owner_kind, mine.ambiguity != "") == (OwnerKind.SELF, True)
     assert theirs.owner_kind is OwnerKind.OTHER
     assert free.owner_kind is OwnerKind.AMBIGUOUS
-    assert "InvalidPages: owner 'third'" in free.reason
+    assert "InvalidPages: owner 'third'" in free.ambiguity
 
 
 @pytest.mark.parametrize(
@@ -118,7 +117,7 @@ def test_a_claim_to_what_no_record_can_be_is_a_reason_to_keep_the_record_set(kin
     content = FakeZone()
     run(Publisher(FakeBackend(content), OTHER).publish([build_entry(OTHER, name("www"), Member(kind, target))]))
     found = view(content).lookup(name("www"), kind)
-    assert (found.owner_kind, found.may_delete) == (OwnerKind.OTHER, False)
+    assert found.owner_kind is OwnerKind.OTHER
     assert f"found {target!r} claimed by 'test', which no such record can be" in found.ambiguity
     assert view(content).lookup(name("www"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED, (
         "other record sets are as clear as before"

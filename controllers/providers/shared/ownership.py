@@ -22,8 +22,8 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.context import DOMAIN_INDEX, SharedInformers
 from kube.objects import ObjectKey
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
-from ownership.naming import OwnerID, parse_owner_id, quote
-from ownership.view import OwnerKind, RecordSetOwnership, ZoneOwnership
+from ownership.naming import OwnerID, parse_owner_id
+from ownership.policy import Decision
 from zonemodel.model import Model
 
 MAX_OWNER_CHARS: Final = 100
@@ -95,36 +95,9 @@ class OwnershipParameter(Model):
         return ""
 
 
-def foreign_owner_condition(
-    description: str, ownership: RecordSetOwnership, default: ConditionResult
-) -> ConditionResult:
-    """Return what is told of records that stand in the way: whose they are, or the provider's own words for nobody's."""
-    match ownership.owner_kind:
-        case OwnerKind.OTHER:
-            owners = ", ".join(map(quote, ownership.other_owners))
-            return condition_false(
-                Reason.PROVIDER_CONFLICT, f"{description} belongs to {owners} by the zone's own records."
-            )
-        case OwnerKind.AMBIGUOUS:
-            return condition_false(
-                Reason.PROVIDER_CONFLICT, f"Who owns {description} cannot be told: {ownership.reason}."
-            )
-    return default
-
-
-def deletion_frozen_condition(zone: ZoneOwnership) -> ConditionResult | None:
-    """Return why nothing may be deleted in the zone, None when everything of one's own may be."""
-    if zone.may_delete:
-        return None
-    errors = "; ".join(map(str, zone.state.ambiguities))
-    return condition_false(
-        Reason.PROVIDER_CONFLICT, f"Who owns what in the zone cannot be told, so nothing is deleted: {errors}."
-    )
-
-
-def deletion_blocked_condition(reason: str) -> ConditionResult:
-    """Return what is told of records that have to stay for the sake of others."""
-    return condition_false(Reason.PROVIDER_CONFLICT, f"It is not deleted: {reason}.")
+def decision_condition(decision: Decision) -> ConditionResult | None:
+    """Return the Programmed condition for a policy decision, or None if the provider's own result applies."""
+    return condition_false(Reason.PROVIDER_CONFLICT, decision.message) if decision.message else None
 
 
 def ownership_error_condition(error: OwnershipError) -> ConditionResult:

@@ -1,8 +1,4 @@
-"""Ownership in a zone that several programs write to: what the zone itself tells of who owns which records.
-
-Owns the judgement on plans by it, and the order of claims: they stand in the zone before the first write and go after the last deletion.
-A zone whose claims cannot be told freezes deletions; it never freezes reads, and without this nothing here is asked.
-"""
+"""Applies the ownership policy to Cloudflare plans and publishes ownership entries before records are written."""
 
 from __future__ import annotations
 
@@ -22,18 +18,17 @@ from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
 from controllers.providers.cloudflare.zoneunit.plan import ItemPlan, ObservedRecords, block_plan
 from controllers.providers.shared.ownership import (
     RESERVED_NAME,
-    deletion_blocked_condition,
-    deletion_frozen_condition,
-    foreign_owner_condition,
+    decision_condition,
     ownership_error_condition,
 )
 from ownership.backends.protocol import Backend
-from ownership.entry import Entry, build_entries
+from ownership.entry import Entry
 from ownership.errors import FormatError, OwnershipError
-from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, is_ownership_name, quote
+from ownership.member import Member, MemberType, members_of
+from ownership.naming import OwnerID, is_ownership_name
+from ownership.policy import EntryDiff, Members, Outcome, RecordSetPolicy, check_zone_deletion
 from ownership.publish import Publisher
-from ownership.view import OwnerKind, RecordSetOwnership, ZoneOwnership, read_ownership
+from ownership.view import ZoneOwnership, read_ownership
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
@@ -49,7 +44,7 @@ class OwnershipRegistry:
 
     backend: Backend
     owner: OwnerID
-    failure: OwnershipError | None = None
+    needs_requeue: bool = False
     _view: ZoneOwnership | None = None
 
     async def evaluate(self, plans: Sequence[ItemPlan], observed: ObservedRecords, replan: Replan) -> list[ItemPlan]:
@@ -57,10 +52,12 @@ class OwnershipRegistry:
         try:
             self._view = await read_ownership(self.backend, self.owner)
         except OwnershipError as error:
-            self.failure = error
+            self.needs_requeue = True
             return [_block_on_error(self._block_reserved(plan), error) for plan in plans]
         desired_keys = _desired_keys(plans)
-        evaluated = (self._evaluate_plan(plan, observed, replan, self._view, desired_keys) for plan in plans)
+        evaluated = (
+            self._evaluate_plan(plan, observed, replan, _policy(plan, self._view, desired_keys)) for plan in plans
+        )
         return [self._block_reserved(plan) for plan in evaluated]
 
     async def publish(self, plans: Sequence[ItemPlan]) -> list[ItemPlan]:
@@ -72,21 +69,19 @@ class OwnershipRegistry:
         desired_keys = _desired_keys(plans)
         for plan in plans:
             try:
-                to_add, to_remove = _diff_entries(plan, view)
+                to_add, to_remove = _diff_entries(plan, _policy(plan, view, desired_keys))
             except FormatError as error:
-                results.append(_block_on_error(plan, error))
+                results.append(_block(plan, ownership_error_condition(error)))
                 continue
             added |= to_add
-            if not plan.deleted or (plan.item.name, plan.item.source.type) not in desired_keys:
-                removed |= to_remove
+            removed |= to_remove
             results.append(plan)
-        removed -= added
         if not added and not removed:
             return results
         try:
             await Publisher(self.backend, self.owner).update(added, removed)
         except OwnershipError as error:
-            self.failure = error
+            self.needs_requeue = True
             return [_block_on_error(plan, error) for plan in results]
         return results
 
@@ -96,10 +91,7 @@ class OwnershipRegistry:
             view = await read_ownership(self.backend, self.owner)
         except OwnershipError as error:
             return ownership_error_condition(error)
-        owners = ", ".join(map(quote, view.other_owners()))
-        return deletion_frozen_condition(view) or (
-            deletion_blocked_condition(f"it holds records that {owners} claims") if owners else None
-        )
+        return decision_condition(check_zone_deletion(view))
 
     def _block_reserved(self, plan: ItemPlan) -> ItemPlan:
         """Return the plan, without what it writes or adopts where the zone tells who owns what."""
@@ -109,39 +101,20 @@ class OwnershipRegistry:
         )
 
     def _evaluate_plan(
-        self, plan: ItemPlan, observed: ObservedRecords, replan: Replan, view: ZoneOwnership, desired_keys: DesiredKeys
+        self, plan: ItemPlan, observed: ObservedRecords, replan: Replan, policy: RecordSetPolicy
     ) -> ItemPlan:
-        item = plan.item
-        ownership = view.lookup(item.name, MemberType(item.source.type.value))
-        if plan.foreign_ids:
-            if ownership.owner_kind is OwnerKind.SELF and _are_owned(plan.foreign_ids, observed, ownership.members):
-                plan = replan(plan, plan.foreign_ids)
-            else:
-                description = f"{item.source.type} {item.name}"
-                condition = (
-                    foreign_owner_condition(description, ownership, plan.condition)
-                    if plan.condition is not None
-                    else None
-                )
-                return replace(plan, condition=condition)
-        elif plan.deleted and (item.name, item.source.type) not in desired_keys:
-            existing = [each for each in observed.at_name(item.name) if each.type == item.source.type]
-            recoverable = tuple(each.id for each in existing if _are_owned((each.id,), observed, ownership.members))
-            plan = replan(plan, recoverable) if recoverable else plan
-        return self._guard_deletions(plan, observed, view, ownership)
-
-    def _guard_deletions(
-        self, plan: ItemPlan, observed: ObservedRecords, view: ZoneOwnership, ownership: RecordSetOwnership
-    ) -> ItemPlan:
-        to_delete = _records_to_delete(plan, observed)
-        if not to_delete:
-            return plan
-        if condition := deletion_frozen_condition(view):
-            return _block(plan, condition)
-        shared = {member_to_value(each) for each in ownership.foreign_members}
-        if ownership.ambiguity or any(shared & set(record.values) for record in to_delete):
-            return _block(plan, deletion_blocked_condition(ownership.reason))
-        return plan
+        ownership = policy.view.lookup(policy.name, policy.type)
+        untracked = observed.with_ids(plan.foreign_ids)
+        if plan.deleted:
+            untracked = [each for each in observed.at_name(policy.name) if each.type == policy.type]
+        decision = policy.check_untracked({each.id: _match_members([each], ownership.members) for each in untracked})
+        if decision.outcome is Outcome.RECOVER:
+            plan = replan(plan, decision.recovered)
+        if to_delete := _records_to_delete(plan, observed):
+            decision = policy.check_removal(_match_members(to_delete, ownership.foreign_members))
+        self.needs_requeue |= decision.outcome is Outcome.FREEZE
+        condition = decision_condition(decision)
+        return plan if condition is None else _block(plan, condition)
 
 
 def create_registry(
@@ -154,20 +127,19 @@ def create_registry(
     return OwnershipRegistry(CloudflareBackend(client, remote_zone.id, Fqdn(remote_zone.name)), owner)
 
 
-def _diff_entries(plan: ItemPlan, view: ZoneOwnership) -> tuple[set[Entry], set[Entry]]:
-    """Return the claims to add for a plan and those to take back. Raises FormatError."""
-    item = plan.item
-    current = view.own_entries(item.name, MemberType(item.source.type.value))
+def _policy(plan: ItemPlan, view: ZoneOwnership, desired_keys: DesiredKeys) -> RecordSetPolicy:
+    name, source = plan.item.name, plan.item.source
+    return RecordSetPolicy(
+        view, name, MemberType(source.type), source.deletion_requested, (name, source.type) in desired_keys
+    )
+
+
+def _diff_entries(plan: ItemPlan, policy: RecordSetPolicy) -> EntryDiff:
     if plan.deleted:
-        return set(), set(current)
-    if plan.condition is not None or item.desired is None or item.source.deletion_requested:
-        return set(), set()
-    desired = build_entries(view.owner_id, item.name, item.source)
-    known = {each.marker.member.identity for each in current}
-    needed = {each.marker.member.identity for each in desired}
-    added = {each for each in desired if each.marker.member.identity not in known}
-    removed = set() if plan.change else {each for each in current if each.marker.member.identity not in needed}
-    return added, removed
+        return policy.release_entries()
+    if plan.condition is not None or plan.item.desired is None or policy.deleting:
+        return EntryDiff()
+    return policy.diff_entries(members_of(plan.item.source), in_sync=not plan.change)
 
 
 def _desired_keys(plans: Iterable[ItemPlan]) -> DesiredKeys:
@@ -183,17 +155,18 @@ def _records_to_delete(plan: ItemPlan, observed: ObservedRecords) -> list[Cloudf
     return [*observed.with_ids(plan.change.deletes), *replaced]
 
 
-def _are_owned(ids: Iterable[str], observed: ObservedRecords, members: Iterable[Member]) -> bool:
-    values = {member_to_value(each) for each in members}
-    return all(values & set(record.values) for record in observed.with_ids(ids))
+def _match_members(records: Iterable[CloudflareRecord], candidates: Iterable[Member]) -> Members:
+    """Identify each record among the candidates. Records are matched, not converted, because TXT content has several readings."""
+    by_value = {member_to_value(each): each for each in candidates}
+    return {next((by_value[value] for value in each.values if value in by_value), None) for each in records}
 
 
 def _block_on_error(plan: ItemPlan, error: OwnershipError) -> ItemPlan:
     """Return a plan that would change something, or end, with nothing done."""
     if not plan.change and not plan.deleted:
         return plan
-    return replace(_block(plan, ownership_error_condition(error)), deleted=False)
+    return _block(plan, ownership_error_condition(error))
 
 
 def _block(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:
-    return replace(plan, change=Change(), to_create=(), condition=condition)
+    return replace(plan, change=Change(), to_create=(), condition=condition, deleted=False)

@@ -236,7 +236,7 @@ class RecordSetSyncer:
             due.append(self.intervals.confirm_s)
         if any(not plan.outcome_known for plan in plans):
             due.append(self.intervals.grace_s)
-        if self.registry is not None and self.registry.failure is not None:
+        if self.registry is not None and self.registry.needs_requeue:
             due.append(self.intervals.rejection_retry_s)
         return min(due, default=None)
 

@@ -1,18 +1,9 @@
-"""Record sets as claims to their records, and what an owner's claims say of a record set.
-
-Pure. An alias has no records of its own: it is claimed as the name that it points to, with a word on its type, so that those of A and of
-AAAA are told apart. Never reads a zone.
-
-Ownership in a hosted zone that several programs write to: what the zone itself tells of who owns which record sets.
-
-Owns the judgement on decisions by it, and the order of claims: they stand in the zone before the first write and go after the last
-deletion. A zone whose claims cannot be told freezes deletions; it never freezes reads. Without ownership nothing here is asked.
-"""
+"""Applies the ownership policy to Route 53 plans and publishes ownership entries before record sets are written."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.api.condition import ConditionResult
@@ -33,76 +24,18 @@ from controllers.providers.route53.zoneunit.plan import NOT_OWNED, ItemAction, I
 from controllers.providers.route53.zoneunit.state import RecordSetState
 from controllers.providers.shared.ownership import (
     RESERVED_NAME,
-    deletion_blocked_condition,
-    deletion_frozen_condition,
-    foreign_owner_condition,
+    decision_condition,
     ownership_error_condition,
 )
 from kube.objects import ObjectKey
-from ownership.entry import Entry, build_entry
+from ownership.entry import Entry
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
-from ownership.naming import PAGE_LABEL, OwnerID, is_ownership_name, owner_hash, owner_state_name, quote
+from ownership.naming import PAGE_LABEL, OwnerID, is_ownership_name, owner_hash, owner_state_name
+from ownership.policy import ALLOW, Decision, EntryDiff, Members, Outcome, RecordSetPolicy
 from ownership.publish import Publisher
-from ownership.view import OwnerKind, RecordSetOwnership, ZoneOwnership, read_ownership
+from ownership.view import ZoneOwnership, read_ownership
 from zonemodel.name import Fqdn
-
-ALIAS_METADATA_KEY: Final = "route53-alias"
-"""Name of the metadata that tells the type of an alias."""
-
-EntryKey = tuple[Member, str]
-"""A record in its canonical spelling and, where it stands for an alias, the type of that."""
-
-
-def record_members(record: Route53Record) -> frozenset[Member] | None:
-    """Return the records of a record set; None when it holds something that no claim can be about."""
-    match record.content:
-        case Alias(dns_name):
-            return frozenset({Member(MemberType.CNAME, dns_name).identity})
-        case RecordValues(_, values):
-            members = [value_to_member(record.key.type, each) for each in values]
-            known = [each for each in members if each is not None]
-            return frozenset(known) if len(known) == len(members) else None
-    return None
-
-
-def record_entry_keys(record: Route53Record) -> frozenset[EntryKey]:
-    """Return what there is to claim of a record set that is to be written."""
-    alias = record.key.type if isinstance(record.content, Alias) else ""
-    return frozenset((member, alias) for member in record_members(record) or ())
-
-
-def entry_key(entry: Entry) -> EntryKey:
-    """Return what an entry claims."""
-    return entry.marker.member.identity, dict(entry.marker.metadata).get(ALIAS_METADATA_KEY, "")
-
-
-def build_entries(owner: OwnerID, name: Fqdn, desired: Iterable[EntryKey]) -> frozenset[Entry]:
-    """Return the claims to some records of a name. Raises FormatError for what the format cannot carry."""
-    return frozenset(
-        build_entry(owner, name, member, {ALIAS_METADATA_KEY: alias} if alias else None) for member, alias in desired
-    )
-
-
-def owned_entries(zone: ZoneOwnership, key: RecordKey) -> tuple[Entry, ...]:
-    """Return the owner's own claims to a record set of that name and type, an alias or not."""
-    return tuple(_iter_owned_entries(zone, key))
-
-
-def get_ownership(zone: ZoneOwnership, record: Route53Record) -> RecordSetOwnership:
-    """Return who owns a record set that is there."""
-    kind = MemberType.CNAME if isinstance(record.content, Alias) else MemberType(record.key.type)
-    return zone.lookup(Fqdn(record.key.name), kind)
-
-
-def _iter_owned_entries(zone: ZoneOwnership, key: RecordKey) -> Iterator[Entry]:
-    name = Fqdn(key.name)
-    for entry in zone.own_entries(name, MemberType.CNAME):
-        if dict(entry.marker.metadata).get(ALIAS_METADATA_KEY, MemberType.CNAME) == key.type:
-            yield entry
-    if key.type != MemberType.CNAME:
-        yield from zone.own_entries(name, MemberType(key.type))
-
 
 ItemPlans = dict[ObjectKey, ItemPlan]
 Replan = Callable[[Mapping[ObjectKey, RecordSetState]], ItemPlans]
@@ -175,7 +108,7 @@ class OwnershipRegistry:
         recoverable = {
             key: RecordSetState(self.zone_id, each.item.record_key)
             for key, each in plans.items()
-            if self._is_recoverable(each, observed, view)
+            if _is_foreign(each) and self._decide(each, observed, view).outcome is Outcome.RECOVER
         }
         if recoverable:
             plans = self._block_reserved(replan(recoverable))
@@ -189,10 +122,9 @@ class OwnershipRegistry:
         """Have the zone say it; returns what keeps it from that, None when it is said."""
         assert self._backend is not None, "claims come after a judgement"
         added = frozenset[Entry]().union(*entries.added.values())
-        removed = frozenset[Entry]().union(*entries.removed.values()) - added
+        removed = frozenset[Entry]().union(*entries.removed.values())
         try:
-            publisher = Publisher(self._backend, self.owner)
-            await (publisher.update(added, removed) if added else publisher.remove(removed))
+            await Publisher(self._backend, self.owner).update(added, removed)
         except OwnershipError as error:
             self.error = error
             return ownership_error_condition(error)
@@ -212,22 +144,18 @@ class OwnershipRegistry:
                 removed[key] = to_remove
         return EntryChanges(added, removed, errors)
 
-    def _diff_entries(
-        self, plan: ItemPlan, view: ZoneOwnership, *, is_queued: bool
-    ) -> tuple[frozenset[Entry], frozenset[Entry]]:
-        """Return the claims to add for an item and those to take back. Raises FormatError."""
-        item = plan.item
-        current = frozenset(owned_entries(view, item.record_key))
+    def _policy(self, plan: ItemPlan, view: ZoneOwnership) -> RecordSetPolicy:
+        key, deleting = plan.item.record_key, plan.item.source.deletion_requested
+        return RecordSetPolicy(view, Fqdn(key.name), MemberType(key.type), deleting, key in self.desired_keys)
+
+    def _diff_entries(self, plan: ItemPlan, view: ZoneOwnership, *, is_queued: bool) -> EntryDiff:
+        policy = self._policy(plan, view)
         if plan.action is ItemAction.DELETED:
-            return frozenset(), current if item.record_key not in self.desired_keys else frozenset()
-        writes = is_queued and bool(plan.changes) and not item.source.deletion_requested
-        if item.record is None or not (writes or plan.action in _IN_SYNC_ACTIONS):
-            return frozenset(), frozenset()
-        known, desired = {entry_key(each) for each in current}, record_entry_keys(item.record)
-        added = build_entries(self.owner, Fqdn(item.record_key.name), desired - known)
-        if plan.action not in _IN_SYNC_ACTIONS:
-            return added, frozenset()
-        return added, frozenset(each for each in current if entry_key(each) not in desired)
+            return policy.release_entries()
+        in_sync = plan.action in _IN_SYNC_ACTIONS
+        if in_sync or (is_queued and plan.changes and not policy.deleting):
+            return policy.diff_entries(_desired_members(plan), in_sync=in_sync)
+        return EntryDiff()
 
     def _block_reserved(self, plans: ItemPlans) -> ItemPlans:
         """Return the decisions with nothing written or adopted where the zone tells who owns what."""
@@ -240,41 +168,20 @@ class OwnershipRegistry:
             for key, each in plans.items()
         }
 
-    def _is_recoverable(self, plan: ItemPlan, observed: ObservedRecords, view: ZoneOwnership) -> bool:
-        """Say whether a record set that nothing is known of is all our own claims."""
+    def _decide(self, plan: ItemPlan, observed: ObservedRecords, view: ZoneOwnership) -> Decision:
         records = observed.get(plan.item.record_key, ())
-        if not _is_foreign(plan) or len(records) != 1:
-            return False
-        members = record_members(records[0])
-        owned = {each.marker.member.identity for each in owned_entries(view, plan.item.record_key)}
-        return members is not None and bool(members) and members <= owned
+        if len(records) != 1 or not _needs_ownership_check(plan):
+            return ALLOW
+        policy, existing = self._policy(plan, view), _members(records[0])
+        if _is_foreign(plan):
+            return policy.check_untracked({policy.name: existing})
+        return policy.check_removal(existing - _desired_members(plan))
 
     def _evaluate_plan(self, plan: ItemPlan, observed: ObservedRecords, view: ZoneOwnership) -> ItemPlan:
-        records = observed.get(plan.item.record_key, ())
-        if len(records) != 1:
-            return plan
-        if plan.retained and any(error.affects(self.owner) for error in view.state.ambiguities):
-            self.blocked = True
-            return _block(plan, deletion_frozen_condition(view))
-        ownership = get_ownership(view, records[0])
-        if plan.condition is NOT_OWNED:
-            description = f"{records[0].key.type} {records[0].key.name}"
-            self.blocked |= ownership.owner_kind is OwnerKind.AMBIGUOUS
-            return replace(plan, condition=foreign_owner_condition(description, ownership, NOT_OWNED))
-        to_delete = _records_to_delete(plan, records[0])
-        if not to_delete:
-            return plan
-        condition = deletion_frozen_condition(view)
-        if condition is None and ownership.ambiguity:
-            condition = deletion_blocked_condition(ownership.ambiguity)
-        if condition is None and to_delete & ownership.foreign_members:
-            condition = deletion_blocked_condition(
-                f"it is claimed by {', '.join(map(quote, ownership.other_owners))} too"
-            )
-        if condition is None:
-            return plan
-        self.blocked = True
-        return _block(plan, condition)
+        decision = self._decide(plan, observed, view)
+        self.blocked |= decision.outcome is Outcome.FREEZE
+        condition = decision_condition(decision)
+        return plan if condition is None else _block(plan, condition)
 
 
 async def delete_ownership_records(client: Route53Api, zone_id: str, zone: Fqdn, owner: OwnerID) -> None:
@@ -303,17 +210,21 @@ def _is_foreign(plan: ItemPlan) -> bool:
     return plan.condition is NOT_OWNED or plan.retained
 
 
-def _records_to_delete(plan: ItemPlan, record: Route53Record) -> frozenset[Member]:
-    """Return the records that a decision takes out of a record set."""
-    if not plan.changes:
-        return frozenset()
-    existing = record_members(record) or frozenset()
-    desired = plan.item.record
-    if desired is None or all(each.action is ChangeAction.DELETE for each in plan.changes):
-        return existing
-    return existing - (record_members(desired) or frozenset())
+def _members(record: Route53Record) -> Members:
+    match record.content:
+        case Alias(dns_name):
+            return {Member(MemberType.CNAME, dns_name).identity}
+        case RecordValues(_, values):
+            return {value_to_member(record.key.type, each) for each in values}
+    return {None}
 
 
-def _block(plan: ItemPlan, condition: ConditionResult | None) -> ItemPlan:
+def _desired_members(plan: ItemPlan) -> set[Member]:
+    if plan.item.record is None or plan.item.source.deletion_requested:
+        return set()
+    return {each for each in _members(plan.item.record) if each is not None}
+
+
+def _block(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:
     """Return a decision that does nothing, and says why."""
     return ItemPlan(plan.item, ItemAction.SKIP, plan.current_state, condition=condition)

@@ -217,7 +217,6 @@ async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(worl
     await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
     assert "192.0.2.1" in addresses(world)
     del world.cloudflare.state.records[zone_id][garbage]
-    await world.request_reconcile()
     await world.wait_for_deletion(RECORD_SETS, "www")
     assert addresses(world) == {"192.0.2.9"}
 
