@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kube import workqueue
 from kube.ratelimit import Backoff
-from server import work
 from server.config import ServerConfig, ZoneFile
 from server.storage import CacheError
 from server.transfer.config import TransferConfig
@@ -241,7 +241,7 @@ async def test_a_server_that_stops_writes_what_the_disk_takes(tmp_path: Path, mo
         save(history)
 
     monkeypatch.setattr(ZoneHistory, "save", save_what_fits)
-    monkeypatch.setattr(work, "_BACKOFF", Backoff(3600, 3600, 3600))
+    monkeypatch.setattr(workqueue, "_POOL_BACKOFF", Backoff(3600, 3600, 3600))
     files = {label: tmp_path / label for label in ("one", "two")}
     config = ServerConfig(
         (ANY_PORT,),
@@ -274,7 +274,7 @@ async def test_what_a_disk_does_not_forget_at_once_it_forgets_later(
         forget(archive, apex)
 
     monkeypatch.setattr(TransferStorage, "delete", forget_later)
-    monkeypatch.setattr(work, "_BACKOFF", Backoff(0, 0, 0))
+    monkeypatch.setattr(workqueue, "_POOL_BACKOFF", Backoff(0, 0, 0))
     file, apex = tmp_path / "zone", to_wire("one.test")
     write_zones([file], 1)
     transfer = TransferConfig(all_zones=Transfer(allow=("127.0.0.1",)))
