@@ -70,14 +70,16 @@ NO_PAYLOADS: Final[Mapping[str, Any]] = {}
 
 def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS) -> UnitRecordSet:
     """Return the ledger's item for an accepted claim; `payloads` are its options and adoption in the storage version."""
-    spec = vars(claim.spec)
-    return UnitRecordSet(
-        record_set_namespace=claim.meta.namespace,
-        record_set_name=claim.meta.name,
-        observed_generation=claim.meta.generation,
-        options=payloads.get("options"),
-        adoption=payloads.get("adoption"),
-        **{name: spec[name] for name in _COPIED_FIELDS},
+    # Every field that the spec shares with an item is copied; the model ignores the rest.
+    return UnitRecordSet.model_validate(
+        {
+            **vars(claim.spec),
+            "record_set_namespace": claim.meta.namespace,
+            "record_set_name": claim.meta.name,
+            "observed_generation": claim.meta.generation,
+            "options": payloads.get("options"),
+            "adoption": payloads.get("adoption"),
+        }
     )
 
 
