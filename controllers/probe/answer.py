@@ -137,7 +137,7 @@ def format_rdata(rdata: dns.rdata.Rdata) -> str:
     record_type = TYPES_BY_CODE.get(rdata.rdtype)
     if record_type is None or rdata.rdclass != dns.rdataclass.IN:
         return rdata.to_text()
-    return record_type.model.canonical_text(rdata.to_wire(origin=dns.name.root) or b"")
+    return record_type.model.canonical_text(rdata)
 
 
 def format_name(name: dns.name.Name) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address
-from typing import Annotated
+from typing import Annotated, Any
 
 import pydantic
 
@@ -60,8 +60,8 @@ class _AddressModel(StringModel[BodyT]):
         except ValueError:
             return text
 
-    def canonical_text(self, rdata: bytes) -> str:
-        return self.from_rdata(rdata)
+    def canonical_text(self, record: Any) -> str:
+        return self.normalize_text(record.address)
 
     def zone_file_text(self, canonical: str) -> str:
         return canonical

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from ipaddress import ip_address
-from typing import Final, Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
 import pydantic
 
@@ -118,8 +118,8 @@ class RecordModel(ABC, Generic[BodyT, ValueT]):
         """Map equivalent text forms to the same string. Malformed text must not raise."""
 
     @abstractmethod
-    def canonical_text(self, rdata: bytes) -> str:
-        """Format well-formed rdata as printable ASCII that is equal for equivalent records."""
+    def canonical_text(self, record: Any) -> str:
+        """Format a dnspython record of this type as printable ASCII that is equal for equivalent records."""
 
     @abstractmethod
     def zone_file_text(self, canonical: str) -> str:
@@ -148,8 +148,8 @@ class NameModel(StringModel[BodyT]):
     def normalize_text(self, text: str) -> str:
         return normalize_name(text)
 
-    def canonical_text(self, rdata: bytes) -> str:
-        return name_text(rdata)
+    def canonical_text(self, record: Any) -> str:
+        return labels_text(record.target.labels)
 
     def zone_file_text(self, canonical: str) -> str:
         return absolute_name(canonical)
@@ -194,14 +194,16 @@ def is_address(text: str) -> bool:
 
 
 def name_text(wire: bytes) -> str:
-    """Format an uncompressed name in lowercase without a trailing dot, or as "." for the root.
+    """Format an uncompressed wire-format name with `labels_text`."""
+    return labels_text(wire_labels(WireName(wire)))
+
+
+def labels_text(labels: Iterable[bytes]) -> str:
+    """Format a name in lowercase without a trailing dot, or as "." for the root.
 
     Special characters are escaped (RFC 1035 section 5.1), so name validation rejects them.
     """
-    return (
-        ".".join([label.lower().decode("latin-1").translate(_LABEL_ESCAPES) for label in wire_labels(WireName(wire))])
-        or "."
-    )
+    return ".".join([label.lower().decode("latin-1").translate(_LABEL_ESCAPES) for label in labels if label]) or "."
 
 
 def absolute_name(text: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import pydantic
 
@@ -82,7 +82,8 @@ class CAAModel(RecordModel[CAABody, CAARecord]):
         return encode_caa(value.flags, value.tag, value.value)
 
     def from_rdata(self, rdata: bytes) -> CAARecord:
-        flags, tag, value = _split_rdata(rdata)
+        end = 2 + rdata[1]
+        flags, tag, value = rdata[0], rdata[2:end], rdata[end:]
         return CAARecord(flags=flags, tag=decode_utf8(tag, "property tag"), value=decode_utf8(value, "property value"))
 
     def to_text(self, value: CAARecord) -> str:
@@ -96,9 +97,8 @@ class CAAModel(RecordModel[CAABody, CAARecord]):
         flags, tag, value = _split_text(text)
         return f"{normalize_number(flags)} {tag.lower()} {value}"
 
-    def canonical_text(self, rdata: bytes) -> str:
-        flags, tag, value = _split_rdata(rdata)
-        return f'{flags} {escape_octets(tag).lower()} "{escape_octets(value)}"'
+    def canonical_text(self, record: Any) -> str:
+        return f'{record.flags} {escape_octets(record.tag).lower()} "{escape_octets(record.value)}"'
 
     def zone_file_text(self, canonical: str) -> str:
         return canonical
@@ -110,11 +110,6 @@ def encode_caa(flags: int, tag: str, value: str) -> bytes:
     if not 1 <= len(octets) <= MAX_STRING_OCTETS:
         raise ValueError(f"CAA tag {tag!r} has {len(octets)} octets, allowed are 1 to {MAX_STRING_OCTETS}")
     return bytes((flags, len(octets))) + octets + value.encode()
-
-
-def _split_rdata(rdata: bytes) -> tuple[int, bytes, bytes]:
-    end = 2 + rdata[1]
-    return rdata[0], rdata[2:end], rdata[end:]
 
 
 def _split_text(text: str) -> tuple[str, str, str]:

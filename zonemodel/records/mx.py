@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Annotated
+from typing import Annotated, Any
 
 import pydantic
 
@@ -23,6 +23,7 @@ from zonemodel.records.base import (
     ToggleLookup,
     ToggleState,
     absolute_name,
+    labels_text,
     name_text,
     normalize_name,
     normalize_number,
@@ -102,8 +103,8 @@ class MXModel(RecordModel[MXBody, MXRecord]):
         preference, _, exchange = text.partition(" ")
         return f"{normalize_number(preference)} {normalize_name(exchange)}"
 
-    def canonical_text(self, rdata: bytes) -> str:
-        return f"{int.from_bytes(rdata[:2])} {name_text(rdata[2:])}"
+    def canonical_text(self, record: Any) -> str:
+        return f"{record.preference} {labels_text(record.exchange.labels)}"
 
     def zone_file_text(self, canonical: str) -> str:
         return absolute_name(canonical)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import pydantic
 
@@ -82,8 +82,8 @@ class TXTModel(StringModel[TXTBody]):
     def normalize_text(self, text: str) -> str:
         return text
 
-    def canonical_text(self, rdata: bytes) -> str:
-        return escape_octets(b"".join(_character_strings(rdata)))
+    def canonical_text(self, record: Any) -> str:
+        return escape_octets(b"".join(record.strings))
 
     def zone_file_text(self, canonical: str) -> str:
         return '"{}"'.format(canonical.replace('"', '\\"'))

@@ -54,29 +54,24 @@ class DesiredRecordSet:
 def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     """Return what an item looks like. Raises ValueError for one that has no body or a value without a wire form."""
     owner = owner_fqdn(OwnerName(item.name), domain)
-    rdatas = encode_bodies(item)
+    rdtype = dns.rdatatype.RdataType(item.type.code)
+    rdatas = [dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)) for wire in encode_bodies(item)]
     lines = _zone_file_lines(item, owner, rdatas)
     return DesiredRecordSet(owner, item.type, frozenset(map(item.type.model.canonical_text, rdatas)), item.ttl, lines)
 
 
-def _zone_file_lines(item: UnitRecordSet, owner: Fqdn, rdatas: Sequence[bytes]) -> tuple[str, ...]:
+def _zone_file_lines(item: UnitRecordSet, owner: Fqdn, rdatas: Sequence[dns.rdata.Rdata]) -> tuple[str, ...]:
     ttl_s = item.ttl if item.ttl is not None else DEFAULT_TTL_S
     lines: list[str] = []
     size_chars = 0
     for rdata in rdatas:
-        line = f"{owner}. {ttl_s} IN {item.type} {_format_rdata(item.type, rdata)}"
+        line = f"{owner}. {ttl_s} IN {item.type} {rdata.to_text()}"
         size_chars += len(line)
         if lines and (len(lines) >= MAX_LINES or size_chars > MAX_TOTAL_CHARS):
             lines.append(f"; and {len(rdatas) - len(lines)} more records of {item.type}")
             break
         lines.append(line)
     return tuple(lines)
-
-
-def _format_rdata(record_type: RecordType, rdata: bytes) -> str:
-    return dns.rdata.from_wire(
-        dns.rdataclass.IN, dns.rdatatype.RdataType(record_type.code), rdata, 0, len(rdata)
-    ).to_text()
 
 
 MAX_SERVERS_IN_MESSAGE: Final = 3
