@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Final
 
 from zonemodel.records import MODELS, RecordBodies, RecordType, present_body_types, record_values
-from zonemodel.records.base import normalize_name
+from zonemodel.records.model import normalize_name
 
 
 class MemberType(StrEnum):

@@ -20,7 +20,7 @@ from controllers.api.group import API_VERSION
 from zonemodel.field import Field
 from zonemodel.name import Fqdn, OwnerName, relative_to
 from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
-from zonemodel.records.base import NotTextError, ToggleState, name_text
+from zonemodel.records.model import NotTextError, ToggleState, name_text
 from zonemodel.rrset import RRset, ZoneData
 
 HERITAGE: Final = "heritage=external-dns"

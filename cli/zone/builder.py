@@ -35,7 +35,7 @@ from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
 from zonemodel.records import RecordType
-from zonemodel.records.base import name_text
+from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
 
 MAX_OBJECT_NAME: Final = 253

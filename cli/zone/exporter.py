@@ -18,7 +18,7 @@ from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_domain_name, validate_name_length
 from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field
-from zonemodel.records.base import CoreValidation, ToggleState
+from zonemodel.records.model import CoreValidation, ToggleState
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
 

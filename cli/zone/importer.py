@@ -38,7 +38,7 @@ from kube.text import pluralize
 from zonemodel.field import Field, FieldError
 from zonemodel.name import APEX, Fqdn, OwnerName, WireName, validate_domain_name
 from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
-from zonemodel.records.base import NotTextError, ToggleState, name_text
+from zonemodel.records.model import NotTextError, ToggleState, name_text
 from zonemodel.records.txt import encode_text
 from zonemodel.rrset import RRset, ZoneData
 

@@ -23,12 +23,12 @@ from zonemodel.name import (
     validate_owner_name,
 )
 from zonemodel.records.address import AAAABody, AAAAModel, ABody, AModel
-from zonemodel.records.base import (
+from zonemodel.records.caa import CAABody, CAAModel
+from zonemodel.records.cname import CNAMEBody, CNAMEModel
+from zonemodel.records.model import (
     RecordModel,
     ToggleLookup,
 )
-from zonemodel.records.caa import CAABody, CAAModel
-from zonemodel.records.cname import CNAMEBody, CNAMEModel
 from zonemodel.records.mx import MXBody, MXModel
 from zonemodel.records.ns import NSBody, NSModel
 from zonemodel.records.txt import TXTBody, TXTModel

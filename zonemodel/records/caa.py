@@ -17,7 +17,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.model import Model
-from zonemodel.records.base import (
+from zonemodel.records.model import (
     ATOMIC_LIST,
     MAX_STRING_OCTETS,
     RecordModel,

@@ -17,7 +17,7 @@ from zonemodel.name import (
     APEX,
     validate_target_name,
 )
-from zonemodel.records.base import (
+from zonemodel.records.model import (
     CoreValidation,
     NameModel,
     ToggleLookup,

@@ -17,7 +17,7 @@ from zonemodel.model import Model
 from zonemodel.name import (
     to_wire,
 )
-from zonemodel.records.base import (
+from zonemodel.records.model import (
     ATOMIC_LIST,
     RecordModel,
     ToggleLookup,

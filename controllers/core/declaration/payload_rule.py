@@ -36,7 +36,7 @@ from controllers.core.zoneunit.inputs import ZoneInputs
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 from zonemodel.name import APEX
 from zonemodel.records import RecordType, encode_bodies, validate_body
-from zonemodel.records.base import CoreValidation, ToggleState
+from zonemodel.records.model import CoreValidation, ToggleState
 
 _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
     RecordType.A: "require-a-addresses",

@@ -74,7 +74,14 @@ from zonemodel.field import (
 )
 from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
 from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_size
-from zonemodel.records.base import EXPECTED_HOST, CoreValidation, ToggleLookup, ToggleState, require_host, validate_host
+from zonemodel.records.model import (
+    EXPECTED_HOST,
+    CoreValidation,
+    ToggleLookup,
+    ToggleState,
+    require_host,
+    validate_host,
+)
 
 Manifest = Mapping[str, Any]
 Resolution = Contract | UnresolvedVersion | None

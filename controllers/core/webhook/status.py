@@ -30,7 +30,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.records.base import require_host
+from zonemodel.records.model import require_host
 
 MAX_CONDITIONS: Final = 16
 MAX_MESSAGE_CHARS: Final = 32768

@@ -60,7 +60,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field
-from zonemodel.records.base import ToggleState, require_host
+from zonemodel.records.model import ToggleState, require_host
 
 MAX_GENERATION: Final = 2**63 - 1
 WITHDRAWAL_TARGET_FIELDS: Final = ("name", "type", "address")

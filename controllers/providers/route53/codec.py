@@ -33,8 +33,8 @@ from typing import Any, Final, NamedTuple
 from kube.objects import ObjectKey
 from ownership.member import Member
 from zonemodel.records import RecordBodies, RecordType, record_values
-from zonemodel.records.base import MAX_STRING_OCTETS, absolute_name
 from zonemodel.records.caa import CAARecord
+from zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
 from zonemodel.records.txt import split_strings
 
 UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*")

@@ -11,7 +11,7 @@ from ownership.member import members_of
 from ownership.naming import OwnerID
 from zonemodel.field import Field
 from zonemodel.records import RecordBodies, RecordType, decode_body, encode_bodies, validate_body
-from zonemodel.records.base import ToggleState
+from zonemodel.records.model import ToggleState
 
 SAMPLES = {
     "A": "192.0.2.1",
