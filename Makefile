@@ -155,7 +155,7 @@ format: setup ## Write the code in house style
 
 manifests: setup ## Write crds/, the chart's generated files, config/ and the runbooks
 	@$(BIN)/python -m controllers.manifests crds
-	@$(BIN)/python -m tests.helm.generate
+	@$(BIN)/python -m tools.generate
 
 sbom: setup ## Write sbom.json (CycloneDX) of what .venv holds
 	@$(UV) tool run --quiet --python $(BIN)/python --constraints constraints.txt --from cyclonedx-bom \
@@ -174,7 +174,7 @@ bench-coredns: setup ## Build CoreDNS, so that it stands beside the others (need
 	@$(BIN)/python -m bench.coredns
 
 bench: setup ## Every benchmark, with its figures and bars
-	@$(BIN)/python -m bench
+	@tools/with-netns $(BIN)/python -m bench
 
 clean: ## Remove what the other commands made
 	rm -rf $(VENV) .tools $(DATA) build dist *.egg-info server/native/target bench/generator/target server/*.so .mypy_cache .ruff_cache .pytest_cache .hypothesis

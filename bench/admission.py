@@ -24,13 +24,13 @@ import aiohttp
 import orjson
 import uvloop
 
-from bench.certificate import write_certificate
 from bench.edge_provider import PROVIDER_REF, build_provider
 from bench.report import Measurement, median, percentile
 from bench.standalone_process import START_TIMEOUT_S, StandaloneProcess, run_standalone
 from controllers.api.group import API_VERSION, PROVIDERS, RECORD_SETS, ZONES
 from kube.client import Client
 from kube.config import connect
+from tools.certificates import write_certificate
 
 
 @dataclass(frozen=True, slots=True)

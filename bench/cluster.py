@@ -20,13 +20,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Final
 
+from bench.name_server import free_port
 from bench.report import Measurement
 from bench.workload import apply_zones, wait_until_programmed
 from kube.config import connect
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from standalone.up.install import install, publish_server_endpoint
-from tests.cluster.control_plane import run_control_plane as control_plane
-from tests.product.product import free_port
+from tools.control_plane import run_control_plane
 
 ZONES: Final = 100
 RECORDS_PER_ZONE: Final = 100
@@ -52,7 +52,7 @@ def measure() -> Iterator[Measurement]:
     if not (BIN_DIR / "kube-apiserver").exists():
         print(f"  nothing is measured: there is no {BIN_DIR / 'kube-apiserver'}; run `make tools`", flush=True)
         return
-    with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name, control_plane(BIN_DIR, Path(name)):
+    with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name, run_control_plane(BIN_DIR, Path(name)):
         yield from _measure_cluster(Path(name))
 
 

@@ -15,11 +15,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from bench.certificate import write_certificate
 from bench.dns_zone import write_query_text, write_zone
 from bench.name_server import BIND, DNS_API, NSD, NameServer, free_port, run_server
 from bench.report import Measurement, chart_point, median
 from bench.tcp import run_dnsperf
+from tools.certificates import write_certificate
 
 ROUNDS: Final = 3
 _OPTIONS_INDEX: Final = 3

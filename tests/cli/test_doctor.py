@@ -17,7 +17,7 @@ from kube.timestamp import format_micro_time
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import to_yaml, zone, zone_class
-from tests.product.polling import poll_until
+from tools.polling import poll_until
 
 
 def examined(cli: Cli) -> dict[str, Any]:

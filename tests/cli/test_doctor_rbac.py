@@ -11,12 +11,12 @@ from cli.doctor.finding import CheckResult, Finding
 from cli.doctor.rbac import check_rbac, parse_manager_flags
 from controllers.rbac import manager_permissions, server_permissions
 from kube.client import Client
-from tests.helm.chart import container, find_object, only_providers, render
-from tests.helm.paths import NAMESPACE
+from tests.helm.chart import container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.test_rbac import CASES
 from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.fake_api_fixtures import api, client
+from tools.chart import NAMESPACE, render
 
 __all__ = ["api", "client"]
 

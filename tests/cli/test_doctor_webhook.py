@@ -13,11 +13,11 @@ from cryptography import x509
 from cli.doctor.finding import CheckResult, Finding
 from cli.doctor.installation import check_webhook, check_webhook_configuration
 from kube.client import Client
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
-from tests.helm.chart import find_object, only_providers, render
-from tests.helm.paths import NAMESPACE
+from tests.helm.chart import find_object, only_providers
 from tests.kube.fake_api import FakeApi, error_response
 from tests.kube.fake_api_fixtures import api, client
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import NAMESPACE, render
 
 __all__ = ["api", "client"]
 

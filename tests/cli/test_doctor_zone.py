@@ -20,9 +20,9 @@ from controllers.probe.delegation import Delegation
 from controllers.probe.round import Server
 from kube.client import Client
 from kube.transport import ClientConfig
-from tests.helm.paths import NAMESPACE
 from tests.kube.fake_api import FakeApi
 from tests.kube.fake_api_fixtures import api
+from tools.chart import NAMESPACE
 
 __all__ = ["api"]
 

@@ -26,7 +26,7 @@ from kube.errors import BadRequest, Unavailable
 from kube.ratelimit import RateLimiter
 from kube.transport import ClientConfig
 from tests.cli.command import Cli
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 
 def write_kubeconfig(address: str, ca: Path) -> Path:

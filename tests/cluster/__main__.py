@@ -19,9 +19,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from tests.cluster.control_plane import binary_dir as configured_programs
-from tests.cluster.control_plane import run_control_plane
-from tests.cluster.process import ROOT
+from tools.control_plane import binary_dir as configured_programs
+from tools.control_plane import run_control_plane
+from tools.process import ROOT
 
 STANDALONE: Final = (
     *sorted(

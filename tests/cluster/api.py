@@ -32,12 +32,12 @@ from kube.transport import ClientConfig, config_with_token
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
 from tests.cluster.audit import new_log_path
-from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import Installation, host_address
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
-from tests.helm.paths import NAMESPACE as SYSTEM
-from tests.product.polling import poll_until
 from tests.standalone.preinstalled import Installer, preinstalled_api
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import NAMESPACE as SYSTEM
+from tools.control_plane import ControlPlane, binary_dir
+from tools.polling import poll_until
 
 NAME: Final = "hooks-of-a-test"
 SERVICE_PORT: Final = 443

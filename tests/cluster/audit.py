@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from tests.helm.paths import NAMESPACE
 from tests.helm.rbac import Permission
+from tools.chart import NAMESPACE
 
 USER: Final = f"system:serviceaccount:{NAMESPACE}:"
 WRITES: Final = frozenset({"create", "update", "patch", "delete", "deletecollection"})

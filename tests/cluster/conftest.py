@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.control_plane import binary_dir as named_programs
+from tools.control_plane import binary_dir as named_programs
 
 
 @pytest.fixture(scope="session")

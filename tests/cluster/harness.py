@@ -16,10 +16,9 @@ from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.helm.chart import Manifest
-from tests.helm.paths import BIN
 from tests.helm.rbac_proxy import background_loop
 from tests.standalone.kubectl.command import Command
+from tools.chart import BIN, Manifest
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,13 +13,13 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from tests.cluster.control_plane import ControlPlane
 from tests.controllers.apps.gateway_api import definitions as gateway_definitions
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
-from tests.helm.chart import PROVIDERS, Manifest, container, find_object, only_providers, render
-from tests.helm.paths import BIN, CHART, NAMESPACE
+from tests.helm.chart import PROVIDERS, container, find_object, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.standalone.kubectl.command import Command
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import BIN, CHART, NAMESPACE, Manifest, render
+from tools.control_plane import ControlPlane
 
 SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
 WEBHOOK: Final = "dns-api-webhook"

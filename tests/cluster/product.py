@@ -21,12 +21,12 @@ from kube.config import connect
 from standalone.up.config import SERVER_NAME
 from standalone.up.install import publish_server_endpoint
 from tests.cluster.audit import new_log_path
-from tests.cluster.control_plane import START_TIMEOUT_S, ControlPlane, free_ports
 from tests.cluster.installation import Installation, host_address
-from tests.cluster.process import ManagedProcess
-from tests.helm.paths import NAMESPACE
-from tests.product.polling import poll_until
 from tests.product.product import Product
+from tools.chart import NAMESPACE
+from tools.control_plane import START_TIMEOUT_S, ControlPlane, free_ports
+from tools.polling import poll_until
+from tools.process import ManagedProcess
 
 ENTRY: Final = (sys.executable, "-m", "cli.main")
 MANAGER: Final = "manager-0"

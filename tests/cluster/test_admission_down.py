@@ -13,11 +13,11 @@ import pytest
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.client import Client
 from kube.errors import Invalid, KubeError
-from tests.cluster.control_plane import free_ports
 from tests.product.availability.cluster import Cluster, RealApi, run_cluster, wait_for_leader
 from tests.product.availability.publications import watch_publications
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness
+from tools.control_plane import free_ports
 
 pytestmark = pytest.mark.slow
 

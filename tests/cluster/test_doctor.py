@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.cli.command import Cli
-from tests.cluster.control_plane import ControlPlane
 from tests.cluster.installation import Installation
-from tests.helm.paths import NAMESPACE
+from tools.chart import NAMESPACE
+from tools.control_plane import ControlPlane
 
 Found = dict[tuple[str, str], list[tuple[str, str]]]
 

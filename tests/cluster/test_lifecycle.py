@@ -15,10 +15,11 @@ from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.installation import SETTINGS
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
-from tests.helm.chart import PROVIDERS, render
+from tests.helm.chart import PROVIDERS
 from tests.helm.lifecycle import CLOUDS, EXTERNAL, create_everything, delete_everything, example, load_balancer
 from tests.helm.rbac import Permission, granted_permissions
-from tests.product.polling import poll_until
+from tools.chart import render
+from tools.polling import poll_until
 
 BALANCED = '{"status":{"loadBalancer":{"ingress":[{"ip":"192.0.2.70"}]}}}'
 GATEWAY = {"apiVersion": "gateway.networking.k8s.io/v1"}

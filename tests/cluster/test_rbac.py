@@ -14,8 +14,8 @@ import pytest
 from tests.cluster.audit import AuditRequest, read_requests, used_permissions
 from tests.cluster.installation import SETTINGS
 from tests.controllers.providers.shared.example_provider import PENS
-from tests.helm.chart import render
 from tests.helm.rbac import Permission, granted_permissions
+from tools.chart import render
 
 AUDIT = os.environ.get("DNS_API_KUBE_AUDIT_OF_ALL", "")
 ACCOUNTS = ("dns-api-manager", "dns-api-server")

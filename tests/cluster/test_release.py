@@ -16,13 +16,13 @@ import dns.query
 import pytest
 import yaml
 
-from tests.cluster.control_plane import ControlPlane
 from tests.cluster.installation import ADMISSION, INJECTED, Installation
 from tests.cluster.product import ClusterProduct
-from tests.helm.chart import helm, only_providers
-from tests.helm.paths import BIN, CHART, NAMESPACE, ROOT
+from tests.helm.chart import only_providers
 from tests.helm.test_install import FOREIGN, foreign_definition
 from tests.standalone.kubectl.command import Command
+from tools.chart import BIN, CHART, NAMESPACE, ROOT, helm
+from tools.control_plane import ControlPlane
 
 SETTINGS: Final = only_providers("hosted")
 KEPT: Final = ("zone/example.com", "recordset/apex-a.example.com", "zoneunit/example.com", "hostedzone/example.com")

@@ -1,17 +1,10 @@
-"""The chart as `helm template` renders it."""
+"""Chart values and manifest lookups shared by the chart tests."""
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterable, Iterator, Mapping
-from functools import lru_cache
-from typing import Any
 
-import yaml
-
-from tests.helm.paths import BIN, CHART, NAMESPACE
-
-Manifest = dict[str, Any]
+from tools.chart import Manifest, template
 
 ALL_ENABLED = (
     "providers.hosted.enabled=true",
@@ -40,30 +33,6 @@ PROVIDERS = ("cloudflare", "external", "hosted", "route53")
 def only_providers(*providers: str) -> tuple[str, ...]:
     """Return the settings for these providers and no other."""
     return tuple(f"providers.{each}.enabled={str(each in providers).lower()}" for each in PROVIDERS)
-
-
-def helm(*words: str) -> subprocess.CompletedProcess[str]:
-    """Run helm to its end."""
-    return subprocess.run([str(BIN / "helm"), *words], capture_output=True, text=True, timeout=60, check=False)
-
-
-def template(*settings: str, namespace: str = NAMESPACE) -> subprocess.CompletedProcess[str]:
-    """Run `helm template` with settings as for `--set`."""
-    return helm("template", "dns-api", str(CHART), "-n", namespace, *(f"--set={each}" for each in settings))
-
-
-@lru_cache(maxsize=256)
-def render_text(*settings: str) -> str:
-    """Return what the chart becomes with settings."""
-    done = template(*settings)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
-def render(*settings: str) -> list[Manifest]:
-    """Return the objects that the chart becomes with settings."""
-    loaded = yaml.load_all(render_text(*settings), Loader=yaml.CSafeLoader)
-    return [each for each in loaded if each is not None]
 
 
 def render_error(*settings: str) -> str:

@@ -22,18 +22,18 @@ from controllers.registry import REGISTRATIONS
 from standalone.apiserver.server import ApiServer
 from standalone.up.run import serve_conversions
 from tests.cli.command import Process, spawn
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
-from tests.helm.chart import PROVIDERS, Manifest, container, only_providers, render
-from tests.helm.paths import BIN, NAMESPACE
+from tests.helm.chart import PROVIDERS, container, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.rbac_proxy import RbacProxy, background_loop, write_kubeconfig
 from tests.product.product import free_port
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import BIN, NAMESPACE, Manifest, render
 
 SETTINGS = (*only_providers(*PROVIDERS), "manager.log.level=debug")
 SERVER = "dns-api-server-0"

@@ -16,7 +16,7 @@ import typer.exceptions
 import typer.main
 
 from cli.main import build_app
-from tests.helm.chart import Manifest
+from tools.chart import Manifest
 
 _PRIVILEGED: Final = 1024
 _STARTS: Final = "net.ipv4.ip_unprivileged_port_start"

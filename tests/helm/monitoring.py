@@ -10,9 +10,9 @@ from typing import Any, Final
 
 import yaml
 
-from tests.helm.paths import CHART
 from tests.helm.promql import UNITS_S, Node, parse
 from tests.helm.promql_eval import History, Labels, Vector, evaluate
+from tools.chart import CHART
 
 DASHBOARDS: Final = sorted((CHART / "dashboards").glob("*.json"))
 ALERTS: Final = sorted((CHART / "files" / "alerts").glob("*.yaml"))

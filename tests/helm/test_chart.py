@@ -17,20 +17,15 @@ from tests.helm.chart import (
     ALL_DISABLED,
     ALL_ENABLED,
     PROVIDERS,
-    Manifest,
     container,
     find_object,
-    helm,
     names,
     only_providers,
-    render,
     render_error,
-    render_text,
     strings,
-    template,
 )
-from tests.helm.paths import CHART, NAMESPACE
 from tests.helm.validation import validate_object
+from tools.chart import CHART, NAMESPACE, Manifest, helm, render, render_text, template
 
 REACHABLE = tuple(
     f"providers.hosted.server.{each}"

@@ -10,10 +10,10 @@ from typing import Final
 import pytest
 import yaml
 
-from tests.helm.chart import ALL_ENABLED, Manifest, container, only_providers, render, render_error, template
+from tests.helm.chart import ALL_ENABLED, container, only_providers, render_error
 from tests.helm.consistency import check_consistency
-from tests.helm.paths import NAMESPACE
 from tests.helm.validation import validate_object as faults_of_kind
+from tools.chart import NAMESPACE, Manifest, render, template
 
 SERVER: Final = "providers.hosted.server"
 SERVICE: Final = f"{SERVER}.service"

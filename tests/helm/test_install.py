@@ -20,12 +20,12 @@ import yaml
 
 from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
 from standalone.resource import Resource
-from tests.helm.chart import ALL_DISABLED, ALL_ENABLED, PROVIDERS, Manifest, names, only_providers, render
-from tests.helm.paths import BIN, CHART, KUSTOMIZE, NAMESPACE
+from tests.helm.chart import ALL_DISABLED, ALL_ENABLED, PROVIDERS, names, only_providers
 from tests.helm.rbac_proxy import background_loop
 from tests.helm.test_consistency import ROWS, rendered
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
+from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, Manifest, render
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
 REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")

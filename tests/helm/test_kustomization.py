@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.helm.chart import Manifest, container
-from tests.helm.chart_file import kept_definitions
-from tests.helm.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, object_id
-from tests.helm.paths import BIN, KUSTOMIZE, NAMESPACE, ROOT
+from tests.helm.chart import container
 from tests.helm.validation import validate_object
+from tools.chart import BIN, KUSTOMIZE, NAMESPACE, ROOT, Manifest
+from tools.chart_files import kept_definitions
+from tools.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, object_id
 
 CASES: dict[str, tuple[str, ...]] = {
     "default": (),

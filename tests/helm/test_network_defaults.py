@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.helm.chart import container, find_object, render
+from tests.helm.chart import container, find_object
+from tools.chart import render
 
 LOOPBACK = ["127.0.0.0/8", "::1/128"]
 

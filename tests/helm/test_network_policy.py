@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from tests.helm.chart import Manifest, find_object, only_providers, render
+from tests.helm.chart import find_object, only_providers
+from tools.chart import Manifest, render
 
 ON = "networkPolicy.enabled=true"
 LABELS = {

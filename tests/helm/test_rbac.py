@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.helm.chart import ALL_DISABLED, PROVIDERS, find_object, names, only_providers, render
-from tests.helm.paths import NAMESPACE
+from tests.helm.chart import ALL_DISABLED, PROVIDERS, find_object, names, only_providers
 from tests.helm.rbac import Permission, granted_permissions
+from tools.chart import NAMESPACE, render
 
 GOLDEN = Path(__file__).parent / "rights"
 CASES = {

@@ -7,7 +7,7 @@ from controllers.api.endpoint import EndpointReason
 from controllers.api.record_withdrawal import WithdrawalReason
 from controllers.providers.cloudflare.identity.resource import IdentityReason as CloudflareReason
 from controllers.providers.route53.identity.resource import IdentityReason as Route53Reason
-from tests.helm.runbook import conditions_by_reason, load_entries
+from tools.runbook import conditions_by_reason, load_entries
 
 ENUMS = (Reason, WithdrawalReason, EndpointReason, CloudflareReason, Route53Reason)
 

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from controllers.core.webhook.server import ServingCertificate
 from kube.http_server import HttpLimits, HttpListener
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 LIMITS = HttpLimits(connections=16, buffered_bytes=1_000_000, shutdown_s=30)
 HEAD = b"POST / HTTP/1.1\r\nHost: x\r\n"

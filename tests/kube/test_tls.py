@@ -17,7 +17,7 @@ import pytest
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.transport import ClientConfig
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 EVENT = b'{"type":"ADDED","object":{"metadata":{"name":"zone","resourceVersion":"2"}}}\n'
 ANSWER = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n" % (

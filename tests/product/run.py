@@ -10,10 +10,10 @@ from pathlib import Path
 from kube.client import Client
 from kube.transport import ClientConfig
 from standalone.up.install import install
-from tests.cluster.control_plane import binary_dir
 from tests.cluster.product import ClusterProduct
 from tests.product.product import Product
 from tests.standalone.insecure import InsecureApiServer
+from tools.control_plane import binary_dir
 
 Before = Callable[[Client], Awaitable[None]]
 

@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.product.polling import poll_until
 from tests.product.product import ROOT, free_port
 from tests.server.client import DnsClient
+from tools.polling import poll_until
 
 END_S = 20.0
 HTTP_S = 5.0

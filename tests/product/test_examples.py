@@ -13,12 +13,12 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
-from tests.cluster.control_plane import binary_dir
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, Object
 from tests.product.product import ROOT, Product
 from tests.product.run import run_product
 from tests.server.client import records
+from tools.control_plane import binary_dir
 
 DOMAIN = "example.com"
 

@@ -19,7 +19,7 @@ EXTRAS = {
     "standalone": CLOUD,
     "tests": (*CLOUD, "dnstap", "tracing", "test"),
     "bench": CLOUD,
-    "tools": ("dev",),
+    "tools": (*CLOUD, "dev"),
 }
 OURS = {*PACKAGES, "tests", "bench", "tools"}
 # What a declared library brings along on purpose: its core, its exceptions, its transport.

@@ -15,10 +15,10 @@ from hypothesis import strategies as st
 from server.protocol.cookie import CookieSecretError, ServerCookies, read_secrets
 from server.protocol.edns import OptionHandler
 from server.protocol.wire import Transport
-from tests.product.polling import poll_until
 from tests.server.client import DnsClient
 from tests.server.edns import COOKIE, UNKNOWN, exchange_options, reply_options, with_options
 from tests.server.threaded_server import config, run_in_thread
+from tools.polling import poll_until
 
 SECRET = bytes.fromhex("e5e973e5a6b2a43f48e7dc849e37bfcf")
 LATER_SECRET = bytes.fromhex("445536bcd2513298075a5d379663c962")

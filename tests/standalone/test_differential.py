@@ -17,10 +17,10 @@ from typing import Any
 import aiohttp
 import pytest
 
-from tests.cluster.control_plane import binary_dir, run_control_plane
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest_client import APPLY_PATCH, JSON_PATCH, MERGE_PATCH, Response, RestClient
 from tests.standalone.widget import CRDS, Widgets
+from tools.control_plane import binary_dir, run_control_plane
 
 pytestmark = [
     pytest.mark.slow,

@@ -28,8 +28,8 @@ from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from kube.client import Client
 from kube.transport import ClientConfig
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.standalone.insecure import InsecureApiServer
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
 PATH = f"{GROUP}/v1alpha1/endpointrecordsetconversions"

@@ -19,14 +19,14 @@ import pytest
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.registry import REGISTRATIONS
 from kube.tls import client_context
-from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.test_aggregation import PATH, QUESTION
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
-from tests.helm.paths import BIN, NAMESPACE
-from tests.product.polling import poll_until
 from tests.standalone.kubectl.command import Command
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.chart import BIN, NAMESPACE
+from tools.control_plane import ControlPlane, binary_dir
+from tools.polling import poll_until
 
 pytestmark = pytest.mark.skipif(binary_dir() is None, reason="needs a real control plane: DNS_API_KUBE_PROGRAMS")
 

@@ -15,8 +15,8 @@ from controllers.apps.service.controller import (
 )
 from controllers.runtime.recorder import EVENTS
 from kube.objects import ObjectKey
-from tests.cluster.control_plane import binary_dir
 from tests.controllers.apps.conftest import NAMESPACE, Harness, WriteBlocker
+from tools.control_plane import binary_dir
 
 SHOP = endpoint_key(ObjectKey(NAMESPACE, "shop"))
 RECORD = ("shop", "A", "192.0.2.1")

@@ -10,8 +10,8 @@ from controllers.apps.gateway.plan import GATEWAYS
 from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
 from controllers.apps.shared.endpoint import parse_targets
 from controllers.runtime.recorder import EVENTS
-from tests.cluster.control_plane import binary_dir
 from tests.controllers.apps.conftest import NAMESPACE, Harness
+from tools.control_plane import binary_dir
 
 RECORD = ("shop", "A", "192.0.2.1")
 

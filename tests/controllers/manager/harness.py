@@ -26,8 +26,8 @@ from kube.client import Client
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from tests.controllers.core.webhook.build import Manifest, provider
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.standalone.preinstalled import preinstalled_api
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 SYSTEM_NAMESPACE = "dns-api-system"
 TIMEOUT_S = 60.0

@@ -13,8 +13,8 @@ import orjson
 from controllers.core.webhook.handler import AdmissionHandlers
 from controllers.core.webhook.server import ServingCertificate, WebhookServer
 from tests.controllers.core.webhook.build import FakeReader, record_set
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.controllers.core.webhook.test_handler import review
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 QUESTIONS = [

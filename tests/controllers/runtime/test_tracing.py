@@ -22,8 +22,8 @@ from controllers.runtime import tracing
 from controllers.runtime.controller import Controller, TerminalError
 from controllers.runtime.metrics import provider_call
 from controllers.runtime.tracing import export_spans, span, start_otlp_export
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.controllers.core.webhook.test_handler import review
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 ROOT = Path(__file__).parents[3]
 

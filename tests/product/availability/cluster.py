@@ -24,13 +24,13 @@ from standalone.up.config import SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from standalone.up.install import install, publish_server_endpoint
 from standalone.up.kubeconfig import write_kubeconfig
 from tests.cluster.audit import new_log_path
-from tests.cluster.control_plane import ControlPlane, binary_dir
 from tests.cluster.installation import Installation, host_address
-from tests.cluster.process import ManagedProcess
 from tests.product.availability import small_history
-from tests.product.polling import poll_until
 from tests.product.product import free_port
 from tests.product.server_process import ServerProcess
+from tools.control_plane import ControlPlane, binary_dir
+from tools.polling import poll_until
+from tools.process import ManagedProcess
 
 LEASE = "dns-api-manager"
 API = "standalone.apiserver"

@@ -16,9 +16,9 @@ from controllers.api.group import NAMESPACES
 from tests.product.availability.cluster import publish_server_endpoints, run_cluster
 from tests.product.claim import claim
 from tests.product.harness import Harness
-from tests.product.polling import poll_until
 from tests.product.server_process import ServerProcess
 from tests.server.client import DnsClient, records
+from tools.polling import poll_until
 
 ASKERS = 4
 REPLY_S = 0.25

@@ -19,7 +19,7 @@ from kube.client import Client
 from tests.product.availability.cloud import FOREIGN, REFS, Cloud, Object, serving_cloudflare, serving_route53
 from tests.product.availability.cluster import Cluster, run_cluster, wait_for_leader
 from tests.product.harness import Harness
-from tests.product.polling import poll_until
+from tools.polling import poll_until
 
 COUNT = 60
 CLOUDS = [serving_route53, serving_cloudflare]

@@ -16,8 +16,8 @@ from controllers.api.group import ZONES
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, Operation, allow
 from controllers.core.webhook.server import CertificateError, ServerLimits, ServingCertificate, WebhookServer
 from tests.controllers.core.webhook.build import FakeReader, Manifest, zone
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
 from tests.controllers.core.webhook.test_handler import review
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 ZONES_PATH = "/validate/dns.appthrust.io/v1alpha1/zones"
 

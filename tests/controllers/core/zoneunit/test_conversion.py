@@ -34,8 +34,8 @@ from tests.controllers.core.providercontract.conversion.fake_webhook import (
     hang,
     uid_of,
 )
-from tests.controllers.core.webhook.certificates import CertificateAuthority
 from tests.standalone.insecure import InsecureApiServer
+from tools.certificates import CertificateAuthority
 
 DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False

@@ -21,9 +21,9 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.probe.address import Address
 from controllers.providers.external.registration import EXTERNAL
 from kube.transport import ClientConfig
-from tests.cluster.control_plane import binary_dir
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
+from tools.control_plane import binary_dir
 
 REQUEST_LINE = re.compile(rb"(?:^|\r\n\r\n|\})(GET|POST|PUT|PATCH|DELETE|HEAD) (\S+) HTTP/1\.1\r\n")
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\nwww IN A 192.0.2.1\n"

@@ -14,8 +14,8 @@ from controllers.providers.hosted.contract import provider_manifest
 from kube.objects import ObjectKey
 from tests.controllers.core.build import schema
 from tests.controllers.core.providercontract.conversion.fake_webhook import ConversionServer, failure, uid_of
-from tests.controllers.core.webhook.certificates import CertificateAuthority
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item
+from tools.certificates import CertificateAuthority
 
 SERVERS = {"servers": ["ns1.dns.test", "ns2.dns.test"]}
 TO_STORAGE = "{'parameters': {'nameServers': self.parameters.servers.map(s, {'name': s})}}"

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.controllers.core.providercontract.conversion.fake_webhook import ConversionServer
-from tests.controllers.core.webhook.certificates import CertificateAuthority
 from tests.kube.virtual_loop import VirtualTimeLoop
+from tools.certificates import CertificateAuthority
 
 
 def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:

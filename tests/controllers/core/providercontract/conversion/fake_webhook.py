@@ -14,7 +14,7 @@ from typing import Any
 from aiohttp import web
 from aiohttp.abc import AbstractResolver, ResolveResult
 
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
+from tools.certificates import CertificateAuthority, KeyPairFiles
 
 NAMESPACE, NAME = "dns-system", "convert"
 HOST = f"{NAME}.{NAMESPACE}.svc"

@@ -32,7 +32,7 @@ from tests.controllers.core.providercontract.conversion.fake_webhook import (
     success,
     uid_of,
 )
-from tests.controllers.core.webhook.certificates import CertificateAuthority
+from tools.certificates import CertificateAuthority
 
 CONTEXT = {
     "zone": {"namespace": "team", "name": "example", "domainName": "example.com"},

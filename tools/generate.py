@@ -1,4 +1,4 @@
-"""Writes everything of the installation that follows from something else: `python -m tests.helm.generate`.
+"""Writes everything of the installation that follows from something else: `python -m tools.generate`.
 
 Files of the chart from the Python types, kustomizations from the chart, runbooks from the reasons.
 """
@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.helm.chart_file import chart_files
-from tests.helm.kustomization import kustomize_files
-from tests.helm.paths import CHART, KUSTOMIZE, ROOT
-from tests.helm.runbook import render_page
+from tools.chart import CHART, KUSTOMIZE, ROOT
+from tools.chart_files import chart_files
+from tools.kustomization import kustomize_files
+from tools.runbook import render_page
 
 
 def files() -> Iterator[tuple[Path, str]]:

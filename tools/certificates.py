@@ -83,3 +83,10 @@ class CertificateAuthority:
             .not_valid_before(now - VALIDITY)
             .not_valid_after(now + VALIDITY)
         )
+
+
+def write_certificate(directory: Path) -> ssl.SSLContext:
+    """Write tls.crt and tls.key for `localhost`, and return a client context that trusts them."""
+    authority = CertificateAuthority()
+    authority.write(KeyPairFiles(directory), serial=2)
+    return authority.client_context()

@@ -14,10 +14,9 @@ from typing import Any, Final
 import yaml
 
 from controllers.manifests import render
-from tests.helm.chart import Manifest
-from tests.helm.chart import render as render_chart
-from tests.helm.chart_file import kept_definitions
-from tests.helm.paths import NAMESPACE
+from tools.chart import NAMESPACE, Manifest
+from tools.chart import render as render_chart
+from tools.chart_files import kept_definitions
 
 COMPONENTS: Final = {name: (f"providers.{name}.enabled=true",) for name in ("external", "hosted")}
 OVERLAYS: Final = {**{name: (name,) for name in COMPONENTS}, "everything": tuple(COMPONENTS)}

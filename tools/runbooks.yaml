@@ -1,4 +1,4 @@
-# What a condition reason means to whoever is called, and what to do. `python -m tests.helm.generate` makes docs/runbooks.md of it.
+# What a condition reason means to whoever is called, and what to do. `python -m tools.generate` makes docs/runbooks.md of it.
 Accepted:
   do: Nothing.
   meaning: All is well.

@@ -18,7 +18,7 @@ from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS
 from controllers.registry import REGISTRATIONS
-from tests.helm.paths import CHART
+from tools.chart import CHART
 
 ENTRIES_FILE: Final = Path(__file__).parent / "runbooks.yaml"
 _HEAD: Final = """\
@@ -26,7 +26,7 @@ _HEAD: Final = """\
 
 What to do about a condition, by its reason, and about an alert. Reasons never change their meaning; the message beside them names the
 object, the field or the server. This page is generated from the tables that admission checks conditions against
-(`python -m tests.helm.generate`); [conditions.md](conditions.md) tells who gives which reason when.
+(`python -m tools.generate`); [conditions.md](conditions.md) tells who gives which reason when.
 
 First of all:
 

@@ -25,9 +25,9 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from kube.tls import client_context
 from standalone.up.kubeconfig import write_kubeconfig
-from tests.cluster.process import ManagedProcess
-from tests.controllers.core.webhook.certificates import CertificateAuthority, KeyPairFiles
-from tests.product.polling import poll_until
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.polling import poll_until
+from tools.process import ManagedProcess
 
 START_TIMEOUT_S: Final = 90.0
 REQUEST_TIMEOUT_S: Final = 20.0
