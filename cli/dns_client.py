@@ -1,11 +1,4 @@
-"""Questions as people write them: `www.example.com MX @192.0.2.1`, in any order, as other DNS tools take them.
-
-Owns the reading of words and of files of questions. Never sends anything.
-
-One question sent to a name server, and what came back.
-
-Owns transports and time. Never interprets a reply.
-"""
+"""The DNS client of the CLI: question parsing, queries and zone transfers."""
 
 from __future__ import annotations
 
@@ -26,6 +19,9 @@ import dns.query
 import dns.rdataclass
 import dns.rdatatype
 import dns.reversename
+import dns.tsig
+import dns.xfr
+import dns.zone
 
 from kube.tls import client_context
 
@@ -194,6 +190,21 @@ def send_query(server: Server, question: Question, options: QueryOptions) -> Que
         return QueryResult(reply, server, transport, reply.time)
     waited = f"{options.tries} times {options.timeout_s:g} s"
     raise QueryError(f"no reply from {server} over {options.transport.upper()} in {waited}") from failure
+
+
+def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s: float) -> str:
+    """Transfer a zone with AXFR (RFC 5936) and return it in zone file format. Raises QueryError."""
+    found = dns.zone.Zone(dns.name.from_text(zone), relativize=False)
+    query, _ = dns.xfr.make_query(found)
+    if key is not None:
+        query.use_tsig(key, algorithm=key.algorithm)
+    try:
+        dns.query.inbound_xfr(server.host, found, query, server.port, timeout_s, None)
+    except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
+        raise QueryError(f"{server} refuses to transfer {zone}: {error or type(error).__name__}") from error
+    except (OSError, EOFError, dns.exception.DNSException) as error:
+        raise QueryError(f"no transfer of {zone} from {server}: {error or type(error).__name__}") from error
+    return found.to_text(relativize=False, want_origin=True)
 
 
 def _build_query(question: Question, options: QueryOptions) -> dns.message.Message:

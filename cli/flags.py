@@ -22,8 +22,8 @@ from __future__ import annotations
 import functools
 import inspect
 import re
-from collections.abc import Callable, Sequence
-from dataclasses import MISSING, fields, is_dataclass
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import is_dataclass
 from enum import StrEnum
 from typing import Annotated, Any, Final, get_type_hints
 
@@ -143,14 +143,12 @@ def with_option_groups(command: Callable[..., None]) -> Callable[..., None]:
         kind = hints[parameter.name]
         if is_dataclass(kind):
             groups[parameter.name] = kind
-            parameters += _group_parameters(kind)
-        else:
-            parameters.append(_keyword_parameter(parameter.name, hints[parameter.name], parameter.default))
+        parameters += _expand_parameter(parameter.name, kind, parameter.default)
 
     @functools.wraps(command)
     def wrapper(**kwargs: Any) -> None:
         for name, kind in groups.items():
-            kwargs[name] = kind(**{each.name: kwargs.pop(each.name) for each in fields(kind)})
+            kwargs[name] = _pop_value(name, kind, kwargs)
         command(**kwargs)
 
     wrapper.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # what typer looks at
@@ -158,18 +156,19 @@ def with_option_groups(command: Callable[..., None]) -> Callable[..., None]:
     return wrapper
 
 
-def _group_parameters(group: Any) -> list[inspect.Parameter]:
-    hints = get_type_hints(group, include_extras=True)
-    return [
-        _keyword_parameter(
-            each.name, hints[each.name], inspect.Parameter.empty if each.default is MISSING else each.default
-        )
-        for each in fields(group)
-    ]
+def _expand_parameter(name: str, kind: Any, default: Any) -> Iterator[inspect.Parameter]:
+    if isinstance(kind, type) and is_dataclass(kind):
+        hints = get_type_hints(kind, include_extras=True)
+        for field in inspect.signature(kind).parameters.values():
+            yield from _expand_parameter(field.name, hints[field.name], field.default)
+    else:
+        yield inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=kind)
 
 
-def _keyword_parameter(name: str, annotation: Any, default: Any) -> inspect.Parameter:
-    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=default, annotation=annotation)
+def _pop_value(name: str, kind: Any, values: dict[str, Any]) -> Any:
+    if isinstance(kind, type) and is_dataclass(kind):
+        return kind(**{field: _pop_value(field, hint, values) for field, hint in get_type_hints(kind).items()})
+    return values.pop(name)
 
 
 class OutputFormat(StrEnum):

@@ -29,7 +29,7 @@ from server.sources.hosted.cache import CacheError
 from server.zone.validation import InvalidZoneError
 from zonemodel.zonefile.codec import ZoneFileError
 
-_STARTUP_ERRORS: Final = (
+STARTUP_ERRORS: Final = (
     CacheError,
     CertificateError,
     CookieSecretError,
@@ -55,7 +55,7 @@ def run(config: ServerConfig, *, ready_fd: int | None = None) -> int:
     raise_open_file_limit()
     try:
         uvloop.run(_open_and_serve(config, ready_fd))
-    except _STARTUP_ERRORS as error:
+    except STARTUP_ERRORS as error:
         print(f"error: {error}", file=sys.stderr)
         return 1
     return 0

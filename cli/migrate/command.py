@@ -1,11 +1,4 @@
-"""Where `dns-api migrate` reads a zone: a master file, a transfer, or questions about names that are known.
-
-Owns reading only. What could not be read is an error, never an empty zone.
-
-`dns-api migrate external-dns`: reads what external-dns keeps in a zone and prints what makes dns-api keep it.
-
-Owns options and exit codes. Writes to no zone and to no API.
-"""
+"""`dns-api migrate external-dns`: print manifests that adopt the records of external-dns. Writes nothing."""
 
 from __future__ import annotations
 
@@ -13,20 +6,24 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Annotated, Final
 
-import dns.exception
 import dns.flags
-import dns.message
 import dns.name
-import dns.query
 import dns.rcode
 import dns.rdatatype
 import dns.rrset
 import dns.tsig
-import dns.xfr
-import dns.zone
 import typer
 
-from cli.dns_client import QueryError, Server, Transport, resolve_server
+from cli.dns_client import (
+    QueryError,
+    QueryOptions,
+    Question,
+    Server,
+    Transport,
+    resolve_server,
+    send_query,
+    transfer_zone,
+)
 from cli.migrate.plan import Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
 from cli.zone.builder import ImportTarget, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.manifests import ManifestFormat, dump_manifests
@@ -39,27 +36,8 @@ from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text, read_zone_f
 QUERIED_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA, dns.rdatatype.CNAME, dns.rdatatype.MX, dns.rdatatype.NS)
 
 
-class SourceError(Exception):
-    """The zone cannot be read; the message says from where and why."""
-
-
-def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s: float) -> ZoneData:
-    """Return a zone that a server lets us transfer (RFC 5936). Raises SourceError, ZoneFileError."""
-    found = dns.zone.Zone(dns.name.from_text(zone), relativize=False)
-    query, _ = dns.xfr.make_query(found)
-    if key is not None:
-        query.use_tsig(key, algorithm=key.algorithm)
-    try:
-        dns.query.inbound_xfr(server.host, found, query, server.port, timeout_s, None)
-    except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
-        raise SourceError(f"{server} refuses to transfer {zone}: {error or type(error).__name__}") from error
-    except (OSError, EOFError, dns.exception.DNSException) as error:
-        raise SourceError(f"no transfer of {zone} from {server}: {error or type(error).__name__}") from error
-    return parse_zone_text(found.to_text(relativize=False, want_origin=True), zone, f"the transfer from {server}")
-
-
 def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, timeout_s: float) -> ZoneData:
-    """Return what a server answers about names, and about those where their registry entries may stand. Raises SourceError."""
+    """Return what a server answers about names, and about those where their registry entries may stand. Raises QueryError."""
     sets: dict[tuple[bytes, int], RRset] = {}
     for name in names:
         questions = [(name, rdtype) for rdtype in QUERIED_TYPES]
@@ -73,32 +51,26 @@ def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, t
 
 
 def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
-    """Return the one key of a file, or the one of that name. Raises SourceError."""
+    """Return the one key of a file, or the one of that name. Raises QueryError."""
     if files is None:
         return None
     try:
         keys = {_key_name(each.name): each for each in read_keys((files,)).values()}
     except KeyFileError as error:
-        raise SourceError(str(error)) from error
+        raise QueryError(str(error)) from error
     wanted = [name.lower().rstrip(".")] if name is not None else list(keys)
     if len(wanted) != 1 or wanted[0] not in keys:
-        raise SourceError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
+        raise QueryError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
     key = keys[wanted[0]]
     return dns.tsig.Key(wanted[0], key.secret, f"hmac-{key.algorithm.hash_name}")
 
 
 def _query(name: str, rdtype: dns.rdatatype.RdataType, server: Server, timeout_s: float) -> Iterator[RRset]:
-    query = dns.message.make_query(dns.name.from_text(name), rdtype, flags=0)
-    try:
-        reply, _ = dns.query.udp_with_fallback(query, server.host, timeout_s, server.port)
-    except (OSError, EOFError, dns.exception.DNSException) as error:
-        raise SourceError(
-            f"no answer about {name} {rdtype.name} from {server}: {error or type(error).__name__}"
-        ) from error
+    wanted = dns.name.from_text(name)
+    reply = send_query(server, Question(wanted, rdtype), QueryOptions(timeout_s=timeout_s)).reply
     if reply.rcode() not in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} or not reply.flags & dns.flags.AA:
         code = dns.rcode.to_text(reply.rcode())
-        raise SourceError(f"{server} is no authority for {name}: it answered {code}")
-    wanted = dns.name.from_text(name)
+        raise QueryError(f"{server} is no authority for {name}: it answered {code}")
     yield from (_to_rrset(each) for each in reply.answer if each.name == wanted and each.rdtype == rdtype)
 
 
@@ -186,7 +158,7 @@ def external_dns_command(
     )
     try:
         data = _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
-    except (ZoneFileError, SourceError, QueryError, OSError) as error:
+    except (ZoneFileError, QueryError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error
     found = plan_migration(data, MigrationOptions(target, affix, owner_id, leave_to_sources, adopt_zone))
@@ -211,7 +183,8 @@ def _read_zone(
         return read_zone_file(zone_file, domain)
     found = resolve_server(str(server), Transport.TCP)
     if not names:
-        return transfer_zone(domain, found, read_tsig_key(tsig_keys, tsig_key), timeout_s)
+        text = transfer_zone(domain, found, read_tsig_key(tsig_keys, tsig_key), timeout_s)
+        return parse_zone_text(text, domain, f"the transfer from {found}")
     inside = [each.lower().rstrip(".") for each in names]
     for each in inside:
         if each != domain and not each.endswith(f".{domain}"):

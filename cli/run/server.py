@@ -1,19 +1,10 @@
-"""The options of `dns-api server`, in groups, and what the name server is told for them.
-
-Owns names, help and the checks that need more than one option. Defaults are those of `server.config`.
-
-The options of `dns-api server` that are about zone transfers.
-
-Owns their spelling and the checks that need more than one of them.
-
-`dns-api server`: the name server alone, from the API or from master files.
-"""
+"""`dns-api server`, and the name server options that it shares with `dns-api up`."""
 
 from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -23,6 +14,7 @@ from cli.flags import parse_listen_address, with_option_groups
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.process import tune_gc
 from kube.client import Client
+from kube.config import connect
 from kube.errors import ConfigError
 from server.answer.chaos import ChaosConfig
 from server.config import Address, Limits, ObservabilityConfig, RateLimitConfig, ServerConfig, TlsConfig, ZoneFile
@@ -48,10 +40,7 @@ class ZoneOptions:
             help="Master file to serve, with its origin unless its SOA tells; may be repeated.", metavar="PATH[,ORIGIN]"
         ),
     ] = None
-    kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API to serve zones from.")] = None
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Serve this namespace only.")] = None
-    name: Annotated[str | None, typer.Option(help="Name in HostedZone status, by default the host name.")] = None
-    cache_dir: Annotated[Path | None, typer.Option(help="Folder that keeps the last good snapshots.")] = None
 
     @property
     def zone_files(self) -> tuple[ZoneFile, ...]:
@@ -254,15 +243,6 @@ def _parse_zone_file_option(text: str) -> ZoneFile:
     return ZoneFile(Path(path), origin) if comma else ZoneFile(Path(text))
 
 
-TsigKeysOption = Annotated[
-    list[Path] | None,
-    typer.Option(
-        metavar="FILE|DIR",
-        help="File of TSIG keys, or folder of such files; read again when it changes; may be repeated.",
-    ),
-]
-
-
 @dataclass(frozen=True, slots=True)
 class TransferOptions:
     """Who may have zones, who is told of changes, and which zones come from elsewhere."""
@@ -287,7 +267,13 @@ class TransferOptions:
             help="Whom to tell of changes of these zones; may be repeated.", metavar="[ORIGIN=]ADDRESS[:PORT][#KEY]"
         ),
     ] = None
-    tsig_keys: TsigKeysOption = None
+    tsig_keys: Annotated[
+        list[Path] | None,
+        typer.Option(
+            metavar="FILE|DIR",
+            help="File of TSIG keys, or folder of such files; read again when it changes; may be repeated.",
+        ),
+    ] = None
 
     @property
     def transfer(self) -> TransferConfig:
@@ -339,18 +325,51 @@ def _parse_origin(text: str) -> WireName:
     return to_wire(text.lower())
 
 
+@dataclass(frozen=True, slots=True)
+class ServerOptions:
+    """The name server options of both `server` and `up`."""
+
+    zones: ZoneOptions
+    listeners: ListenOptions
+    identity: IdentityOptions
+    limits: LimitOptions
+    logging: QueryLogOptions
+    transfers: TransferOptions
+
+    def build_config(self, name: str) -> ServerConfig:
+        """Return a configuration without an API client or cache directory. Raises typer.BadParameter."""
+        return ServerConfig(
+            listen=self.listeners.addresses,
+            name=name,
+            namespace=self.zones.namespace,
+            zone_files=self.zones.zone_files,
+            http=self.listeners.http_addresses,
+            limits=self.limits.limits,
+            udp_sockets=self.listeners.udp_sockets,
+            tls=self.listeners.tls,
+            chaos=self.identity.chaos(name),
+            nsid=self.identity.nsid.encode(),
+            cookie_secrets=self.limits.cookie_secrets,
+            rate_limit=self.limits.rate,
+            proxies=self.listeners.proxies,
+            observability=self.logging.observation,
+            transfer=self.transfers.transfer,
+        )
+
+
 def register(app: typer.Typer) -> None:
     """Add the command."""
     app.command("server")(with_option_groups(server_command))
 
 
 def server_command(
-    zones: ZoneOptions,
-    listen: ListenOptions,
-    identity: IdentityOptions,
-    limits: LimitOptions,
-    observation: QueryLogOptions,
-    transfers: TransferOptions,
+    options: ServerOptions,
+    kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API to serve zones from.")] = None,
+    name: Annotated[str | None, typer.Option(help="Name in HostedZone status, by default the host name.")] = None,
+    cache_dir: Annotated[Path | None, typer.Option(help="Folder that keeps the last good snapshots.")] = None,
+    ready_fd: Annotated[
+        int | None, typer.Option(metavar="FD", help="Write the listen addresses to this file descriptor after startup.")
+    ] = None,
     log_level: LogLevelOption = LogLevel.INFO,
     log_format: LogFormatOption = LogFormat.TEXT,
 ) -> None:
@@ -359,35 +378,14 @@ def server_command(
     Zones come from the master files and the primary servers given; without any, from the HostedZone objects of the API.
     """
     configure_logging(log_format=log_format, level=log_level)
-    name = zones.name or socket.gethostname()
-    transfer = transfers.transfer
-    has_zones = bool(zones.zone_files or transfer.secondaries)
-    config = ServerConfig(
-        listen=listen.addresses,
-        name=name,
-        client=None if has_zones and zones.kubeconfig is None else _connect(zones.kubeconfig),
-        namespace=zones.namespace,
-        zone_files=zones.zone_files,
-        cache_dir=zones.cache_dir,
-        http=listen.http_addresses,
-        limits=limits.limits,
-        udp_sockets=listen.udp_sockets,
-        tls=listen.tls,
-        chaos=identity.chaos(name),
-        nsid=identity.nsid.encode(),
-        cookie_secrets=limits.cookie_secrets,
-        rate_limit=limits.rate,
-        proxies=listen.proxies,
-        observability=observation.observation,
-        transfer=transfer,
-    )
+    config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
+    if kubeconfig is not None or not (config.zone_files or config.transfer.secondaries):
+        config = replace(config, client=_connect(kubeconfig))
     tune_gc()
-    raise typer.Exit(run(config))
+    raise typer.Exit(run(config, ready_fd=ready_fd))
 
 
 def _connect(kubeconfig: Path | None) -> Client:
-    from kube.config import connect  # slow to import, and not needed to serve zone files
-
     try:
         return connect(kubeconfig, field_manager="dns-api-server")
     except ConfigError as error:

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
 import typer
 import uvloop
 
-from cli.flags import parse_address
-from cli.run.logs import LogFormat, LogLevel, LogLevelOption, configure_logging
+from cli.flags import parse_address, with_option_groups
+from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
     GatewaySourceOption,
     ProviderFactory,
@@ -21,28 +22,27 @@ from cli.run.manager_options import (
     with_up_options,
 )
 from cli.run.process import flatten_exceptions, tune_gc
-from cli.run.server import TsigKeysOption
+from cli.run.server import ServerOptions, parse_addresses
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
-from server.process import raise_open_file_limit
-from server.protocol.keyring import KeyFileError
-from server.sources.hosted.cache import CacheError
+from server.process import STARTUP_ERRORS, raise_open_file_limit
 from standalone.apiserver.server import ListenError as ApiListenError
 from standalone.store.errors import DataDirError
-from standalone.up.config import SYSTEM_NAMESPACE, UpConfig
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import UpConsole
 from standalone.up.run import up
 
-EXPECTED_ERRORS = (DataDirError, CacheError, KeyFileError, ApiListenError, DnsListenError, KubeError, TimeoutError)
+EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, TimeoutError)
 
 
 def register(app: typer.Typer) -> None:
     """Add the command."""
-    app.command("up")(with_up_options(up_command))
+    app.command("up")(with_option_groups(with_up_options(up_command)))
 
 
 def up_command(
     providers: ProviderFactory,
+    server_options: ServerOptions,
     manifests: Annotated[
         list[Path] | None,
         typer.Option(
@@ -53,19 +53,19 @@ def up_command(
         ),
     ] = None,
     data_dir: Annotated[Path, typer.Option(metavar="DIR", help="Folder that keeps everything.")] = Path(".dns-api"),
-    dns: Annotated[str, typer.Option(help="Where the name server listens.", metavar="HOST:PORT")] = "127.0.0.1:5353",
+    dns: Annotated[
+        str | None,
+        typer.Option(help="DNS listen address, like --listen. Default: 127.0.0.1:5353.", metavar="[HOST]:PORT"),
+    ] = None,
     api: Annotated[
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
     ] = "127.0.0.1:6443",
-    http: Annotated[
-        str | None, typer.Option(help="Where the name server's health and metrics listen.", metavar="HOST:PORT")
-    ] = None,
-    tsig_keys: TsigKeysOption = None,
     demo: Annotated[bool, typer.Option("--demo", help="Seed a small zone, demo.test.")] = False,
     endpoint_recordset_namespace: RecordSetNamespaceOption = None,
     service_source_enabled: ServiceSourceOption = True,
     gateway_source_enabled: GatewaySourceOption = False,
     log_level: LogLevelOption = LogLevel.WARNING,
+    log_format: LogFormatOption = LogFormat.TEXT,
 ) -> None:
     """Run API server, manager and name server in one process until Ctrl-C.
 
@@ -77,18 +77,20 @@ def up_command(
     with suppress(OSError):  # a place that nobody lets us look at is told when it is opened
         if data_dir.exists() and not data_dir.is_dir():
             raise typer.BadParameter(f"{data_dir} is a file, a folder is needed", param_hint="--data-dir")
+    server = server_options.build_config(SERVER_NAME)
+    if dns is not None:
+        others = server.listen if server_options.listeners.listen else ()
+        server = replace(server, listen=parse_addresses([dns], "--dns") + others)
     config = UpConfig(
         data_dir=data_dir,
         manifests=tuple(manifests or ()),
         api=parse_address(api, "--api"),
-        dns=parse_address(dns, "--dns"),
-        http=parse_address(http, "--http") if http is not None else None,
-        tsig_keys=tuple(tsig_keys or ()),
+        server=server,
         demo=demo,
         providers=providers(SYSTEM_NAMESPACE),
         apps=build_apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
     )
-    configure_logging(log_format=LogFormat.TEXT, level=log_level)
+    configure_logging(log_format=log_format, level=log_level)
     tune_gc()
     raise_open_file_limit()
     try:
@@ -105,13 +107,11 @@ def up_command(
 def _format_error(error: Exception) -> str:
     """Return what to tell about an expected failure, nothing for any other one."""
     match error:
-        case DataDirError() | ApiListenError() | CacheError() | KeyFileError():
-            return str(error)
         case DnsListenError():
-            return f"{error}; the options are --dns and --http"
+            return f"{error}; the options are --dns, --listen, --tls-listen and --http"
         case KubeError():
             return f"the API did not take what the installation needs: {error.message}"
         case TimeoutError():
             return "the API did not establish the definitions in time; is the machine overloaded? Start again"
         case _:
-            return ""
+            return str(error) if isinstance(error, EXPECTED_ERRORS) else ""

@@ -8,6 +8,7 @@ from typing import Final
 
 from controllers.apps.registry import AppsConfig
 from controllers.providers.shared.registration import EnabledProvider
+from server.config import ServerConfig
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -17,17 +18,15 @@ FIELD_MANAGER: Final = "dns-api-up"
 
 @dataclass(frozen=True, slots=True)
 class UpConfig:
-    """`manifests` are files and folders that are applied and watched, `tsig_keys` those of TSIG keys.
+    """Configuration of `dns-api up`.
 
-    `api` and `dns` are (address, port), port 0 for a free one.
+    `manifests` are files and directories to apply and watch. The API client and cache directory of `server` are set at startup.
     """
 
     data_dir: Path
+    server: ServerConfig
     manifests: tuple[Path, ...] = ()
     api: tuple[str, int] = ("127.0.0.1", 6443)
-    dns: tuple[str, int] = ("127.0.0.1", 5353)
-    http: tuple[str, int] | None = None
-    tsig_keys: tuple[Path, ...] = ()
     demo: bool = False
     providers: tuple[EnabledProvider, ...] = ()
     apps: AppsConfig = field(default_factory=AppsConfig)

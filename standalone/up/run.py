@@ -12,6 +12,7 @@ import asyncio
 import signal
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,8 +23,6 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
-from server.config import Address, ServerConfig
-from server.transfer.config import TransferConfig
 from standalone.apiserver.server import ApiServer
 from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
@@ -141,16 +140,7 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     with suppress(OSError):  # The name server reports an unusable cache directory.
         snapshots.mkdir(mode=0o700)
     restrict_to_owner(snapshots)
-    name_server = NameServer(
-        ServerConfig(
-            listen=(Address(*config.dns),),
-            name=SERVER_NAME,
-            client=client,
-            cache_dir=snapshots,
-            http=(Address(*config.http),) if config.http is not None else (),
-            transfer=TransferConfig(key_files=config.tsig_keys),
-        )
-    )
+    name_server = NameServer(replace(config.server, client=client, cache_dir=snapshots))
     await name_server.start()
     stack.push_async_callback(name_server.stop)
     address = name_server.addresses[0]

@@ -29,7 +29,16 @@ def main(port: int, files: list[str]) -> int:
 
 def _start(port: int, files: list[str], state: Path, pid_file: Path) -> int:
     ready, ready_write = os.pipe()
-    command = [sys.executable, "-m", "server", "--listen", f"127.0.0.1:{port}", "--ready-fd", str(ready_write)]
+    command = [
+        sys.executable,
+        "-m",
+        "cli.main",
+        "server",
+        "--listen",
+        f"127.0.0.1:{port}",
+        "--ready-fd",
+        str(ready_write),
+    ]
     for file in files:
         command += ["--zonefile", str(Path(file).resolve())]
     log = state / "log"

@@ -44,9 +44,19 @@ def free_port() -> int:
 
 @contextmanager
 def run_server_process(zone_files: Sequence[Path], folder: Path, *options: str) -> Iterator[ServerProcess]:
-    """Run `python -m server` on the files, with further options; its log lies in `folder`."""
+    """Run `dns-api server` on the files, with further options; its log lies in `folder`."""
     ready, ready_write = os.pipe()
-    command = [sys.executable, "-m", "server", "--listen", "127.0.0.1:0", "--ready-fd", str(ready_write), *options]
+    command = [
+        sys.executable,
+        "-m",
+        "cli.main",
+        "server",
+        "--listen",
+        "127.0.0.1:0",
+        "--ready-fd",
+        str(ready_write),
+        *options,
+    ]
     for file in zone_files:
         command += ["--zonefile", str(file)]
     log = folder / "server.log"

@@ -71,7 +71,7 @@ def test_sighup_while_the_server_starts_is_obeyed_once_it_has_started(tmp_path: 
     file, log = tmp_path / "shop.zone", tmp_path / "server.log"
     os.mkfifo(file)
     listen = f"127.0.0.1:{free_port()}"
-    command = [sys.executable, "-m", "server", "--listen", listen, "--zonefile", str(file)]
+    command = [sys.executable, "-m", "cli.main", "server", "--listen", listen, "--zonefile", str(file)]
     with log.open("wb") as output, subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output) as process:
         try:
             with file.open("w") as first:  # opens once the server reads: it waits for the text within its start
@@ -137,7 +137,12 @@ def test_a_signal_ends_it_after_what_was_asked_is_answered(number: signal.Signal
 
 def started(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "server", *arguments], cwd=ROOT, capture_output=True, text=True, timeout=30, check=False
+        [sys.executable, "-m", "cli.main", "server", *arguments],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        timeout=30,
+        check=False,
     )
 
 
