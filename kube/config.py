@@ -1,52 +1,53 @@
-"""Finds out which API server to talk to and as whom: kubeconfig files and in-cluster service accounts.
+"""Find and read kubeconfig files, and build an API client from them or from the service account of the pod.
 
-The configuration formats, credential plugins and TLS set-up are those of `kubernetes.aio`, which stays inside this
-module. Never sends a request to the API server.
+Static tokens are handled here. Other credentials need `kube.credentials`, which is imported on demand.
 """
 
 from __future__ import annotations
 
 import base64
 import os
-from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+import ssl
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
-from kubernetes.aio.client import Configuration
-from kubernetes.aio.client.rest import RESTClientObject
-from kubernetes.aio.config import ConfigException, incluster_config, kube_config
 
 from kube.client import Client
 from kube.errors import ConfigError
-from kube.tls import set_verify_flags
+from kube.text import describe_type
+from kube.tls import client_context
 from kube.transport import ClientConfig, WarningHandler
 
 HOME_KUBECONFIG: Final = Path(".kube/config")
-_HOST_VARIABLE: Final = "KUBERNETES_SERVICE_HOST"
-_PORT_VARIABLE: Final = "KUBERNETES_SERVICE_PORT"
-
-# both modules are untyped
-_in_cluster: Any = incluster_config
-_kubeconfig: Any = kube_config
+_IN_CLUSTER_ENV: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
+_PATH_KEYS: Final = frozenset({"certificate-authority", "client-certificate", "client-key", "tokenFile"})
+_STATIC_CLUSTER_KEYS: Final = frozenset({"server", "certificate-authority-data"})
+_STATIC_USER_KEYS: Final = frozenset({"token"})
 
 
 @dataclass(frozen=True, slots=True)
 class KubeconfigFiles:
-    """Kubeconfig files that are merged, first one first, as `kubectl` merges those of KUBECONFIG."""
+    """Kubeconfig files that are merged, the first one first; `origin` says why they count."""
 
     paths: tuple[Path, ...]
     origin: str
 
 
 @dataclass(frozen=True, slots=True)
-class InCluster:
-    """The service account of the pod we run in."""
+class ResolvedContext:
+    """The entries that a context refers to, with absolute file paths. `user` is empty for anonymous access."""
+
+    server: str
+    namespace: str
+    cluster: dict[str, Any]
+    user: dict[str, Any] = field(repr=False)
 
 
 def connect(
-    kubeconfig: Path | None = None,
+    kubeconfig: Path | KubeconfigFiles | None = None,
     context: str | None = None,
     *,
     field_manager: str = "dns-api",
@@ -54,152 +55,151 @@ def connect(
     environ: Mapping[str, str] = os.environ,
     warn: WarningHandler | None = None,
 ) -> Client:
-    """A client, to be used in `async with`, for the first of these that exists: `kubeconfig`, the files of the
-    environment variable KUBECONFIG, the service account of our pod, `~/.kube/config`.
+    """Return a client for use in `async with`. `warn` receives API server warnings, which are logged by default.
 
-    `context` chooses within a kubeconfig; its current context is the default. Raises ConfigError when there is none,
-    saying what was tried; entering the client raises it when the chosen one cannot be used. `warn` gets the server's warnings,
-    which are logged otherwise.
+    Raises ConfigError if `find_files` finds no configuration. Entering the client raises it if the configuration is invalid.
     """
-    source = find_source(kubeconfig, environ)
-    if isinstance(source, InCluster):
-        if context:
-            raise ConfigError(f"context: found {context!r}, but in a cluster without a kubeconfig there are none")
+    files = kubeconfig if isinstance(kubeconfig, KubeconfigFiles) else find_files(kubeconfig, environ)
+    if files is None and context:
+        raise ConfigError(f"Context {context!r} requires a kubeconfig. Set --kubeconfig or omit --context.")
 
-        async def load() -> ClientConfig:
-            return await _load_in_cluster(environ)
+    async def load() -> ClientConfig:
+        if files is not None:
+            return await _load_context(files, context)
+        from kube.credentials import load_in_cluster
 
-    else:
-
-        async def load() -> ClientConfig:
-            return await _load_kubeconfig(source, context)
+        return await load_in_cluster(environ)
 
     return Client(load, field_manager=field_manager, timeout_s=timeout_s, warn=warn)
 
 
-def find_source(kubeconfig: Path | None, environ: Mapping[str, str]) -> KubeconfigFiles | InCluster:
-    """Which configuration counts. Raises ConfigError when there is none."""
+def find_files(
+    kubeconfig: Path | None, environ: Mapping[str, str], local: KubeconfigFiles | None = None
+) -> KubeconfigFiles | None:
+    """Return the first of `kubeconfig`, KUBECONFIG, `local`, the pod's service account (as None) and ~/.kube/config.
+
+    Raises ConfigError if there is none, or if an explicitly named file is missing: a fallback could select the wrong cluster.
+    """
     if kubeconfig is not None:
-        if not kubeconfig.is_file():
-            raise ConfigError(f"kubeconfig: found no file at {kubeconfig}")
+        if not _is_file(kubeconfig):
+            raise ConfigError(f"--kubeconfig: found no file at {kubeconfig}")
         return KubeconfigFiles((kubeconfig,), str(kubeconfig))
-    tried = ["no kubeconfig was named"]
-    if path_list := environ.get("KUBECONFIG", ""):
-        paths = tuple(Path(path).expanduser() for path in path_list.split(os.pathsep) if path)
-        if existing := tuple(path for path in paths if path.is_file()):
-            return KubeconfigFiles(existing, f"KUBECONFIG={path_list}")
-        tried.append(f"KUBECONFIG={path_list} names no file that exists")
-    else:
-        tried.append("KUBECONFIG is not set")
-    if environ.get(_HOST_VARIABLE) and environ.get(_PORT_VARIABLE):
-        return InCluster()
-    tried.append(f"not in a pod ({_HOST_VARIABLE} and {_PORT_VARIABLE} are not set)")
-    home = Path(environ.get("HOME") or Path.home()) / HOME_KUBECONFIG
-    if home.is_file():
-        return KubeconfigFiles((home,), str(home))
-    tried.append(f"{home} does not exist")
-    raise ConfigError("found no API server to talk to: " + "; ".join(tried))
-
-
-async def _load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
-    async def load() -> Any:
-        configuration: Any = Configuration()
-        try:
-            _in_cluster.InClusterConfigLoader(
-                _in_cluster.SERVICE_TOKEN_FILENAME, _in_cluster.SERVICE_CERT_FILENAME, environ=environ
-            ).load_and_set(configuration)
-        except (ConfigException, OSError) as error:
-            raise ConfigError(f"service account of the pod: {error}") from error
-        return configuration
-
-    credentials = _Credentials(await load(), load)
-    try:
-        return _build_client_config(credentials)
-    except OSError as error:  # includes ssl.SSLError
-        raise ConfigError(f"service account of the pod: {error}") from error
-
-
-async def _load_kubeconfig(source: KubeconfigFiles, context: str | None) -> ClientConfig:
-    async def load() -> Any:
-        configuration: Any = Configuration(host="")
-        files = os.pathsep.join(str(path) for path in source.paths)
-        try:
-            loader = _kubeconfig.KubeConfigLoader(_kubeconfig.KubeConfigMerger(files).config, active_context=context)
-            configuration.ca_cert_data = _take_inline_ca(loader)
-            await loader.load_and_set(configuration)
-        # the library meets a broken file with whatever its first wrong step raises
-        except (ConfigException, OSError, yaml.YAMLError, ValueError, LookupError, TypeError, AttributeError) as error:
-            raise ConfigError(f"kubeconfig {source.origin}: {error or type(error).__name__}") from error
-        if not configuration.host:
-            raise ConfigError(f"kubeconfig {source.origin}: the cluster of the context has no server")
-        _require_plugin_result(loader, configuration, source.origin)
-        return configuration
-
-    credentials = _Credentials(await load(), load)
-    try:
-        return _build_client_config(credentials)
-    except OSError as error:  # includes ssl.SSLError
-        raise ConfigError(f"kubeconfig {source.origin}: certificate files cannot be used: {error}") from error
-
-
-def _take_inline_ca(loader: Any) -> str | None:
-    """Remove `certificate-authority-data` from the loader and return it as PEM.
-
-    The library would write it to a temporary file, which fails on a read-only file system. It stays in place for a
-    credential plugin, which may be given the cluster entry.
-    """
-    cluster = loader._cluster.value
-    if not cluster.get("certificate-authority-data") or (loader._user is not None and "exec" in loader._user):
+    if listed := environ.get("KUBECONFIG", ""):
+        named = tuple(Path(path).expanduser() for path in listed.split(os.pathsep) if path)
+        existing = tuple(path for path in named if _is_file(path))
+        if not existing:
+            raise ConfigError(f"KUBECONFIG: found no file at {listed}; unset it or name one that exists")
+        return KubeconfigFiles(existing, f"KUBECONFIG={listed}")
+    if local is not None and all(map(_is_file, local.paths)):
+        return local
+    if all(environ.get(name) for name in _IN_CLUSTER_ENV):
         return None
-    cluster.pop("certificate-authority", None)  # Inline data takes precedence.
-    pem = base64.b64decode(cluster.pop("certificate-authority-data")).decode("ascii", errors="ignore")
-    if not pem:  # An empty value would select the system's trust store.
-        raise ValueError("certificate-authority-data is not a base64-encoded PEM certificate")
-    return pem
+    home = Path(environ.get("HOME") or Path.home()) / HOME_KUBECONFIG
+    if _is_file(home):
+        return KubeconfigFiles((home,), str(home))
+    searched = " or ".join(map(str, (*(local.paths if local else ()), home)))
+    hint = "start one here with `dns-api up`, or set --kubeconfig" if local else "set --kubeconfig"
+    raise ConfigError(f"found no API: KUBECONFIG is not set, not in a pod, and no file at {searched}\n  {hint}")
 
 
-def _require_plugin_result(loader: Any, configuration: Any, origin: str) -> None:
-    """Refuse silence: the library logs the failure of a credential plugin and goes on without credentials."""
-    user = loader._user
-    if user is not None and "exec" in user and not configuration.api_key and not configuration.cert_file:
-        command = user["exec"].safe_get("command")
-        raise ConfigError(f"kubeconfig {origin}: the credential plugin {command!r} gave neither token nor certificate")
+def _is_file(path: Path) -> bool:
+    """Whether there is a file; raises ConfigError where nobody lets us look."""
+    try:
+        return path.is_file()
+    except OSError as error:
+        raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
 
 
-class _Credentials:
-    """The Authorization header of a configuration.
-
-    On renewal the token of a pod, or a kubeconfig, is read again, and its plugin run: also before the time at which the
-    library would do so by a clock that may have been set back.
-    """
-
-    def __init__(self, configuration: Any, reload: Callable[[], Awaitable[Any]]) -> None:
-        self.configuration = configuration
-        self._reload = reload
-
-    async def authorization(self) -> str | None:
-        try:
-            settings = await self.configuration.auth_settings()
-        except (ConfigException, OSError) as error:
-            raise ConfigError(f"service account token: {error}") from error
-        value = settings.get("BearerToken", {}).get("value")
-        return value.strip() if value else None
-
-    async def renew(self) -> bool:
-        rejected = await self.authorization()
-        self.configuration = await self._reload()
-        return await self.authorization() != rejected
+def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext:
+    """Read the context, by default the current one. Raises ConfigError, which names the file and the field."""
+    documents = [_load_file(path) for path in files.paths]
+    current = context or next((name for document in documents if (name := document.get("current-context"))), None)
+    if not current:
+        raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; name one with --context")
+    selected = _find_entry(documents, "context", current, files)
+    cluster = _find_entry(documents, "cluster", selected.get("cluster"), files)
+    user = _find_entry(documents, "user", selected["user"], files) if selected.get("user") else {}
+    server = cluster.get("server")
+    if not isinstance(server, str) or not server.startswith(("http://", "https://")):
+        expected = "http://HOST:PORT or https://HOST:PORT is required"
+        raise ConfigError(
+            f"kubeconfig {files.origin}: cluster {selected.get('cluster')!r}: server: found {server!r}, {expected}"
+        )
+    return ResolvedContext(server, selected.get("namespace") or "default", cluster, user)
 
 
-def _build_client_config(credentials: _Credentials) -> ClientConfig:
-    configuration = credentials.configuration
-    tls = configuration.host.startswith("https:")
-    return ClientConfig(
-        url=configuration.host,
-        ssl_context=set_verify_flags(RESTClientObject(configuration).ssl_context) if tls else None,
-        tls_server_name=configuration.tls_server_name if tls else None,
-        proxy=configuration.proxy,
-        proxy_headers=configuration.proxy_headers,
-        authorization=credentials.authorization,
-        renew=credentials.renew,
-    )
+def _load_file(path: Path) -> dict[str, Any]:
+    try:
+        content = yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CSafeLoader)
+    except OSError as error:
+        raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
+    except UnicodeDecodeError as error:
+        raise ConfigError(f"kubeconfig {path}: is not UTF-8 text (octet {error.start})") from error
+    except yaml.YAMLError as error:
+        raise ConfigError(f"kubeconfig {path}: is not YAML: {' '.join(str(error).split())}") from error
+    if not isinstance(content, dict):
+        raise ConfigError(f"kubeconfig {path}: found {describe_type(content)}, a mapping is required")
+    return content
+
+
+def _find_entry(documents: Sequence[dict[str, Any]], kind: str, name: object, files: KubeconfigFiles) -> dict[str, Any]:
+    names = []
+    for path, document in zip(files.paths, documents, strict=True):
+        entries = document.get(f"{kind}s") or []
+        if not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
+            raise ConfigError(f"kubeconfig {path}: {kind}s must be a list of mappings")
+        for entry in entries:
+            if entry.get("name") == name and isinstance(body := entry.get(kind) or {}, dict):
+                return _resolve_paths(body, path.absolute().parent)
+            names.append(str(entry.get("name")))
+    known = ", ".join(sorted(names)) or "none"
+    raise ConfigError(f"kubeconfig {files.origin}: {kind}s: found no {name!r}, there are: {known}")
+
+
+def _resolve_paths(entry: dict[str, Any], directory: Path) -> dict[str, Any]:
+    """Resolve paths against the directory of the file that defines the entry, as kubectl does."""
+    resolved = entry | {key: str(directory / str(entry[key])) for key in _PATH_KEYS if entry.get(key)}
+    if isinstance(plugin := entry.get("exec"), dict) and os.sep in (command := str(plugin.get("command"))):
+        resolved["exec"] = plugin | {"command": str(directory / command)}
+    return resolved
+
+
+async def _load_context(files: KubeconfigFiles, context: str | None) -> ClientConfig:
+    initial = read_context(files, context)
+
+    def read() -> tuple[dict[str, Any], dict[str, Any]]:
+        # If the context now selects another server, its credentials must not be sent to this one.
+        current = read_context(files, context)
+        return dict(initial.cluster), current.user if current.server == initial.server else initial.user
+
+    if initial.cluster.keys() - _STATIC_CLUSTER_KEYS or initial.user.keys() - _STATIC_USER_KEYS:
+        from kube.credentials import load_context
+
+        return await load_context(read, files.origin)
+    token = initial.user.get("token")
+
+    async def authorization() -> str | None:
+        return f"Bearer {token}".strip() if token else None
+
+    async def renew() -> bool:
+        nonlocal token
+        rejected, token = token, read()[1].get("token")
+        return token != rejected
+
+    ca_data = initial.cluster.get("certificate-authority-data")
+    tls = _build_ssl_context(ca_data, files) if initial.server.startswith("https:") else None
+    return ClientConfig(initial.server, tls, authorization=authorization, renew=renew)
+
+
+def _build_ssl_context(ca_data: object, files: KubeconfigFiles) -> ssl.SSLContext:
+    if not ca_data:
+        return client_context()
+    try:
+        pem = base64.b64decode(str(ca_data)).decode("ascii", errors="ignore")
+        if not pem:  # An empty value would select the system trust store.
+            raise ValueError("expected base64-encoded PEM")
+        return client_context(cadata=pem)
+    except (ValueError, ssl.SSLError) as error:
+        raise ConfigError(
+            f"kubeconfig {files.origin}: certificate-authority-data: holds no certificate: {error}"
+        ) from error

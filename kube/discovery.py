@@ -2,30 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import asyncio
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from kube.client import Client
 from kube.errors import ResourceNotServed
 from kube.objects import ResourceRef
 
+_AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
+
 
 @dataclass(frozen=True, slots=True)
 class ApiResource:
-    """A resource and the names that people call it by."""
+    """One served resource and its names."""
 
     ref: ResourceRef
     singular: str
-    short_names: tuple[str, ...]
-    verbs: frozenset[str]
+    short_names: tuple[str, ...] = ()
+    categories: tuple[str, ...] = ()
+    verbs: frozenset[str] = frozenset()
 
-    def names(self) -> Iterator[str]:
-        """Every name of the resource: plural, singular, kind in lower case, short names, and each with its group."""
-        for name in (self.ref.plural, self.singular, self.ref.kind.lower(), *self.short_names):
-            yield name
-            if self.ref.group:
-                yield f"{name}.{self.ref.group}"
+    @property
+    def label(self) -> str:
+        """What results call the kind: `zone.dns.appthrust.io`."""
+        name = self.singular or self.ref.kind.lower()
+        return f"{name}.{self.ref.group}" if self.ref.group else name
+
+    def matches_name(self, name: str, names: Iterable[str]) -> bool:
+        """Whether `name` is one of `names`, alone or with the group or version and group behind it."""
+        ref = self.ref
+        suffixes = ("", f".{ref.group}", f".{ref.version}.{ref.group}") if ref.group else ("", f".{ref.version}")
+        return any(name == each + suffix for each in names if each for suffix in suffixes)
 
 
 class Discovery:
@@ -48,8 +57,13 @@ class Discovery:
         raise ResourceNotServed(f"the server does not serve kind {kind!r} in {api_version!r}{hint}")
 
     async def list_preferred_resources(self) -> list[ApiResource]:
-        """Return every resource of the preferred versions, core first, groups by name."""
-        groups = (await self._client.get_raw("/apis"))["groups"]
+        """Return every resource in its preferred version, core group first. Uses aggregated discovery if available."""
+        core, named = await asyncio.gather(
+            *(self._client.get_raw(path, accept=_AGGREGATED_DISCOVERY) for path in ("/api", "/apis"))
+        )
+        if named.get("kind") == "APIGroupDiscoveryList":
+            return [*_parse_discovery(core), *_parse_discovery(named)]
+        groups = named["groups"]
         versions = ["v1", *sorted(group["preferredVersion"]["groupVersion"] for group in groups)]
         resources = [await self._discover(version) for version in versions]
         return [resource for group in resources for resource in group]
@@ -75,8 +89,26 @@ class Discovery:
         )
 
 
-def _parse_resource(group: str, version: str, entry: dict[str, Any]) -> ApiResource:
-    ref = ResourceRef(group, version, entry["name"], entry["kind"], namespaced=entry["namespaced"])
+def _parse_discovery(document: Mapping[str, Any]) -> Iterator[ApiResource]:
+    for group in document.get("items") or ():
+        seen = set()
+        for version in group.get("versions") or ():
+            for entry in version.get("resources") or ():
+                if entry["resource"] not in seen and "responseKind" in entry:
+                    seen.add(entry["resource"])
+                    yield _parse_resource(group["metadata"].get("name", ""), version["version"], entry)
+
+
+def _parse_resource(group: str, version: str, entry: Mapping[str, Any]) -> ApiResource:
+    """Parse an entry of either an aggregated or a per-version discovery document."""
+    if "responseKind" in entry:
+        plural, kind, namespaced = entry["resource"], entry["responseKind"]["kind"], entry["scope"] == "Namespaced"
+    else:
+        plural, kind, namespaced = entry["name"], entry["kind"], entry["namespaced"]
     return ApiResource(
-        ref, entry.get("singularName", ""), tuple(entry.get("shortNames", ())), frozenset(entry.get("verbs", ()))
+        ResourceRef(group, version, plural, kind, namespaced=namespaced),
+        entry.get("singularResource") or entry.get("singularName") or "",
+        tuple(entry.get("shortNames") or ()),
+        tuple(entry.get("categories") or ()),
+        frozenset(entry.get("verbs") or ()),
     )

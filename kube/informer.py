@@ -193,7 +193,10 @@ class Informer(Generic[T]):
         label_selector: str | None = None,
         field_selector: str | None = None,
         policy: WatchPolicy | None = None,
+        on_status: Callable[[KubeError | None], None] | None = None,
     ) -> None:
+        """`on_status` replaces failure logging. It receives each error, or None on success, and may raise to stop `run`."""
+        self._on_status = on_status
         self.synced = asyncio.Event()
         """Set once the first complete listing is stored and delivered; never cleared."""
         self.attempted = asyncio.Event()
@@ -302,7 +305,9 @@ class Informer(Generic[T]):
     def _report_failure(self, error: KubeError, delay_s: float) -> None:
         self.attempted.set()
         metrics.WATCH_FAILURES.labels(self._resource, type(error).__name__).inc()
-        if isinstance(error, Gone):
+        if self._on_status is not None:
+            self._on_status(error)
+        elif isinstance(error, Gone):
             self._log.info("history expired, listing again", delay_s=round(delay_s, 3))
         else:
             message = "following failed, will retry"
@@ -424,6 +429,8 @@ class Informer(Generic[T]):
 
     def _record_contact(self) -> None:
         self._last_contact = asyncio.get_running_loop().time()
+        if self._on_status is not None:
+            self._on_status(None)
         if self._failure_key:
             self._client.failure_log.record_recovery(self._log, self._failure_key)
             self._failure_key = ""

@@ -20,7 +20,7 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.api import kubeconfig as configuration
+from kube import config
 from kube.client import Client
 from kube.errors import (
     ConfigError,
@@ -99,6 +99,7 @@ SelectorOption = Annotated[
 ]
 
 FIELD_MANAGER: Final = "dns-api"
+UP_KUBECONFIG: Final = config.KubeconfigFiles((Path(".dns-api/kubeconfig"),), ".dns-api/kubeconfig of `dns-api up`")
 _POD_NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
@@ -123,8 +124,12 @@ CommandAction = Callable[[Client], Awaitable[int]]
 def connect(kubeconfig: Path | None, context: str | None) -> Connection:
     """Find the API; ends the command with a message when there is none."""
     try:
-        files = configuration.find_files(kubeconfig, os.environ, Path())
-        return _connect_in_cluster(context) if files is None else _connect_kubeconfig(files, context)
+        files = config.find_files(kubeconfig, os.environ, UP_KUBECONFIG)
+        client = config.connect(files, context, field_manager=FIELD_MANAGER, warn=_print_warning)
+        if files is None:
+            return Connection(client, _pod_namespace(), "of the cluster")
+        resolved = config.read_context(files, context)
+        return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files is UP_KUBECONFIG)
     except ConfigError as error:
         raise _fail(error.message) from error
 
@@ -149,24 +154,8 @@ def print_error(message: str) -> None:
     typer.echo(f"error: {message}", err=True)
 
 
-def _connect_kubeconfig(files: configuration.KubeconfigFiles, context: str | None) -> Connection:
-    view = configuration.read_context(files, context)
-    if view.access is not None:
-        client = Client(view.access, field_manager=FIELD_MANAGER, warn=_print_warning)
-    else:
-        from kube.config import connect as connect_any  # takes longer to import than everything else together
-
-        environ = {"KUBECONFIG": os.pathsep.join(str(path) for path in files.paths)}
-        client = connect_any(None, context, field_manager=FIELD_MANAGER, environ=environ, warn=_print_warning)
-    return Connection(client, view.namespace, f"{view.server} ({files.origin})", files.is_standalone)
-
-
-def _connect_in_cluster(context: str | None) -> Connection:
-    from kube.config import connect as connect_any
-
-    client = connect_any(None, context, field_manager=FIELD_MANAGER, warn=_print_warning)
-    namespace = _POD_NAMESPACE_FILE.read_text(encoding="utf-8").strip() if _POD_NAMESPACE_FILE.is_file() else "default"
-    return Connection(client, namespace, "of the cluster")
+def _pod_namespace() -> str:
+    return _POD_NAMESPACE_FILE.read_text(encoding="utf-8").strip() if _POD_NAMESPACE_FILE.is_file() else "default"
 
 
 def _format_error(error: KubeError | CommandError, connection: Connection) -> str:

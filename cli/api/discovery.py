@@ -5,16 +5,14 @@ Owns what a word means where several groups have it: our own groups first, then 
 
 from __future__ import annotations
 
-import asyncio
 import difflib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 from cli.api.connection import CommandError
 from kube.client import Client
-from kube.discovery import Discovery
-from kube.objects import ResourceRef
+from kube.discovery import ApiResource, Discovery
 
 API_GROUP: Final = "dns.appthrust.io"
 COMPLETION_TYPES: Final = (
@@ -31,53 +29,18 @@ COMPLETION_TYPES: Final = (
     "cloudflareidentities",
 )
 """What shells offer; the server has more."""
-_AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
-
-
-@dataclass(frozen=True, slots=True)
-class ApiResource:
-    """One served resource and its names."""
-
-    ref: ResourceRef
-    singular: str
-    short_names: tuple[str, ...] = ()
-    categories: tuple[str, ...] = ()
-    verbs: frozenset[str] = frozenset()
-
-    @property
-    def label(self) -> str:
-        """What results call the kind: `zone.dns.appthrust.io`."""
-        name = self.singular or self.ref.kind.lower()
-        return f"{name}.{self.ref.group}" if self.ref.group else name
-
-    @property
-    def is_dns_api(self) -> bool:
-        """Whether the kind belongs to this product."""
-        return self.ref.group == API_GROUP or self.ref.group.endswith(f".{API_GROUP}")
-
-    def matches_name(self, name: str, names: Iterable[str]) -> bool:
-        """Whether `name` is one of `names`, alone or with the group or version and group behind it."""
-        ref = self.ref
-        suffixes = ("", f".{ref.group}", f".{ref.version}.{ref.group}") if ref.group else ("", f".{ref.version}")
-        return any(name == each + suffix for each in names if each for suffix in suffixes)
 
 
 class ResourceMapper:
     """What the server serves, in the order in which words are looked up."""
 
     def __init__(self, kinds: Iterable[ApiResource]) -> None:
-        self._kinds = sorted(kinds, key=lambda kind: not kind.is_dns_api)
+        self._kinds = sorted(kinds, key=lambda kind: not _is_dns_api(kind))
 
     @classmethod
     async def discover(cls, client: Client) -> ResourceMapper:
         """Ask the server, in two requests where it has aggregated discovery. Raises KubeError."""
-        documents = await asyncio.gather(
-            *(client.get_raw(path, accept=_AGGREGATED_DISCOVERY) for path in ("/api", "/apis"))
-        )
-        if all(document.get("kind") == "APIGroupDiscoveryList" for document in documents):
-            return cls(kind for document in documents for kind in _parse_discovery(document))
-        served = await Discovery(client).list_preferred_resources()
-        return cls(ApiResource(each.ref, each.singular, each.short_names, (), each.verbs) for each in served)
+        return cls(await Discovery(client).list_preferred_resources())
 
     def resolve(self, arg: str) -> list[ApiResource]:
         """Return the kind that a word names, or the kinds of the category. Raises CommandError, which lists what there is."""
@@ -106,8 +69,8 @@ class ResourceMapper:
         close = difflib.get_close_matches(arg.lower(), names, 1)
         hint = f"; did you mean {close[0]}?" if close else ""
         lines = [f"the API has no kind {arg!r}{hint}", "it has:"]
-        lines += [f"  {_format_resource(kind)}" for kind in listed if kind.is_dns_api]
-        lines += [f"  {', '.join(_format_resource(kind) for kind in listed if not kind.is_dns_api)}"]
+        lines += [f"  {_format_resource(kind)}" for kind in listed if _is_dns_api(kind)]
+        lines += [f"  {', '.join(_format_resource(kind) for kind in listed if not _is_dns_api(kind))}"]
         return "\n".join(lines)
 
 
@@ -143,26 +106,8 @@ def _parse_type_and_name(kinds: ResourceMapper, arg: str) -> Iterator[ResourceAr
     yield from (ResourceArg(each, name) for each in kinds.resolve(kind))
 
 
-def _parse_discovery(document: Mapping[str, Any]) -> Iterator[ApiResource]:
-    for group in document.get("items") or ():
-        seen = set()
-        for version in group.get("versions") or ():
-            for entry in version.get("resources") or ():
-                if entry["resource"] not in seen and "responseKind" in entry:
-                    seen.add(entry["resource"])
-                    yield _parse_resource(group["metadata"].get("name", ""), version["version"], entry)
-
-
-def _parse_resource(group: str, version: str, entry: Mapping[str, Any]) -> ApiResource:
-    namespaced = entry["scope"] == "Namespaced"
-    ref = ResourceRef(group, version, entry["resource"], entry["responseKind"]["kind"], namespaced=namespaced)
-    return ApiResource(
-        ref,
-        entry.get("singularResource") or "",
-        tuple(entry.get("shortNames") or ()),
-        tuple(entry.get("categories") or ()),
-        frozenset(entry.get("verbs") or ()),
-    )
+def _is_dns_api(kind: ApiResource) -> bool:
+    return f".{kind.ref.group}".endswith(f".{API_GROUP}")
 
 
 def _format_resource(kind: ApiResource) -> str:

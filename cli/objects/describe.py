@@ -28,13 +28,14 @@ from cli.api.connection import (
     print_error,
     run_with_client,
 )
-from cli.api.discovery import API_GROUP, ApiResource, complete_resource_type
+from cli.api.discovery import API_GROUP, complete_resource_type
 from cli.objects import events as event
 from cli.objects.events import EVENTS, Event
 from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all
 from cli.table import TableWriter
 from cli.zone.manifests import zone_ref_key
 from kube.client import Client
+from kube.discovery import ApiResource
 from kube.errors import Forbidden
 from kube.text import pluralize
 from standalone.printing.age import format_age

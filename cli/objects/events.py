@@ -25,10 +25,10 @@ from cli.api.connection import (
     run_with_client,
 )
 from cli.api.discovery import ResourceMapper, parse_resource_args
-from cli.api.watch import WatchScope, list_and_watch
 from cli.table import TableWriter
 from kube.client import Client
 from kube.objects import ResourceRef
+from kube.watch import WatchScope, list_and_watch
 from standalone.printing.age import format_age, parse_time
 
 Event = Mapping[str, Any]

@@ -29,12 +29,13 @@ from cli.api.connection import (
     print_error,
     run_with_client,
 )
-from cli.api.discovery import ApiResource, ResourceMapper, complete_resource_type, parse_resource_args
-from cli.api.watch import WatchScope, watch_from
+from cli.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
 from cli.table import Columns, TableWriter, as_table
 from cli.zone.manifests import ManifestFormat, dump_manifests
 from kube.client import Client
+from kube.discovery import ApiResource
 from kube.errors import Gone, KubeError, RetryableError
+from kube.watch import WatchScope, watch_from
 
 MAX_CONCURRENT_READS: Final = 16
 

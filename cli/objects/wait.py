@@ -28,11 +28,12 @@ from cli.api.connection import (
     print_error,
     run_with_client,
 )
-from cli.api.discovery import ApiResource, ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
-from cli.api.watch import ObjectChange, WatchScope, list_and_watch
+from cli.api.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
 from cli.flags import parse_duration
 from kube.client import Client
+from kube.discovery import ApiResource
 from kube.objects import ObjectKey
+from kube.watch import ObjectChange, WatchScope, list_and_watch
 
 FIRST_PROGRESS_S: Final = 1.0
 REPEATED_PROGRESS_S: Final = 30.0

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from cli.api.kubeconfig import find_files, read_context
+from kube.config import KubeconfigFiles, find_files, read_context
 from kube.errors import ConfigError
 from tests.cli.command import ROOT, Cli, run_process
 from tests.cli.conftest import Up
@@ -55,55 +55,38 @@ def unused_url() -> str:
 def test_the_first_configuration_there_is_counts(tmp_path: Path) -> None:
     folder, home = tmp_path / "work", tmp_path / "home"
     environ = {"HOME": str(home)}
+    local = KubeconfigFiles((folder / ".dns-api/kubeconfig",), "local")
     with pytest.raises(ConfigError, match=r"found no API: .*\n.*start one here with `dns-api up`"):
-        find_files(None, environ, folder)
+        find_files(None, environ, local)
     at_home = kubeconfig(home / ".kube/config")
-    assert find_files(None, environ, folder).paths == (at_home,)  # type: ignore[union-attr]  # it is there
+    assert find_files(None, environ, local).paths == (at_home,)  # type: ignore[union-attr]  # it is there
     pod = {**environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1", "KUBERNETES_SERVICE_PORT": "443"}
-    assert find_files(None, pod, folder) is None
+    assert find_files(None, pod, local) is None
     of_up = kubeconfig(folder / ".dns-api/kubeconfig")
     for environment in (environ, pod):
-        found = find_files(None, environment, folder)
+        found = find_files(None, environment, local)
         assert found is not None
-        assert (found.paths, found.is_standalone) == ((of_up,), True)
+        assert found.paths == (of_up,)
     named = kubeconfig(tmp_path / "named")
     listed = {**pod, "KUBECONFIG": f"{tmp_path / 'absent'}:{named}"}
-    assert find_files(None, listed, folder).paths == (named,)  # type: ignore[union-attr]  # it is there
-    assert find_files(at_home, listed, folder).paths == (at_home,)  # type: ignore[union-attr]  # it is there
+    assert find_files(None, listed, local).paths == (named,)  # type: ignore[union-attr]  # it is there
+    assert find_files(at_home, listed, local).paths == (at_home,)  # type: ignore[union-attr]  # it is there
 
 
 def test_a_file_that_nobody_lets_us_see_is_told(tmp_path: Path) -> None:
     unseen = tmp_path / ("x" * 300)  # as for a folder without rights, the system fails to look
     for given, environ in ((unseen, {}), (None, {"KUBECONFIG": str(unseen)}), (None, {"HOME": str(unseen)})):
         with pytest.raises(ConfigError, match=r"^kubeconfig .*: cannot be read: File name too long"):
-            find_files(given, environ, tmp_path)
+            find_files(given, environ)
 
 
 def test_a_file_that_was_named_must_exist(tmp_path: Path) -> None:
     kubeconfig(tmp_path / ".kube/config")
     environ = {"HOME": str(tmp_path)}
     with pytest.raises(ConfigError, match=r"--kubeconfig: found no file at .*nix"):
-        find_files(tmp_path / "nix", environ, tmp_path)
+        find_files(tmp_path / "nix", environ)
     with pytest.raises(ConfigError, match="KUBECONFIG: found no file at /nix; unset it"):
-        find_files(None, {**environ, "KUBECONFIG": "/nix"}, tmp_path)
-
-
-async def test_a_plain_file_is_read_here(tmp_path: Path) -> None:
-    files = find_files(kubeconfig(tmp_path / "k", users=[{"name": "u", "user": {"token": "t"}}]), {}, tmp_path)
-    assert files is not None
-    view = read_context(files, None)
-    assert (view.server, view.namespace) == ("http://127.0.0.1:1", "team")
-    assert view.access is not None
-    assert await view.access.authorization() == "Bearer t"
-
-
-@pytest.mark.parametrize(
-    "user", [{"client-certificate-data": "x"}, {"exec": {"command": "x"}}, {"tokenFile": "x"}, {"username": "x"}]
-)
-def test_credentials_that_are_not_plain_are_left_to_the_library(tmp_path: Path, user: dict[str, Any]) -> None:
-    files = find_files(kubeconfig(tmp_path / "k", users=[{"name": "u", "user": user}]), {}, tmp_path)
-    assert files is not None
-    assert read_context(files, None).access is None
+        find_files(None, {**environ, "KUBECONFIG": "/nix"})
 
 
 def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
@@ -112,7 +95,7 @@ def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
     two = kubeconfig(
         tmp_path / "2", "http://two", contexts=[other], clusters=[{"name": "d", "cluster": {"server": "http://d"}}]
     )
-    files = find_files(None, {"KUBECONFIG": f"{one}:{two}"}, tmp_path)
+    files = find_files(None, {"KUBECONFIG": f"{one}:{two}"})
     assert files is not None
     assert read_context(files, None).server == "http://one"
     assert (read_context(files, "there").server, read_context(files, "there").namespace) == ("http://d", "default")
@@ -167,7 +150,7 @@ def test_an_api_that_does_not_answer_is_told_once(
 ) -> None:
     path = kubeconfig(tmp_path / "k", unused_url)
     complaint = Cli({"HOME": str(home)}).fails(*words, "--kubeconfig", str(path))
-    assert complaint.startswith(f"error: no answer from the API {unused_url} (--kubeconfig {path})\n")
+    assert complaint.startswith(f"error: no answer from the API {unused_url} ({path})\n")
     assert "name another one with --kubeconfig or KUBECONFIG" in complaint
     assert complaint.count("error: ") == 1
 
@@ -212,9 +195,9 @@ def test_a_configuration_for_the_library_works_too(up: Up, tmp_path: Path) -> No
 def test_a_daily_command_loads_little(command: str, tmp_path: Path) -> None:
     script = (
         "import sys\n"
-        "from cli.main import build\n"
-        f"build({command!r})\n"
-        "print(*sorted({name.split('.')[0] for name in sys.modules}))"
+        "from cli.main import build_app\n"
+        f"build_app({command!r})\n"
+        "print(*{name.split('.')[0] for name in sys.modules.keys() - {'zonemodel', 'zonemodel.extras'}})"
     )
     environment = {**os.environ, "PYTHONPATH": str(ROOT)}
     process = subprocess.run(

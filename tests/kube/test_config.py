@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from kube.config import InCluster, KubeconfigFiles, connect, find_source
+from kube.config import KubeconfigFiles, connect, find_files
 from kube.errors import ConfigError, Unauthorized, Unavailable
 from kube.objects import ResourceRef
 from tests.kube.fake_api import FakeApi, Request, error_response
@@ -36,7 +36,7 @@ def kubeconfig(path: Path, server: str, user: dict[str, Any] | None = None, **cl
         "users": [{"name": "u", "user": user or {}}],
         "contexts": [
             {"name": "main", "context": {"cluster": "c", "user": "u"}},
-            {"name": "anonymous", "context": {"cluster": "c", "user": "nobody"}},
+            {"name": "anonymous", "context": {"cluster": "c"}},
         ],
     }
     path.write_text(yaml.safe_dump(config))
@@ -56,7 +56,7 @@ async def seen(api: FakeApi, **options: Any) -> Request:
 def test_the_named_file_comes_first(tmp_path: Path) -> None:
     named = kubeconfig(tmp_path / "named", "http://x")
     other = kubeconfig(tmp_path / "other", "http://y")
-    found = find_source(
+    found = find_files(
         named, {"KUBECONFIG": str(other), "KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"}
     )
     assert found == KubeconfigFiles((named,), str(named))
@@ -69,21 +69,12 @@ def test_then_the_environment_then_the_pod_then_home(tmp_path: Path) -> None:
     pod = {"KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"}
     variable = f"{tmp_path}/missing:{listed}:{home}"
     everything = {"HOME": str(tmp_path), "KUBECONFIG": variable, **pod}
-    assert find_source(None, everything) == KubeconfigFiles((listed, home), f"KUBECONFIG={variable}")
-    assert find_source(None, {"HOME": str(tmp_path), **pod}) == InCluster()
-    assert find_source(None, {"HOME": str(tmp_path)}) == KubeconfigFiles((home,), str(home))
+    assert find_files(None, everything) == KubeconfigFiles((listed, home), f"KUBECONFIG={variable}")
+    assert find_files(None, {"HOME": str(tmp_path), **pod}) is None
+    assert find_files(None, {"HOME": str(tmp_path)}) == KubeconfigFiles((home,), str(home))
 
 
 def test_without_any_source_the_error_says_what_was_tried(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError) as caught:
-        connect(environ={"HOME": str(tmp_path), "KUBECONFIG": "/does/not/exist"})
-    message = str(caught.value)
-    for tried in (
-        "KUBECONFIG=/does/not/exist names no file",
-        "not in a pod",
-        f"{tmp_path}/.kube/config does not exist",
-    ):
-        assert tried in message
     with pytest.raises(ConfigError, match="KUBECONFIG is not set"):
         connect(environ={"HOME": str(tmp_path)})
 
@@ -106,6 +97,30 @@ async def test_context_chooses_the_user(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", api.url, {"token": "secret"})
     request = await seen(api, kubeconfig=file, context="anonymous")
     assert "Authorization" not in request.headers
+
+
+async def test_context_without_a_user_is_anonymous(api: FakeApi, tmp_path: Path) -> None:
+    file = kubeconfig(tmp_path / "config", api.url, {"token": "secret"}, **{"tls-server-name": "api"})
+    assert "Authorization" not in (await seen(api, kubeconfig=file, context="anonymous")).headers
+
+
+async def test_paths_are_relative_to_the_kubeconfig(api: FakeApi, tmp_path: Path) -> None:
+    (tmp_path / "token").write_text("secret")
+    file = kubeconfig(tmp_path / "config", api.url, {"tokenFile": "token"})
+    assert (await seen(api, kubeconfig=file)).headers["Authorization"] == "Bearer secret"
+
+
+async def test_rejected_token_is_reloaded_only_for_the_same_server(api: FakeApi, tmp_path: Path) -> None:
+    file = kubeconfig(tmp_path / "config", api.url, {"token": "old"})
+    api.intercept(
+        lambda request: error_response(401, "Unauthorized") if "old" in request.headers["Authorization"] else None
+    )
+    async with connect(file) as client:
+        kubeconfig(file, "http://other.invalid", {"token": "other"})
+        with pytest.raises(Unauthorized):
+            await client.list(THINGS)
+        kubeconfig(file, api.url, {"token": "new"})
+        await client.list(THINGS)
 
 
 async def test_password_user(api: FakeApi, tmp_path: Path) -> None:
@@ -167,7 +182,7 @@ async def test_an_unknown_context_is_named(tmp_path: Path) -> None:
 
 
 def test_a_context_makes_no_sense_in_a_pod() -> None:
-    with pytest.raises(ConfigError, match="context: found 'main'"):
+    with pytest.raises(ConfigError, match="Context 'main'"):
         connect(context="main", environ={"KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"})
 
 

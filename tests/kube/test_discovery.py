@@ -74,8 +74,9 @@ async def test_the_versions_that_have_the_kind_are_named(served: dict[str, Any],
 
 async def test_everything_is_listed_core_first_without_subresources(served: dict[str, Any], client: Client) -> None:
     del served["/apis/x.io/v1"]  # a group that went away meanwhile
+    served["/api"] = {"kind": "APIVersions", "versions": ["v1"]}
     found = await Discovery(client).list_preferred_resources()
     assert [resource.ref.plural for resource in found] == ["configmaps", "deployments"]
-    assert list(found[0].names()) == ["configmaps", "configmap", "configmap", "cm"]
+    assert (found[0].singular, found[0].short_names) == ("configmap", ("cm",))
     assert found[0].verbs == {"get", "list"}
-    assert "deployments.apps" in list(found[1].names())
+    assert found[1].label == "deployment.apps"

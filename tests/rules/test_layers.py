@@ -12,7 +12,7 @@ from controllers.registry import REGISTRATIONS
 from tests.rules.source import ROOT, sources
 
 ONLY_HERE = {
-    "kubernetes": ("kube.config",),
+    "kubernetes": ("kube.credentials",),
     # Two rule languages on one engine: that of Provider contracts and that of CustomResourceDefinitions.
     "cel_expr_python": ("controllers.core.celruntime", "standalone.schema.cel"),
     "re2": ("controllers.core.pattern", "standalone.schema"),

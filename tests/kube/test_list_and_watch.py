@@ -8,11 +8,11 @@ from contextlib import aclosing
 
 import pytest
 
-from cli.api.watch import ObjectChange, WatchScope, list_and_watch
 from kube.client import Client
 from kube.errors import Unavailable
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
+from kube.watch import ObjectChange, WatchScope, list_and_watch
 from tests.kube.fake_api import FakeApi
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
@@ -26,9 +26,7 @@ async def fake() -> AsyncIterator[FakeApi]:
 
 
 @pytest.fixture
-async def client(fake: FakeApi, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Client]:
-    monkeypatch.setattr("cli.api.watch._MIN_BACKOFF_S", 0.01)
-    monkeypatch.setattr("cli.api.watch._MAX_BACKOFF_S", 0.02)
+async def client(fake: FakeApi) -> AsyncIterator[Client]:
     async with Client(ClientConfig(fake.url)) as opened:
         yield opened
 
