@@ -74,7 +74,8 @@ def _format_validation_error(error: ValidationError) -> str:
     field_error = error.errors()[0]
     if field_error["type"] == "value_error":
         return str(field_error["ctx"]["error"])
-    return f"found {field_error['input']!r}, allowed is {_EXPECTED_VALUES.get(field_error['type'], field_error['msg']).format(**field_error.get('ctx', {}))}"
+    expected = _EXPECTED_VALUES.get(field_error["type"], field_error["msg"]).format(**field_error.get("ctx", {}))
+    return f"found {field_error['input']!r}, allowed is {expected}"
 
 
 def _set_metavar(parameter: object, ctx: Any) -> None:

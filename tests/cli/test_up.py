@@ -207,3 +207,9 @@ def test_a_folder_that_cannot_be_written_is_told(tmp_path: Path, environment: di
 )
 def test_a_wrong_option_is_told(home: Path, words: list[str], fault: str) -> None:
     assert fault in Cli({"HOME": str(home)}).fails("up", *words, code=2)
+
+
+def test_up_applies_server_options(tmp_path: Path, environment: dict[str, str]) -> None:
+    with running("--data-dir", str(tmp_path / "d"), "--chaos-version", "custom", environment=environment) as process:
+        address = process.stdout.read_until("(UDP and TCP)").split()[1]
+        assert '"custom"' in Cli({}).ok("query", "version.bind", "CH", "TXT", f"@{address}")

@@ -147,13 +147,15 @@ def started(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_DGRAM, socket.SOCK_STREAM])
-def test_a_port_that_is_taken_is_named_with_what_to_do(kind: socket.SocketKind) -> None:
+def test_a_port_that_is_taken_is_named_with_what_to_do(kind: socket.SocketKind, tmp_path: Path) -> None:
+    file = tmp_path / "shop.zone"
+    file.write_text(zone_text("192.0.2.1"))
     with socket.socket(socket.AF_INET, kind) as taken:
         taken.bind(("127.0.0.1", 0))
         if kind == socket.SOCK_STREAM:
             taken.listen()
         port = taken.getsockname()[1]
-        result = started("--listen", f"127.0.0.1:{port}")
+        result = started("--listen", f"127.0.0.1:{port}", "--zonefile", str(file))
     assert result.returncode == 1
     assert f"cannot listen on 127.0.0.1:{port}" in result.stderr
     assert "sport = :" in result.stderr
