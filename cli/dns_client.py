@@ -24,6 +24,8 @@ import dns.xfr
 import dns.zone
 
 from kube.tls import client_context
+from server.protocol.keyring import KeyFileError, read_keys
+from server.protocol.presentation import format_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,3 +256,18 @@ def _split_host_port(text: str, default: int) -> tuple[str, int]:
     if port and not (port.isascii() and port.isdigit() and 0 < int(port) < 65536):
         raise QueryError(f"found the server {text!r}, allowed is HOST[:PORT], such as 127.0.0.1:5353 or [::1]:5353")
     return host, int(port) if port else default
+
+
+def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
+    """Return the one key of a file, or the one of that name. Raises QueryError."""
+    if files is None:
+        return None
+    try:
+        keys = {format_name(each.name).rstrip("."): each for each in read_keys((files,)).values()}
+    except KeyFileError as error:
+        raise QueryError(str(error)) from error
+    wanted = [name.lower().rstrip(".")] if name is not None else list(keys)
+    if len(wanted) != 1 or wanted[0] not in keys:
+        raise QueryError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
+    key = keys[wanted[0]]
+    return dns.tsig.Key(wanted[0], key.secret, f"hmac-{key.algorithm.hash_name}")

@@ -5,17 +5,21 @@ Owns their names and content. Whether they are used is for the templates to deci
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import yaml
 
+from controllers import rbac
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
+from controllers.apps.registry import SOURCES
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, NullReader
 from controllers.core.webhook.manifests import validating_webhook_configuration
 from controllers.manifests import definitions, render
 from controllers.registry import REGISTRATIONS
+from controllers.runtime.rbac import OWN_NAMESPACE, Permission
 
 KEPT: Final = {
     "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
@@ -34,6 +38,8 @@ def chart_files() -> Iterator[tuple[str, str]]:
     """Yield (path within the chart, content) of every generated file."""
     for definition in kept_definitions():
         yield f"crds/{definition['metadata']['name']}.yaml", render(definition)
+    yield "files/rbac.yaml", render(_rbac())
+    yield "files/egress-ports.yaml", render({provider.name: list(provider.egress_ports) for provider in REGISTRATIONS})
     core = _hooks(ENDPOINT_KINDS)
     yield "files/core/webhooks.yaml", _entries(core)
     for each in REGISTRATIONS:
@@ -46,6 +52,28 @@ def chart_files() -> Iterator[tuple[str, str]]:
             api = {"group": resource.group, "version": resource.version, "resource": resource.plural}
             yield f"{folder}/capability.yaml", render(each.endpoint.capability())
             yield f"{folder}/conversion.yaml", render(api)
+
+
+def _rbac() -> dict[str, Any]:
+    return {
+        "core": _rules(rbac.core_permissions()),
+        "providers": {provider.name: _rules(rbac.provider_permissions(provider)) for provider in REGISTRATIONS},
+        "conversions": {provider.name: _rules(rbac.conversion_permissions(provider)) for provider in REGISTRATIONS},
+        "sources": {source.name: _rules(rbac.source_permissions(source)) for source in SOURCES},
+        "server": _rules(rbac.server_permissions())["cluster"],
+    }
+
+
+def _rules(permissions: Iterable[Permission]) -> dict[str, list[dict[str, list[str]]]]:
+    """Group permissions into PolicyRules for the ClusterRole and for the Role in the release namespace."""
+    verbs = defaultdict(list)
+    for permission in sorted(permissions):
+        verbs[permission.namespace, permission.group, permission.resource, permission.name].append(permission.verb)
+    rules: dict[str, list[dict[str, list[str]]]] = {"": [], OWN_NAMESPACE: []}
+    for (namespace, group, resource, name), allowed in verbs.items():
+        names = {"resourceNames": [name]} if name else {}
+        rules[namespace].append({"apiGroups": [group], "resources": [resource], **names, "verbs": allowed})
+    return {"cluster": rules[""], "namespaced": rules[OWN_NAMESPACE]}
 
 
 def _hooks(kinds: tuple[ExtensionKind, ...] | list[ExtensionKind]) -> list[AdmissionHook]:

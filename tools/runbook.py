@@ -15,8 +15,6 @@ import yaml
 from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
 from controllers.api.endpoint import UNKNOWN_REASONS, EndpointReason
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
-from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS
-from controllers.providers.route53.identity.resource import IDENTITY_REASONS
 from controllers.registry import REGISTRATIONS
 from tools.chart import CHART
 
@@ -57,8 +55,9 @@ def _tables() -> Iterator[tuple[str, Table]]:
     yield "RecordSet", RECORD_SET_REASONS
     yield "RecordWithdrawal", WITHDRAWAL_REASONS
     yield "RecordWithdrawalWaiver", WAIVER_REASONS
-    yield "CloudflareIdentity", IDENTITY_CONDITIONS
-    yield "Route53Identity", IDENTITY_REASONS
+    for provider in REGISTRATIONS:
+        if provider.identity is not None:
+            yield provider.identity.ref.kind, provider.identity.reasons
     yield "EndpointRecordSet", _endpoint_table()
     yield from _provider_tables()
 

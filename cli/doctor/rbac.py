@@ -14,8 +14,10 @@ from cli.doctor.finding import Finding, failed, ok, skipped, warning
 from cli.flags import read_bool_flag
 from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES
 from controllers.api.group import PROVIDERS
-from controllers.rbac import ManagerFeatures, Permission, manager_permissions, server_permissions
+from controllers.apps.registry import SOURCES
+from controllers.rbac import ManagerFeatures, manager_permissions, server_permissions
 from controllers.registry import REGISTRATIONS
+from controllers.runtime.rbac import Permission
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ResourceRef
@@ -79,8 +81,9 @@ def parse_manager_flags(args: Sequence[str]) -> ManagerFeatures:
     return ManagerFeatures(
         providers=providers,
         conversion_providers=converting,
-        services=read_bool_flag(args, "service-source-enabled", True),
-        gateways=read_bool_flag(args, "gateway-source-enabled", False),
+        sources=frozenset(
+            source.name for source in SOURCES if read_bool_flag(args, f"{source.name}-source-enabled", source.enabled)
+        ),
     )
 
 
@@ -109,8 +112,7 @@ async def _infer_features(client: Client) -> ManagerFeatures:
         conversion_providers=frozenset(
             each.name for each in REGISTRATIONS if each.binding.provider_name in existing & converted
         ),
-        services=False,
-        gateways=False,
+        sources=frozenset(),
     )
 
 

@@ -24,8 +24,7 @@ from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.delegation import Delegation, DelegationResolver, system_resolvers
 from controllers.probe.round import Server
-from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES
-from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
+from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
 from kube.text import pluralize
@@ -34,7 +33,8 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 TIMEOUT_S: Final = 3.0
 MAX_REPORTED_OBJECTS: Final = 50
 """Objects of a kind that are told one by one."""
-_RECONCILED_RESOURCES: Final = (ZONE_CLASSES, ROUTE53_IDENTITIES, CLOUDFLARE_IDENTITIES, ZONES, RECORD_SETS)
+_IDENTITIES: Final = [provider.identity.ref for provider in REGISTRATIONS if provider.identity]
+_RECONCILED_RESOURCES: Final = (ZONE_CLASSES, *_IDENTITIES, ZONES, RECORD_SETS)
 
 Object = Mapping[str, Any]
 

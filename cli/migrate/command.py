@@ -11,7 +11,6 @@ import dns.name
 import dns.rcode
 import dns.rdatatype
 import dns.rrset
-import dns.tsig
 import typer
 
 from cli.dns_client import (
@@ -20,6 +19,7 @@ from cli.dns_client import (
     Question,
     Server,
     Transport,
+    read_tsig_key,
     resolve_server,
     send_query,
     transfer_zone,
@@ -28,7 +28,6 @@ from cli.migrate.plan import Affix, MigrationOptions, MigrationPlan, plan_migrat
 from cli.zone.builder import ImportTarget, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.manifests import ManifestFormat, dump_manifests
 from controllers.api.meta import NamespacedRef
-from server.protocol.keyring import KeyFileError, read_keys
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text, read_zone_file
@@ -50,21 +49,6 @@ def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, t
     return ZoneData(to_wire(zone), tuple(sets.values()))
 
 
-def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
-    """Return the one key of a file, or the one of that name. Raises QueryError."""
-    if files is None:
-        return None
-    try:
-        keys = {_key_name(each.name): each for each in read_keys((files,)).values()}
-    except KeyFileError as error:
-        raise QueryError(str(error)) from error
-    wanted = [name.lower().rstrip(".")] if name is not None else list(keys)
-    if len(wanted) != 1 or wanted[0] not in keys:
-        raise QueryError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
-    key = keys[wanted[0]]
-    return dns.tsig.Key(wanted[0], key.secret, f"hmac-{key.algorithm.hash_name}")
-
-
 def _query(name: str, rdtype: dns.rdatatype.RdataType, server: Server, timeout_s: float) -> Iterator[RRset]:
     wanted = dns.name.from_text(name)
     reply = send_query(server, Question(wanted, rdtype), QueryOptions(timeout_s=timeout_s)).reply
@@ -78,10 +62,6 @@ def _to_rrset(found: dns.rrset.RRset) -> RRset:
     rdatas: Sequence[bytes] = [each.to_digestable() for each in found]
     owner = to_wire(found.name.canonicalize().to_text())
     return RRset(owner, int(found.rdtype), found.ttl, tuple(dict.fromkeys(rdatas)))
-
-
-def _key_name(wire: bytes) -> str:
-    return dns.name.from_wire(wire, 0)[0].to_text(omit_final_dot=True)
 
 
 EXIT_ERROR: Final = 1

@@ -17,6 +17,7 @@ from typing import Any, Final
 from cli.zone.builder import ImportedRecordSet, ImportTarget, Manifest, build_record_set
 from controllers.api.endpoint import ADOPTION_ANNOTATION
 from controllers.api.group import API_VERSION
+from controllers.registry import REGISTRATIONS
 from zonemodel.field import Field
 from zonemodel.name import Fqdn, OwnerName, relative_to
 from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
@@ -117,8 +118,7 @@ def _restore_wildcard(name: str, affix: Affix) -> str:
     return f"*{dot}{rest}" if affix.wildcard and first == affix.wildcard else name
 
 
-ROUTE53: Final = "route53.dns.appthrust.io"
-CLOUDFLARE: Final = "cloudflare.dns.appthrust.io"
+_PROVIDERS: Final = {provider.binding.provider_name: provider for provider in REGISTRATIONS}
 ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
 SOURCE_PREFIXES: Final = ("service/", "httproute/")
 
@@ -228,9 +228,9 @@ def _build_record_set(
         return problem
     record_set = ImportedRecordSet(owner, record_type, rrset.ttl_s, fields, len(rrset.rdatas), resplit=False)
     manifest = build_record_set(record_set, options.target)
-    adoption = _ADOPTIONS.get(options.target.provider.name)
-    if adoption is not None:
-        manifest["spec"]["adoption"] = adoption
+    provider = _PROVIDERS.get(options.target.provider.name)
+    if provider and provider.record_adoption:
+        manifest["spec"]["adoption"] = dict(provider.record_adoption)
     manifest["metadata"]["annotations"] = {"dns.appthrust.io/description": _description(entry)}
     return manifest
 
@@ -256,17 +256,12 @@ def _zone_manifest(domain: Fqdn, options: MigrationOptions) -> Manifest:
         "zoneClassRef": target.zone_class.dump(),
         "provider": target.provider.dump(),
     }
-    member = _ZONE_ADOPTIONS.get(target.provider.name)
-    if member is not None and options.zone_adoption is not None:
-        spec["adoption"] = {member: options.zone_adoption}
+    provider = _PROVIDERS.get(target.provider.name)
+    if provider and provider.zone_adoption_key and options.zone_adoption is not None:
+        spec["adoption"] = {provider.zone_adoption_key: options.zone_adoption}
     metadata: dict[str, Any] = {"name": target.zone_name}
     if target.namespace is not None:
         metadata["namespace"] = target.namespace
-    if target.provider.name == ROUTE53:
+    if provider and provider.record_adoption:
         metadata["annotations"] = {ADOPTION_ANNOTATION: "enabled"}
     return {"apiVersion": API_VERSION, "kind": "Zone", "metadata": metadata, "spec": spec}
-
-
-_ADOPTIONS: Final[Mapping[str, Mapping[str, Any]]] = {ROUTE53: {"enabled": True}}
-"""How a RecordSet says that it takes an existing one over, for providers whose DNS answers tell enough for that."""
-_ZONE_ADOPTIONS: Final = {ROUTE53: "hostedZoneId", CLOUDFLARE: "zoneID"}

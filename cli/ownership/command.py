@@ -20,7 +20,7 @@ from typing import Annotated, Final, TypeVar
 import dns.tsig
 import typer
 
-from cli.dns_client import QueryError, Transport, resolve_server
+from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server
 from cli.flags import with_option_groups
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
@@ -60,8 +60,6 @@ from ownership.legacy import (
 from ownership.naming import OwnerID, parse_owner_id, quote
 from ownership.release import ReleaseResult, preview_release, release
 from ownership.state import ZoneState, read_state
-from server.protocol.keyring import KeyFileError, TsigKey, read_keys
-from server.protocol.presentation import format_name
 from zonemodel.name import Fqdn, validate_domain_name
 
 T = TypeVar("T")
@@ -175,23 +173,10 @@ def _build_backend(options: BackendOptions) -> Backend:
 
 
 def _read_tsig_key(options: BackendOptions) -> dns.tsig.Key | None:
-    if options.tsig_keys is None:
-        return None
     try:
-        keys = list(read_keys((options.tsig_keys,)).values())
-    except KeyFileError as error:
-        raise typer.BadParameter(str(error), param_hint="--tsig-keys") from error
-    if options.tsig_key is not None:
-        wanted = options.tsig_key.lower().rstrip(".")
-        keys = [key for key in keys if _key_name(key) == wanted]
-    if len(keys) != 1:
-        found = f"found {len(keys)} keys that may be meant in {options.tsig_keys}"
-        raise typer.BadParameter(f"{found}, allowed is one", param_hint="--tsig-key")
-    return dns.tsig.Key(_key_name(keys[0]), keys[0].secret, f"hmac-{keys[0].algorithm.hash_name}")
-
-
-def _key_name(key: TsigKey) -> str:
-    return format_name(key.name).rstrip(".")
+        return read_tsig_key(options.tsig_keys, options.tsig_key)
+    except QueryError as error:
+        raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
 
 
 OutputOption = Annotated[OwnershipFormat, typer.Option("--output", "-o", help="Form of what is printed.")]

@@ -17,14 +17,11 @@ import uvloop
 from cli.flags import BooleanFlagCommand, parse_listen_address
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
-    GatewaySourceOption,
     ProviderFactory,
-    RecordSetNamespaceOption,
-    ServiceSourceOption,
-    build_apps_config,
     with_manager_options,
 )
 from cli.run.process import flatten_exceptions, tune_gc
+from controllers.apps.registry import AppsConfig
 from controllers.core.webhook.server import (
     DEFAULT_PORT,
     CertificateError,
@@ -105,6 +102,7 @@ def register(app: typer.Typer) -> None:
 
 def manager_command(
     providers: ProviderFactory,
+    apps: AppsConfig,
     kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API.")] = None,
     namespace: Namespace = "dns-api-system",
     identity: Identity = None,
@@ -114,9 +112,6 @@ def manager_command(
     drain_delay: DrainDelay = 5.0,
     metrics_listen: MetricsListen = None,
     traces_endpoint: TracesEndpoint = None,
-    endpoint_recordset_namespace: RecordSetNamespaceOption = None,
-    service_source_enabled: ServiceSourceOption = True,
-    gateway_source_enabled: GatewaySourceOption = False,
     log_level: LogLevelOption = LogLevel.INFO,
     log_format: LogFormatOption = LogFormat.JSON,
 ) -> None:
@@ -127,7 +122,7 @@ def manager_command(
         namespace=namespace,
         providers=providers(namespace),
         webhook=_build_webhook_config(webhook_listen, webhook_cert_dir, drain_delay),
-        apps=build_apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
+        apps=apps,
         lease_duration_s=lease_duration_seconds,
     )
     metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")

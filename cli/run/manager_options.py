@@ -17,7 +17,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from controllers.apps.registry import AppsConfig
+from controllers.apps.registry import SOURCES, AppsConfig
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.registration import (
     EnabledProvider,
@@ -29,7 +29,6 @@ from controllers.providers.shared.registration import (
 )
 from controllers.registry import REGISTRATIONS
 
-PARAMETER: Final = "providers"
 CONVERSION: Final = "endpoint_conversion_enabled"
 UP_DEFAULT_PROVIDERS: Final = frozenset({"hosted"})
 """What `dns-api up` runs unless told otherwise: that process has a name server, and no account anywhere."""
@@ -40,24 +39,31 @@ OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 
 def with_manager_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Return the command with the options of `dns-api manager` in place of its parameter `providers: Providers`."""
+    """Return the command with the options of `dns-api manager` in place of its `providers` and `apps` parameters."""
     return _with_options(command, _manager_options)
 
 
 def with_up_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Return the command with the options of `dns-api up` in place of its parameter `providers: Providers`."""
+    """Return the command with the options of `dns-api up` in place of its `providers` and `apps` parameters."""
     return _with_options(command, _up_options)
 
 
 def _with_options(command: Callable[..., None], build_options: OptionFactory) -> Callable[..., None]:
     own = inspect.signature(command, eval_str=True).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
-    others = [each.replace(kind=inspect.Parameter.KEYWORD_ONLY) for name, each in own.items() if name != PARAMETER]
+    options += _app_options()
+    others = [
+        each.replace(kind=inspect.Parameter.KEYWORD_ONLY)
+        for name, each in own.items()
+        if name not in {"providers", "apps"}
+    ]
 
     @functools.wraps(command)
     def with_providers(**kwargs: Any) -> None:
         values = {each.name: kwargs.pop(each.name) for each in options}
-        command(**kwargs, **{PARAMETER: functools.partial(_enable_providers, values)})
+        if "apps" in own:
+            kwargs["apps"] = _build_apps_config(values)
+        command(**kwargs, providers=functools.partial(_enable_providers, values))
 
     parameters = [*others, *options]
     with_providers.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # what typer looks at
@@ -143,37 +149,12 @@ def _flag(name: str) -> str:
     return f"--{name.replace('_', '-')}"
 
 
-_PANEL: Final = "Endpoints"
-
-RecordSetNamespaceOption = Annotated[
-    str | None,
-    typer.Option(
-        "--endpoint-recordset-namespace",
-        envvar="ENDPOINT_RECORDSET_NAMESPACE",
-        help="Namespace of all RecordSets that endpoints become, by default each endpoint's own.",
-        rich_help_panel=_PANEL,
-    ),
-]
-ServiceSourceOption = Annotated[
-    bool,
-    typer.Option(
-        "--service-source-enabled/--no-service-source-enabled",
-        envvar="SERVICE_SOURCE_ENABLED",
-        help="Publish Services of type LoadBalancer that name hostnames.",
-        rich_help_panel=_PANEL,
-    ),
-]
-GatewaySourceOption = Annotated[
-    bool,
-    typer.Option(
-        "--gateway-source-enabled/--no-gateway-source-enabled",
-        envvar="GATEWAY_SOURCE_ENABLED",
-        help="Publish Gateways with the hostnames of their HTTPRoutes; needs the Gateway API's definitions.",
-        rich_help_panel=_PANEL,
-    ),
-]
+def _app_options() -> Iterator[inspect.Parameter]:
+    text = "Namespace for generated RecordSets. Default: the namespace of each EndpointRecordSet."
+    yield _option("endpoint_recordset_namespace", "", text)
+    yield from (_option(f"{source.name}_source_enabled", source.enabled, source.help) for source in SOURCES)
 
 
-def build_apps_config(record_set_namespace: str | None, service: bool, gateway: bool) -> AppsConfig:
-    """Return the options as one value; an empty namespace is none."""
-    return AppsConfig(record_set_namespace=record_set_namespace or None, service=service, gateway=gateway)
+def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
+    sources = frozenset(source.name for source in SOURCES if values[f"{source.name}_source_enabled"])
+    return AppsConfig(record_set_namespace=values["endpoint_recordset_namespace"] or None, sources=sources)

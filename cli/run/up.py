@@ -14,15 +14,12 @@ import uvloop
 from cli.flags import parse_address, with_option_groups
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
-    GatewaySourceOption,
     ProviderFactory,
-    RecordSetNamespaceOption,
-    ServiceSourceOption,
-    build_apps_config,
     with_up_options,
 )
 from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions, parse_addresses
+from controllers.apps.registry import AppsConfig
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
 from server.process import STARTUP_ERRORS, raise_open_file_limit
@@ -42,6 +39,7 @@ def register(app: typer.Typer) -> None:
 
 def up_command(
     providers: ProviderFactory,
+    apps: AppsConfig,
     server_options: ServerOptions,
     manifests: Annotated[
         list[Path] | None,
@@ -61,9 +59,6 @@ def up_command(
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
     ] = "127.0.0.1:6443",
     demo: Annotated[bool, typer.Option("--demo", help="Seed a small zone, demo.test.")] = False,
-    endpoint_recordset_namespace: RecordSetNamespaceOption = None,
-    service_source_enabled: ServiceSourceOption = True,
-    gateway_source_enabled: GatewaySourceOption = False,
     log_level: LogLevelOption = LogLevel.WARNING,
     log_format: LogFormatOption = LogFormat.TEXT,
 ) -> None:
@@ -88,7 +83,7 @@ def up_command(
         server=server,
         demo=demo,
         providers=providers(SYSTEM_NAMESPACE),
-        apps=build_apps_config(endpoint_recordset_namespace, service_source_enabled, gateway_source_enabled),
+        apps=apps,
     )
     configure_logging(log_format=log_format, level=log_level)
     tune_gc()

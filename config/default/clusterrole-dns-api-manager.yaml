@@ -9,6 +9,20 @@ metadata:
     app.kubernetes.io/managed-by: kustomize
 rules:
 - apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - create
+  - patch
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - dns.appthrust.io
   resources:
   - providers
@@ -19,8 +33,50 @@ rules:
 - apiGroups:
   - dns.appthrust.io
   resources:
-  - zoneclasses
+  - recordsets
+  verbs:
+  - create
+  - delete
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - recordsets/status
+  verbs:
+  - patch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - recordwithdrawals
+  verbs:
+  - create
+  - list
+  - watch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - recordwithdrawals/status
+  verbs:
+  - patch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
   - recordwithdrawalwaivers
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - recordwithdrawalwaivers/status
+  verbs:
+  - patch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - zoneclasses
   verbs:
   - list
   - watch
@@ -31,52 +87,24 @@ rules:
   verbs:
   - get
   - list
-  - watch
   - patch
+  - watch
 - apiGroups:
   - dns.appthrust.io
   resources:
   - zones/status
-  - recordsets/status
-  - recordwithdrawals/status
-  - recordwithdrawalwaivers/status
   verbs:
   - patch
 - apiGroups:
   - dns.appthrust.io
   resources:
   - zoneunits
-  - recordsets
   verbs:
-  - list
-  - watch
   - create
-  - patch
   - delete
-- apiGroups:
-  - dns.appthrust.io
-  resources:
-  - recordwithdrawals
-  verbs:
   - list
-  - watch
-  - create
-- apiGroups:
-  - endpoint.dns.appthrust.io
-  resources:
-  - endpointrecordsets
-  verbs:
-  - list
-  - watch
-  - create
   - patch
-  - delete
-- apiGroups:
-  - endpoint.dns.appthrust.io
-  resources:
-  - endpointrecordsets/status
-  verbs:
-  - patch
+  - watch
 - apiGroups:
   - endpoint.dns.appthrust.io
   resources:
@@ -85,18 +113,17 @@ rules:
   - list
   - watch
 - apiGroups:
-  - ''
+  - endpoint.dns.appthrust.io
   resources:
-  - namespaces
+  - endpointrecordsets
   verbs:
   - list
   - watch
 - apiGroups:
-  - ''
+  - endpoint.dns.appthrust.io
   resources:
-  - events
+  - endpointrecordsets/status
   verbs:
-  - create
   - patch
 - apiGroups:
   - ''
@@ -106,37 +133,21 @@ rules:
   - list
   - watch
 - apiGroups:
-  - dns.appthrust.io
+  - endpoint.dns.appthrust.io
   resources:
-  - zoneclasses/status
-  - zoneunits/status
+  - endpointrecordsets
   verbs:
+  - create
+  - delete
   - patch
 - apiGroups:
-  - endpoint.cloudflare.dns.appthrust.io
+  - ''
   resources:
-  - endpointrecordsetconversions
+  - secrets
   verbs:
-  - create
-- apiGroups:
-  - endpoint.route53.dns.appthrust.io
-  resources:
-  - endpointrecordsetconversions
-  verbs:
-  - create
-- apiGroups:
-  - route53.dns.appthrust.io
-  resources:
-  - route53identities
-  verbs:
+  - get
   - list
   - watch
-- apiGroups:
-  - route53.dns.appthrust.io
-  resources:
-  - route53identities/status
-  verbs:
-  - patch
 - apiGroups:
   - cloudflare.dns.appthrust.io
   resources:
@@ -151,10 +162,39 @@ rules:
   verbs:
   - patch
 - apiGroups:
-  - ''
+  - dns.appthrust.io
   resources:
-  - secrets
+  - zoneclasses/status
   verbs:
-  - get
+  - patch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - zoneunits/status
+  verbs:
+  - patch
+- apiGroups:
+  - route53.dns.appthrust.io
+  resources:
+  - route53identities
+  verbs:
   - list
   - watch
+- apiGroups:
+  - route53.dns.appthrust.io
+  resources:
+  - route53identities/status
+  verbs:
+  - patch
+- apiGroups:
+  - endpoint.cloudflare.dns.appthrust.io
+  resources:
+  - endpointrecordsetconversions
+  verbs:
+  - create
+- apiGroups:
+  - endpoint.route53.dns.appthrust.io
+  resources:
+  - endpointrecordsetconversions
+  verbs:
+  - create

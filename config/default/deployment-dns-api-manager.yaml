@@ -74,8 +74,8 @@ spec:
         - --hosted-endpoint-conversion-enabled=false
         - --route53-controller-enabled=true
         - --route53-endpoint-conversion-enabled=true
-        - --service-source-enabled=true
         - --gateway-source-enabled=false
+        - --service-source-enabled=true
         env:
         - name: POD_NAME
           valueFrom:

@@ -17,10 +17,10 @@ rules:
   - create
 - apiGroups:
   - coordination.k8s.io
-  resources:
-  - leases
   resourceNames:
   - dns-api-manager
+  resources:
+  - leases
   verbs:
   - get
   - update

@@ -14,6 +14,7 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from kube.watch import ObjectChange, WatchScope, list_and_watch
 from tests.kube.fake_api import FakeApi
+from tools.polling import poll_until
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 COLLECTION = "/apis/x.io/v1/things"
@@ -95,6 +96,7 @@ async def test_only_what_differs_is_told_after_a_break(fake: FakeApi, client: Cl
                 fake.expire_in_stream()
             case "restart":
                 fake.compact()
+                await asyncio.to_thread(poll_until, lambda: bool(troubles), "a reported connection error")
                 await fake.start(port)
         told = dict(await following)
         while len(told) < 2:

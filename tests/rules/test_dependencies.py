@@ -9,6 +9,7 @@ from importlib.metadata import packages_distributions
 
 import pytest
 
+from controllers.registry import REGISTRATIONS
 from tests.rules.source import PACKAGES, ROOT, sources
 from zonemodel.extras import EXTRA_BY_MODULE
 
@@ -87,5 +88,6 @@ def test_every_optional_dependency_has_an_install_hint() -> None:
     providers = packages_distributions()
     hinted = {(extra, canonical(name)) for module, extra in EXTRA_BY_MODULE.items() for name in providers[module]}
     runtime_extras = extras.keys() - {"dev", "docs", "lint", "test"}
+    runtime_extras -= {provider.name for provider in REGISTRATIONS if provider.libraries}  # `enable` gives the hint.
     optional = {(extra, requirement_name(line)) for extra in runtime_extras for line in extras[extra]}
     assert {name for _, name in optional - hinted} <= {"dns-api"}, "extend EXTRA_BY_MODULE"

@@ -2,22 +2,22 @@
   path: /rules/-
   value:
     apiGroups:
+    - hosted.dns.appthrust.io
+    resources:
+    - hostedzones
+    verbs:
+    - create
+    - delete
+    - get
+    - list
+    - patch
+    - watch
+- op: add
+  path: /rules/-
+  value:
+    apiGroups:
     - endpoint.hosted.dns.appthrust.io
     resources:
     - endpointrecordsetconversions
     verbs:
     - create
-- op: add
-  path: /rules/-
-  value:
-    apiGroups:
-    - hosted.dns.appthrust.io
-    resources:
-    - hostedzones
-    verbs:
-    - get
-    - list
-    - watch
-    - create
-    - patch
-    - delete

@@ -23,7 +23,7 @@ from controllers.apps.gateway.plan import (
     parse_http_route,
     plan_endpoint,
 )
-from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.endpoint import EndpointWriter
 from controllers.runtime.controller import Controller, Requeue, Watches
 from kube.informer import Change, Informer
@@ -34,27 +34,29 @@ CACHE_SYNC_RETRY_S: Final = 2.0
 GATEWAY_INDEX: Final = "gateway"
 
 
-def attach(
-    context: AppContext,
-    endpoints: Informer[EndpointRecordSet],
-    grace_s: float,
-    no_targets_grace_s: float,
-) -> AttachedApp:
-    """Attach the source; it shares the cache of EndpointRecordSets."""
-    gateways = Informer(context.client, GATEWAYS, parse_gateway)
-    routes = Informer(context.client, HTTP_ROUTES, parse_http_route)
+def _attach(context: SourceContext) -> AttachedApp:
+    gateways = Informer(context.app.client, GATEWAYS, parse_gateway)
+    routes = Informer(context.app.client, HTTP_ROUTES, parse_http_route)
     routes.add_index(GATEWAY_INDEX, _parent_gateways)
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        writer = EndpointWriter(context, endpoints, GATEWAY_MANAGER, no_targets_grace_s)
-        source = GatewayController(context, gateways, routes, endpoints, writer, grace_s)
+        writer = EndpointWriter(context.app, context.endpoints, GATEWAY_MANAGER, context.no_targets_grace_s)
+        source = GatewayController(context.app, gateways, routes, context.endpoints, writer, context.acceptance_grace_s)
         try:
             yield (source.controller,)
         finally:
             source.close()
 
     return AttachedApp(lead, optional_informers=(gateways, routes))
+
+
+GATEWAY_SOURCE: Final = SourceRegistration(
+    name="gateway",
+    help="Publish the hostnames of Gateways and their HTTPRoutes. Requires the Gateway API CRDs.",
+    watches=(GATEWAYS, HTTP_ROUTES),
+    attach=_attach,
+)
 
 
 class GatewayController:

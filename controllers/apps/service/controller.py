@@ -18,7 +18,7 @@ from controllers.api.endpoint import (
     EndpointRecordSet,
 )
 from controllers.apps.endpoint.plan import hashed_name
-from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.endpoint import DesiredEndpoint, EndpointWriter, Targets, parse_targets
 from controllers.apps.shared.hostnames import Hostnames, SkippedHostname, partition_hostnames, split_list
 from controllers.runtime.controller import Controller, Requeue, Watches
@@ -138,19 +138,27 @@ def _parse_ingress(ingress: Iterable[Mapping[str, Any]]) -> Targets:
 WORKERS: Final = 8
 
 
-def attach(context: AppContext, endpoints: Informer[EndpointRecordSet], no_targets_grace_s: float) -> AttachedApp:
-    """Attach the source; it shares the cache of EndpointRecordSets."""
-    services = Informer(context.client, SERVICES, parse_service)
+def _attach(context: SourceContext) -> AttachedApp:
+    services = Informer(context.app.client, SERVICES, parse_service)
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        source = ServiceController(context, services, endpoints, no_targets_grace_s)
+        source = ServiceController(context.app, services, context.endpoints, context.no_targets_grace_s)
         try:
             yield (source.controller,)
         finally:
             source.close()
 
     return AttachedApp(lead, (services,))
+
+
+SERVICE_SOURCE: Final = SourceRegistration(
+    name="service",
+    help="Publish the hostnames of LoadBalancer Services.",
+    watches=(SERVICES,),
+    enabled=True,
+    attach=_attach,
+)
 
 
 class ServiceController:

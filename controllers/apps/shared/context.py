@@ -13,6 +13,7 @@ from datetime import datetime
 from typing import Any
 
 from controllers.api.condition import ConditionResult
+from controllers.api.endpoint import EndpointRecordSet
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
@@ -21,7 +22,7 @@ from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from kube.timestamp import utc_now
 
 GrantEvaluator = Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
@@ -63,3 +64,28 @@ class AttachedApp:
     lead: ControllerFactory
     informers: tuple[Informer[Any], ...] = ()
     optional_informers: tuple[Informer[Any], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class SourceContext:
+    """The shared informers and grace periods that a source is attached with."""
+
+    app: AppContext
+    endpoints: Informer[EndpointRecordSet]
+    acceptance_grace_s: float
+    no_targets_grace_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class SourceRegistration:
+    """A controller that generates EndpointRecordSets from the resources in `watches`.
+
+    `help` and `enabled` are the help text and default of `--<name>-source-enabled`. The chart sets that flag from
+    `endpoint.<name>Source.enabled`.
+    """
+
+    name: str
+    help: str
+    watches: tuple[ResourceRef, ...]
+    attach: Callable[[SourceContext], AttachedApp]
+    enabled: bool = False

@@ -5,17 +5,21 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.config import BINDING, ApiEndpoint, CloudflareConfig
 from controllers.providers.cloudflare.contract import ENDPOINT, provider_manifest
+from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS
 from controllers.providers.cloudflare.webhook import KINDS
 from controllers.providers.shared.context import ProviderContext
 from controllers.providers.shared.registration import (
     AttachedProvider,
     EnabledProvider,
+    IdentityKind,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,
 )
+from controllers.runtime.rbac import READ_VERBS, allow
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
@@ -42,6 +46,10 @@ CLOUDFLARE: Final = ProviderRegistration(
     configure=_configure,
     endpoint=ENDPOINT,
     kinds=KINDS,
+    identity=IdentityKind(CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS),
+    permissions=allow(SECRETS, READ_VERBS),
+    egress_ports=(443,),
+    zone_adoption_key="zoneID",
     flags=(ProviderFlag("api_url", "", "Base URL of the API, when it is not Cloudflare's own."),),
     enabled=True,
     libraries=("cloudflare",),

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager, closing
 from functools import partial
 from typing import Final
 
+from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.core.providercontract.conversion_queue import Converter
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.probe.address import DNS_PORT
@@ -27,6 +28,7 @@ from controllers.providers.shared.registration import (
     RunningProvider,
 )
 from controllers.runtime.controller import Watches
+from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, allow
 
 
 @asynccontextmanager
@@ -76,6 +78,9 @@ HOSTED: Final = ProviderRegistration(
     configure=_configure,
     endpoint=ENDPOINT,
     kinds=KINDS,
+    permissions=(
+        allow(HOSTED_ZONES, READ_VERBS + WRITE_VERBS) | allow(ENDPOINT_SLICES, WATCH_VERBS, namespace=OWN_NAMESPACE)
+    ),
     flags=(
         ProviderFlag(
             "server_service",

@@ -8,7 +8,7 @@ from typing import Final
 
 from controllers.providers.route53.config import PROVIDER_NAME, REQUESTS_PER_S, Intervals, Route53Config
 from controllers.providers.route53.contract import ENDPOINT, provider_manifest
-from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES, parse_identity
+from controllers.providers.route53.identity.resource import IDENTITY_REASONS, ROUTE53_IDENTITIES, parse_identity
 from controllers.providers.route53.webhook import IDENTITY
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ProviderContext
@@ -16,6 +16,7 @@ from controllers.providers.shared.registration import (
     AttachedProvider,
     EnabledProvider,
     FlagError,
+    IdentityKind,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,
@@ -82,6 +83,10 @@ ROUTE53: Final = ProviderRegistration(
     configure=_configure,
     endpoint=ENDPOINT,
     kinds=KINDS,
+    identity=IdentityKind(ROUTE53_IDENTITIES, IDENTITY_REASONS),
+    egress_ports=(443,),
+    zone_adoption_key="hostedZoneId",
+    record_adoption={"enabled": True},
     flags=(
         ProviderFlag("allowed_accounts", "", "AWS account IDs, with commas, that identities may name; all when empty."),
         ProviderFlag("requests_per_second", REQUESTS_PER_S, "Requests a second to Route 53, for each AWS account."),

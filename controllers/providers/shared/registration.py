@@ -6,7 +6,7 @@ kinds, and what the manager runs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
@@ -18,7 +18,9 @@ from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ProviderContext
 from controllers.runtime.controller import Controller
+from controllers.runtime.rbac import Permission
 from kube.informer import Informer
+from kube.objects import ResourceRef
 from zonemodel.extras import missing_extra_message
 
 FlagValue = str | int | float | bool
@@ -92,6 +94,14 @@ class FlagError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
+class IdentityKind:
+    """A provider's identity resource and its valid reasons, keyed by condition type and status."""
+
+    ref: ResourceRef
+    reasons: Mapping[tuple[Any, Any], Iterable[str]]
+
+
+@dataclass(frozen=True, slots=True)
 class ProviderRegistration:
     """One provider.
 
@@ -111,6 +121,15 @@ class ProviderRegistration:
     enabled: bool = True
     libraries: tuple[str, ...] = ()
     endpoint: EndpointConversion | None = None
+    identity: IdentityKind | None = None
+    permissions: frozenset[Permission] = frozenset()
+    """RBAC permissions in addition to those on ZoneClasses, ZoneUnits and the identity."""
+    egress_ports: tuple[int, ...] = ()
+    """TCP ports of the provider's API, which the chart's NetworkPolicy opens."""
+    zone_adoption_key: str | None = None
+    """The field of a Zone's `spec.adoption` that holds the ID of an existing zone."""
+    record_adoption: Mapping[str, Any] | None = None
+    """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
 
     def enable(self, options: ProviderOptions) -> EnabledProvider:
         """Return the provider, ready to be attached. Raises MissingLibraryError, SettingError."""

@@ -18,8 +18,11 @@
 {{- with .Values.endpoint.recordSetNamespace }}
 - --endpoint-recordset-namespace={{ . }}
 {{- end }}
-- --service-source-enabled={{ .Values.endpoint.serviceSource.enabled }}
-- --gateway-source-enabled={{ .Values.endpoint.gatewaySource.enabled }}
+{{- range $key, $source := .Values.endpoint }}
+{{- if hasSuffix "Source" $key }}
+- --{{ trimSuffix "Source" $key }}-source-enabled={{ $source.enabled }}
+{{- end }}
+{{- end }}
 {{- with .Values.tracing.endpoint }}
 - --traces-endpoint={{ . }}
 {{- end }}

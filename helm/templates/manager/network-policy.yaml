@@ -3,7 +3,8 @@
 {{- $policy := .Values.networkPolicy }}
 {{- $webPorts := list }}
 {{- range $port := $policy.apiServerPorts }}{{ $webPorts = append $webPorts (int $port) }}{{ end }}
-{{- if or (has "route53" $enabled) (has "cloudflare" $enabled) }}{{ $webPorts = append $webPorts 443 }}{{ end }}
+{{- $egressPorts := .Files.Get "files/egress-ports.yaml" | fromYaml }}
+{{- range $enabled }}{{ range get $egressPorts . }}{{ $webPorts = append $webPorts (int .) }}{{ end }}{{ end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

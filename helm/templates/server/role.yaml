@@ -12,12 +12,7 @@ metadata:
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 rules:
-- apiGroups: [hosted.dns.appthrust.io]
-  resources: [hostedzones]
-  verbs: [get, list, watch]
-- apiGroups: [hosted.dns.appthrust.io]
-  resources: [hostedzones/status]
-  verbs: [patch]
+{{ (.Files.Get "files/rbac.yaml" | fromYaml).server | toYaml }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}Binding

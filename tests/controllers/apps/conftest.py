@@ -298,6 +298,6 @@ def grant(namespace: str, pattern: str) -> dict[str, Any]:
 
 @pytest.fixture
 async def world(tmp_path: Path) -> AsyncIterator[Harness]:
-    apps = AppsConfig(gateway=True, conversion_timeout_s=0.3, acceptance_grace_s=3600.0)
+    apps = AppsConfig(sources=frozenset({"gateway", "service"}), conversion_timeout_s=0.3, acceptance_grace_s=3600.0)
     async with Harness(tmp_path, apps) as found:
         yield found

@@ -40,7 +40,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 @pytest.fixture
 async def timed(tmp_path: Path, clock: Clock) -> AsyncIterator[Harness]:
-    async with Harness(tmp_path, AppsConfig(gateway=True)) as found:
+    async with Harness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"}))) as found:
         await found.zone("zone", "example.test")
         yield found
 

@@ -70,7 +70,7 @@ def test_more_hostnames_than_an_endpoint_has_are_told() -> None:
 
 
 async def test_of_two_sources_of_a_hostname_the_first_has_it_and_the_other_waits(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(gateway=True), Notebook()) as shelf:
+    async with ProviderHarness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"})), Notebook()) as shelf:
         await shelf.page("zone", "example.test", READY)
         await shelf.service("shop", "app.example.test", "192.0.2.1")
         await shelf.until_programmed("app")

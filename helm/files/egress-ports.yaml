@@ -1,0 +1,6 @@
+hosted: []
+route53:
+- 443
+cloudflare:
+- 443
+external: []

@@ -1,0 +1,344 @@
+core:
+  cluster:
+  - apiGroups:
+    - ''
+    resources:
+    - events
+    verbs:
+    - create
+    - patch
+  - apiGroups:
+    - ''
+    resources:
+    - namespaces
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - providers
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordsets
+    verbs:
+    - create
+    - delete
+    - list
+    - patch
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordsets/status
+    verbs:
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordwithdrawals
+    verbs:
+    - create
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordwithdrawals/status
+    verbs:
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordwithdrawalwaivers
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordwithdrawalwaivers/status
+    verbs:
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zoneclasses
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zones
+    verbs:
+    - get
+    - list
+    - patch
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zones/status
+    verbs:
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zoneunits
+    verbs:
+    - create
+    - delete
+    - list
+    - patch
+    - watch
+  - apiGroups:
+    - endpoint.dns.appthrust.io
+    resources:
+    - endpointprovidercapabilities
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - endpoint.dns.appthrust.io
+    resources:
+    - endpointrecordsets
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - endpoint.dns.appthrust.io
+    resources:
+    - endpointrecordsets/status
+    verbs:
+    - patch
+  namespaced:
+  - apiGroups:
+    - coordination.k8s.io
+    resources:
+    - leases
+    verbs:
+    - create
+  - apiGroups:
+    - coordination.k8s.io
+    resources:
+    - leases
+    resourceNames:
+    - dns-api-manager
+    verbs:
+    - get
+    - update
+providers:
+  hosted:
+    cluster:
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    - apiGroups:
+      - hosted.dns.appthrust.io
+      resources:
+      - hostedzones
+      verbs:
+      - create
+      - delete
+      - get
+      - list
+      - patch
+      - watch
+    namespaced:
+    - apiGroups:
+      - discovery.k8s.io
+      resources:
+      - endpointslices
+      verbs:
+      - list
+      - watch
+  route53:
+    cluster:
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    - apiGroups:
+      - route53.dns.appthrust.io
+      resources:
+      - route53identities
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - route53.dns.appthrust.io
+      resources:
+      - route53identities/status
+      verbs:
+      - patch
+    namespaced: []
+  cloudflare:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - secrets
+      verbs:
+      - get
+      - list
+      - watch
+    - apiGroups:
+      - cloudflare.dns.appthrust.io
+      resources:
+      - cloudflareidentities
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - cloudflare.dns.appthrust.io
+      resources:
+      - cloudflareidentities/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    namespaced: []
+  external:
+    cluster:
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    namespaced: []
+conversions:
+  hosted:
+    cluster:
+    - apiGroups:
+      - endpoint.hosted.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+  route53:
+    cluster:
+    - apiGroups:
+      - endpoint.route53.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+  cloudflare:
+    cluster:
+    - apiGroups:
+      - endpoint.cloudflare.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+  external:
+    cluster:
+    - apiGroups:
+      - endpoint.external.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+sources:
+  gateway:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - httproutes
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  service:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+server:
+- apiGroups:
+  - hosted.dns.appthrust.io
+  resources:
+  - hostedzones
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - hosted.dns.appthrust.io
+  resources:
+  - hostedzones/status
+  verbs:
+  - patch
