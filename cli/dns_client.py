@@ -24,7 +24,6 @@ import dns.xfr
 import dns.zone
 
 from kube.tls import client_context
-from server.protocol.keyring import KeyFileError, read_keys
 from server.protocol.presentation import format_name
 
 
@@ -260,6 +259,8 @@ def _split_host_port(text: str, default: int) -> tuple[str, int]:
 
 def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
     """Return the one key of a file, or the one of that name. Raises QueryError."""
+    from server.protocol.keyring import KeyFileError, read_keys  # Loads structlog, which `query` does not need.
+
     if files is None:
         return None
     try:

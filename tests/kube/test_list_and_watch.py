@@ -14,7 +14,6 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from kube.watch import ObjectChange, WatchScope, list_and_watch
 from tests.kube.fake_api import FakeApi
-from tools.polling import poll_until
 
 THINGS = ResourceRef("x.io", "v1", "things", "Thing")
 COLLECTION = "/apis/x.io/v1/things"
@@ -76,8 +75,8 @@ async def test_an_ended_watch_goes_on(fake: FakeApi, client: Client) -> None:
 async def test_only_what_differs_is_told_after_a_break(fake: FakeApi, client: Client, how: str) -> None:
     for name in ("a", "b", "c"):
         put(fake, name)
-    troubles: list[str] = []
-    async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"), troubles.append)) as steps:
+    failed = asyncio.Event()
+    async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"), lambda _: failed.set())) as steps:
         assert len(await seen(steps)) == 3
         put(fake, "d")
         assert await seen(steps) == [("d", {})]
@@ -96,13 +95,13 @@ async def test_only_what_differs_is_told_after_a_break(fake: FakeApi, client: Cl
                 fake.expire_in_stream()
             case "restart":
                 fake.compact()
-                await asyncio.to_thread(poll_until, lambda: bool(troubles), "a reported connection error")
+                await failed.wait()
                 await fake.start(port)
         told = dict(await following)
         while len(told) < 2:
             told |= dict(await seen(steps))
         assert told == {"b": {"size": 2}, "a": None}
-    assert bool(troubles) is (how != "gone")
+    assert failed.is_set() is (how != "gone")
 
 
 async def test_the_first_listing_must_work(client: Client, fake: FakeApi) -> None:
