@@ -174,6 +174,7 @@ bench-coredns: setup ## Build CoreDNS, so that it stands beside the others (need
 	@$(BIN)/python -m bench.coredns
 
 bench: setup ## Every benchmark, with its figures and bars
+	@cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml # the namespace has no network access
 	@tools/with-netns $(BIN)/python -m bench
 
 clean: ## Remove what the other commands made
