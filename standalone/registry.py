@@ -14,10 +14,9 @@ from standalone.apiserver.kinds.resources import (
     CUSTOM_RESOURCE_DEFINITION,
     Crd,
     list_served_resources,
-    with_go_bytes_format,
 )
 from standalone.resource import Resource
-from standalone.schema.structural import StructuralSchema
+from standalone.schema.structural import StructuralSchema, parse_node
 from standalone.store.record import Event, EventType
 
 GroupVersionResource = tuple[str, str, str]
@@ -64,8 +63,13 @@ class Registry:
         schemas = self._schemas
         if gvr in schemas:
             return schemas[gvr]
-        declared = resource.schema if resource.custom else with_go_bytes_format(resource.schema)
-        schema = StructuralSchema.parse(declared) if declared is not None else None
+        if resource.schema is None:
+            return None
+        schema = (
+            StructuralSchema.from_stored(resource.schema)
+            if resource not in BUILTIN_RESOURCES
+            else StructuralSchema(parse_node(resource.schema))
+        )
         served = self._resources.get(gvr)
         if served is not None and served.schema == resource.schema:
             schemas[gvr] = schema

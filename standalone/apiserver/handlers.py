@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+import orjson
 from aiohttp import web
 
 from standalone.apiserver import delete, patch, read, watch, write
@@ -20,13 +21,11 @@ from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.decoding import decode_json, decode_object, decode_yaml, find_duplicate_fields
 from standalone.apiserver.encoding import (
     JSON,
-    YAML,
     ResponseFormat,
     encode_decoded,
     encode_object,
     encode_page,
     negotiate,
-    serialize,
 )
 from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
@@ -42,15 +41,15 @@ from standalone.apiserver.request import (
     parse_write_options,
 )
 from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, TimeSlice
-from standalone.apiserver.status import ApiError, method_not_allowed, not_acceptable
+from standalone.apiserver.status import ApiError, method_not_allowed
 from standalone.apiserver.virtual import VirtualResources, create_review, is_review
 from standalone.resource import Resource
 from standalone.store.record import Event
 
 
-def build_response(code: int, content: bytes, response_format: ResponseFormat) -> web.Response:
-    """An encoded answer in a form."""
-    return web.Response(status=code, body=content, headers={"Content-Type": response_format.media_type})
+def build_response(code: int, content: bytes) -> web.Response:
+    """Return a JSON response."""
+    return web.Response(status=code, body=content, headers={"Content-Type": JSON})
 
 
 def build_write_response(resource: Resource, result: WriteResult, response_format: ResponseFormat) -> web.Response:
@@ -58,10 +57,10 @@ def build_write_response(resource: Resource, result: WriteResult, response_forma
     if result.record is not None:
         content = encode_object(resource, result.record, response_format)
     elif result.obj.get("kind") == "Status":
-        content = serialize(result.obj, response_format)
+        content = orjson.dumps(result.obj)
     else:
         content = encode_decoded(resource, result.obj, response_format)
-    response = build_response(result.code, content, response_format)
+    response = build_response(result.code, content)
     _add_warnings(response, result.warnings)
     return response
 
@@ -82,7 +81,7 @@ def build_error_response(error: ApiError) -> web.Response:
     headers = {"Content-Type": JSON}
     if error.retry_after_s is not None:
         headers["Retry-After"] = str(error.retry_after_s)
-    response = web.Response(status=error.code, body=serialize(error.status, ResponseFormat()), headers=headers)
+    response = web.Response(status=error.code, body=orjson.dumps(error.status), headers=headers)
     _add_warnings(response, error.warnings)
     return response
 
@@ -157,9 +156,7 @@ class ResourceHandlers:
     async def _get(self, context: RequestContext) -> web.StreamResponse:
         target, options = context.target, parse_list_options(context.request.query)
         record = read.get(self._api, target, options)
-        return build_response(
-            200, encode_object(target.resource, record, context.response_format), context.response_format
-        )
+        return build_response(200, encode_object(target.resource, record, context.response_format))
 
     async def _list(self, context: RequestContext) -> web.StreamResponse:
         options = parse_list_options(context.request.query)
@@ -171,8 +168,6 @@ class ResourceHandlers:
     async def _watch(self, context: RequestContext, options: ListOptions) -> web.StreamResponse:
         """Stream until the watch ends or the watcher goes; a start that is too old is told inside the stream."""
         request = context.request
-        if context.response_format.media_type == YAML:
-            raise not_acceptable([JSON])  # its events would run into each other
         response = web.StreamResponse(headers={"Content-Type": JSON, "Cache-Control": "no-cache, private"})
         try:
             stream = watch.start(self._api, context.target, options, context.response_format)
@@ -259,8 +254,8 @@ async def _send_page(context: RequestContext, page: read.Page) -> web.StreamResp
     """A list as an answer; a large one is sent while it is made, and others have their turn meanwhile."""
     chunks = encode_page(context.target.resource, page, context.response_format)
     if len(page.records) <= MAX_BATCH_ITEMS and sum(len(record.body) for record in page.records) <= MAX_BATCH_BYTES:
-        return build_response(200, b"".join(chunks), context.response_format)
-    response = web.StreamResponse(headers={"Content-Type": context.response_format.media_type})
+        return build_response(200, b"".join(chunks))
+    response = web.StreamResponse(headers={"Content-Type": JSON})
     await response.prepare(context.request)
     time_slice = TimeSlice()
     with suppress(ConnectionError):  # the client has gone: nobody is left to tell

@@ -23,7 +23,7 @@ import orjson
 import structlog
 from aiohttp import HttpVersion11, web
 
-from standalone import discovery, openapi
+from standalone import discovery
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.handlers import ResourceHandlers, build_error_response
 from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
@@ -35,10 +35,12 @@ from standalone.apiserver.status import (
     body_too_large,
     internal_error,
     method_not_allowed,
+    not_acceptable,
     object_too_large,
     path_not_found,
 )
 from standalone.apiserver.virtual import VirtualResources
+from standalone.openapi import swagger, v3
 from standalone.registry import Registry
 from standalone.resource import Resource
 from standalone.store.errors import CommitError, ObjectTooLargeError
@@ -87,8 +89,7 @@ _STATIC_ROUTES: dict[str, Callable[[Sequence[Resource]], dict[str, Any]]] = {
     "/": lambda _: {"paths": sorted([*_HEALTH_PATHS, *_STATIC_ROUTES])},
     "/api": discovery.build_api_versions,
     "/apis": discovery.build_group_list,
-    "/openapi/v2": openapi.v2_document,
-    "/openapi/v3": openapi.v3_index,
+    "/openapi/v3": v3.v3_index,
     "/version": lambda _: discovery.version_info(),
 }
 
@@ -132,16 +133,18 @@ def _negotiate_media_type(path: str, accept: str) -> str:
         and "v=v2;" in f"{accept.replace(' ', '').replace(',', ';')};"
     ):
         return discovery.AGGREGATED_CONTENT_TYPE
-    if path == "/openapi/v2" and openapi.V2_PROTOBUF_ACCEPTED in accept:
-        return openapi.V2_PROTOBUF_CONTENT_TYPE
+    if path == "/openapi/v2":
+        if swagger.ACCEPT not in accept:
+            raise not_acceptable([swagger.ACCEPT])
+        return swagger.CONTENT_TYPE
     return TEXT if path in _HEALTH_PATHS else JSON
 
 
 def _build_document(path: str, media_type: str, resources: Sequence[Resource]) -> DiscoveryDocument | None:
     if media_type == TEXT:
         return DiscoveryDocument(b"ok", media_type)
-    if media_type == openapi.V2_PROTOBUF_CONTENT_TYPE:
-        return DiscoveryDocument(openapi.v2_protobuf(openapi.v2_document(resources)), media_type)
+    if media_type == swagger.CONTENT_TYPE:
+        return DiscoveryDocument(swagger.v2_protobuf(resources), media_type)
     if media_type == discovery.AGGREGATED_CONTENT_TYPE:
         return DiscoveryDocument(
             orjson.dumps(discovery.build_aggregated_discovery(resources, core=path == "/api")), media_type
@@ -161,9 +164,9 @@ def _build_group_version_document(path: str, resources: Sequence[Resource]) -> d
         case ["apis", group, version]:
             return discovery.build_resource_list(resources, f"{group}/{version}")
         case ["openapi", "v3", "api", version]:
-            return openapi.v3_document(version, resources)
+            return v3.v3_document(version, resources)
         case ["openapi", "v3", "apis", group, version]:
-            return openapi.v3_document(f"{group}/{version}", resources)
+            return v3.v3_document(f"{group}/{version}", resources)
     return None
 
 

@@ -20,8 +20,6 @@ from standalone.schema.go_format import quote
 from standalone.store.record import Record
 
 _SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")
-_INTEGER = re.compile(r"[-+]?[0-9]{1,18}")
-_ORDER = re.compile(r"(?P<key>[^=!<>]+?)\s*(?P<operator>[<>])\s*(?P<value>\S*)")
 _EQUALITY = re.compile(r"(?P<key>[^=!]+?)\s*(?P<operator>==|!=|=)\s*(?P<value>[^=!]*)")
 _COMMA_OUTSIDE_PARENTHESES = re.compile(r",(?![^(]*\))")
 
@@ -31,8 +29,6 @@ class Operator(Enum):
     NOT_IN = "notin"
     EXISTS = "exists"
     DOES_NOT_EXIST = "absent"
-    GREATER = ">"
-    LESS = "<"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,16 +44,7 @@ class Requirement:
             return value is not None
         if self.operator is Operator.DOES_NOT_EXIST:
             return value is None
-        if self.operator in (Operator.GREATER, Operator.LESS):
-            return self._compare_numeric(value)
         return (value in self.values) is (self.operator is Operator.IN)
-
-    def _compare_numeric(self, value: str | None) -> bool:
-        """Whether a label is a number beyond that of the requirement; what is no number is not."""
-        if value is None or not _INTEGER.fullmatch(value):
-            return False
-        (bound,) = self.values
-        return int(value) > int(bound) if self.operator is Operator.GREATER else int(value) < int(bound)
 
 
 Selector = tuple[Requirement, ...]
@@ -150,15 +137,6 @@ def _parse_label_requirement(term: str) -> Requirement:
     if match := _EQUALITY.fullmatch(term):
         operator = Operator.NOT_IN if match["operator"] == "!=" else Operator.IN
         return _validate_requirement(Requirement(match["key"].strip(), operator, frozenset({match["value"].strip()})))
-    if match := _ORDER.fullmatch(term):
-        if not _INTEGER.fullmatch(match["value"]):
-            detail = "for 'Gt', 'Lt' operators, the value must be an integer"
-            raise bad_request(
-                f"unable to parse requirement: values[0]: Invalid value: {quote(match['value'])}: {detail}"
-            )
-        return _validate_requirement(
-            Requirement(match["key"], Operator(match["operator"]), frozenset({match["value"]}))
-        )
     if term.startswith("!"):
         return _validate_requirement(Requirement(term[1:].strip(), Operator.DOES_NOT_EXIST))
     return _validate_requirement(Requirement(term, Operator.EXISTS))

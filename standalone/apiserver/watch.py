@@ -14,7 +14,7 @@ from typing import Any
 import orjson
 
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.encoding import ResponseFormat, encode_object
+from standalone.apiserver.encoding import ResponseFormat, encode_decoded, encode_object
 from standalone.apiserver.read import NOT_OLDER_THAN, RESOURCE_VERSION_MATCH, check_version, match_forbidden
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import split_batches
@@ -109,7 +109,7 @@ class Watch:
         if annotations:
             metadata["annotations"] = annotations
         obj = {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata}
-        return _encode_frame("BOOKMARK", self.response_format.encode_bookmark(resource, obj))
+        return _encode_frame("BOOKMARK", encode_decoded(resource, obj, self.response_format))
 
 
 def start(api: ApiContext, target: RequestTarget, options: ListOptions, response_format: ResponseFormat) -> Watch:

@@ -124,7 +124,7 @@ def _derive(node: SchemaNode, *, preserve: bool, is_resource: bool = False) -> M
     if kind in _SCALARS:
         return MergeSchema(scalar="untyped" if kind == "string" and node.format not in ("", "byte") else _SCALARS[kind])
     fields = {name: _derive(child, preserve=preserve) for name, child in node.properties.items()}
-    if is_resource or node.embedded:
+    if is_resource:
         fields |= _RESOURCE_FIELDS
     allows_map, allows_list = kind != "array", kind != "object"
     return MergeSchema(
@@ -132,9 +132,7 @@ def _derive(node: SchemaNode, *, preserve: bool, is_resource: bool = False) -> M
         allows_map=allows_map,
         fields=fields if allows_map else {},
         element=_derive(node.additional, preserve=preserve) if node.additional is not None else None,
-        allows_unknown=allows_map
-        and not node.additional_forbidden
-        and (preserve or not fields or node.additional_declared),
+        allows_unknown=allows_map and (preserve or not fields),
         atomic_map=node.atomic_map,
         allows_list=allows_list,
         items=_derive(node.items, preserve=preserve) if node.items is not None else None,

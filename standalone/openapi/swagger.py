@@ -1,95 +1,75 @@
-"""OpenAPI version 2: the one document of `GET /openapi/v2`, for clients that know nothing newer.
+"""OpenAPI v2 as protobuf (gnostic's `openapi.v2.Document`), which kubectl and Helm use for client-side validation.
 
-Owns the translation from the version 3 documents: another place for references and bodies, and a poorer schema
-language, from which what it cannot say is left out.
+The document contains only what they read: the structure of each kind and the query parameters of its PATCH operation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from standalone.openapi.v3 import build_info, v3_document
+import orjson
+
+from standalone.openapi.v3 import build_document
 from standalone.resource import Resource
 
-_SCHEMA_PREFIX = "#/components/schemas/"
-_NOT_IN_V2 = frozenset({"anyOf", "default", "not", "nullable", "oneOf", "x-kubernetes-validations"})
-_METHODS = frozenset({"delete", "get", "patch", "post", "put"})
+ACCEPT = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
+CONTENT_TYPE = ACCEPT.replace("@", ".")  # Go rejects "@" in a response's media type.
 
 
-def v2_document(resources: Sequence[Resource]) -> dict[str, Any]:
-    """One document over every group version: `swagger: "2.0"`, definitions and paths."""
-    paths: dict[str, Any] = {}
-    definitions: dict[str, Any] = {}
-    for group_version in sorted({resource.api_version for resource in resources}):
-        document = v3_document(group_version, resources)
-        if document is None:
-            continue
-        paths |= {path: _convert_path_item(item) for path, item in document["paths"].items()}
-        definitions |= {name: _convert_schema(schema) for name, schema in document["components"]["schemas"].items()}
-    return {
-        "swagger": "2.0",
-        "info": build_info(),
-        "paths": dict(sorted(paths.items())),
-        "definitions": dict(sorted(definitions.items())),
-    }
+def v2_protobuf(resources: Sequence[Resource]) -> bytes:
+    """Return the response body of `GET /openapi/v2`."""
+    document = build_document(resources)
+    info = _field(1, document["info"]["title"]) + _field(2, document["info"]["version"])
+    paths = {path: _encode_patch(item["patch"]) for path, item in document["paths"].items() if "patch" in item}
+    definitions = _encode_schemas(document["components"]["schemas"])
+    return _field(1, "2.0") + _field(2, info) + _field(8, _map(2, paths)) + _field(9, definitions)
 
 
-def _convert_schema(schema: Mapping[str, Any]) -> dict[str, Any]:
-    """A schema in version 2's words; open content and int-or-string carry no type there, as Kubernetes publishes it."""
-    if len(schema.get("allOf", ())) == 1 and "$ref" in schema["allOf"][0]:
-        return {"description": schema.get("description", ""), **_convert_schema(schema["allOf"][0])}
-    result: dict[str, Any] = {}
-    for key, value in schema.items():
-        if key == "$ref":
-            result[key] = f"#/definitions/{value.removeprefix(_SCHEMA_PREFIX)}"
-        elif key == "properties":
-            result[key] = {name: _convert_schema(item) for name, item in value.items()}
-        elif key in ("items", "additionalProperties") and isinstance(value, Mapping):
-            result[key] = _convert_schema(value)
-        elif key == "allOf":
-            result[key] = [_convert_schema(item) for item in value]
-        elif key not in _NOT_IN_V2:
-            result[key] = value
-    if schema.get("x-kubernetes-int-or-string") or schema.get("nullable"):
-        result.pop("type", None)
+def _encode_schemas(schemas: Mapping[str, Any]) -> bytes:
+    return _map(1, {name: _encode_schema(schema) for name, schema in schemas.items()})
+
+
+def _encode_schema(schema: Mapping[str, Any]) -> bytes:
+    result = _field(4, schema.get("description") or "") + _encode_extensions(31, schema)
+    if reference := (schema.get("allOf") or [schema])[0].get("$ref"):
+        return result + _field(1, reference.replace("components/schemas", "definitions"))
     if schema.get("format") == "int-or-string":
-        result["type"] = "string"
+        return result + _field(2, "int-or-string") + _field(22, _field(1, "string"))
+    if schema.get("nullable") or not schema.get("type"):
+        return result  # Version 2 has no union types, so any value is allowed.
+    result += _field(22, _field(1, schema["type"]))
+    result += b"".join(_field(19, name) for name in schema.get("required") or ())
+    for number, keyword in ((21, "additionalProperties"), (23, "items")):
+        if isinstance(schema.get(keyword), Mapping):
+            result += _field(number, _field(1, _encode_schema(schema[keyword])))
+    if schema.get("properties") and not schema.get("x-kubernetes-preserve-unknown-fields"):
+        result += _field(25, _encode_schemas(schema["properties"]))
     return result
 
 
-def _convert_path_item(item: Mapping[str, Any]) -> dict[str, Any]:
-    operations = {method: _convert_operation(item[method]) for method in item if method in _METHODS}
-    return {**operations, "parameters": [_convert_parameter(parameter) for parameter in item["parameters"]]}
+def _encode_patch(operation: Mapping[str, Any]) -> bytes:
+    result = _encode_extensions(13, operation)
+    for parameter in operation["parameters"]:
+        # Operation.parameters > parameter > non_body_parameter > query_parameter_sub_schema
+        result += _field(8, _field(1, _field(2, _field(3, _field(2, "query") + _field(4, parameter["name"])))))
+    return _field(8, result)
 
 
-def _convert_operation(operation: Mapping[str, Any]) -> dict[str, Any]:
-    body = operation.get("requestBody")
-    result = {key: value for key, value in operation.items() if key != "requestBody"}
-    result["consumes"] = list(body["content"]) if body else ["*/*"]
-    result["produces"] = ["application/json"]
-    result["schemes"] = ["https"]
-    result["parameters"] = [
-        *_convert_body_parameters(body),
-        *(_convert_parameter(item) for item in operation["parameters"]),
-    ]
-    result["responses"] = {code: _convert_response(item) for code, item in operation["responses"].items()}
-    return result
+def _encode_extensions(number: int, parent: Mapping[str, Any]) -> bytes:
+    return _map(
+        number, {name: _field(2, orjson.dumps(value)) for name, value in parent.items() if name.startswith("x-")}
+    )
 
 
-def _convert_body_parameters(body: Mapping[str, Any] | None) -> Iterator[dict[str, Any]]:
-    if body is not None:
-        schema = next(iter(body["content"].values()))["schema"]
-        yield {"name": "body", "in": "body", "required": body.get("required", False), "schema": _convert_schema(schema)}
+def _map(number: int, entries: Mapping[str, bytes]) -> bytes:
+    return b"".join(_field(number, _field(1, name) + _field(2, value)) for name, value in entries.items())
 
 
-def _convert_parameter(parameter: Mapping[str, Any]) -> dict[str, Any]:
-    """Version 2 has a parameter's type on the parameter itself."""
-    return {**{key: value for key, value in parameter.items() if key != "schema"}, **parameter["schema"]}
+def _field(number: int, value: str | bytes) -> bytes:
+    content = value.encode() if isinstance(value, str) else value
+    return _varint(number << 3 | 2) + _varint(len(content)) + content
 
 
-def _convert_response(response: Mapping[str, Any]) -> dict[str, Any]:
-    result = {"description": response["description"]}
-    for media in response.get("content", {}).values():
-        result["schema"] = _convert_schema(media["schema"])
-    return result
+def _varint(value: int) -> bytes:
+    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + _varint(value >> 7)

@@ -1,22 +1,9 @@
-"""Published component schemas: their names, the kind and list a resource contributes, and the shared meta types.
-
-Owns the step from a resource's own schema to the schema that clients read. Never mentions paths or operations.
-
-The operations of a resource: which paths exist, what may be sent, and which query parameters each verb takes.
-
-Owns the `paths` part of the documents. Clients read three things here: the kind that an operation is about, and
-whether PATCH lists `fieldValidation` and `dryRun`.
-
-OpenAPI version 3: the index of `/openapi/v3` and one document per group version.
-
-Owns the documents' frame and their hashes. A hash follows the resources alone, so an index costs no document.
-"""
+"""OpenAPI v3: the `/openapi/v3` index and one document per group version."""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import orjson
@@ -124,8 +111,6 @@ def _gvk(resource: Resource, kind: str) -> dict[str, str]:
     return {"group": resource.group, "kind": kind, "version": resource.version}
 
 
-_OBJECT_TYPES: tuple[str, ...] = ("application/json", "application/yaml")
-_PROTOBUF = "application/vnd.kubernetes.protobuf"
 _PATCH_TYPES: tuple[str, ...] = (
     "application/apply-patch+yaml",
     "application/json-patch+json",
@@ -134,178 +119,26 @@ _PATCH_TYPES: tuple[str, ...] = (
 _STRATEGIC = "application/strategic-merge-patch+json"
 
 
-@dataclass(frozen=True, slots=True)
-class Parameter:
-    """One query parameter: its schema type and what it does."""
-
-    name: str
-    type: str
-    description: str
-
-    def to_openapi(self) -> dict[str, Any]:
-        schema = {"type": self.type, "uniqueItems": True}
-        return {"name": self.name, "in": "query", "description": self.description, "schema": schema}
-
-
-@dataclass(frozen=True, slots=True)
-class Action:
-    """An HTTP method on a path: the resource verb that allows it and the action name clients know."""
-
-    method: str
-    verb: str
-    name: str
-    parameters: tuple[Parameter, ...]
-
-
-_DRY_RUN = Parameter("dryRun", "string", "All: do everything except keeping the result.")
-_MANAGER = Parameter("fieldManager", "string", "The name under which the changed fields are owned.")
-_VALIDATION = Parameter(
-    "fieldValidation", "string", "Ignore, Warn or Strict: what happens to unknown and duplicate fields."
-)
-_FORCE = Parameter("force", "boolean", "Take over fields that other managers own; for apply patches only.")
-_VERSION = Parameter("resourceVersion", "string", "The state of the data that the answer may or must be of.")
-_LIST_PARAMETERS = (
-    Parameter("labelSelector", "string", "Keep only the objects whose labels match."),
-    Parameter("fieldSelector", "string", "Keep only the objects whose fields match."),
-    _VERSION,
-    Parameter("resourceVersionMatch", "string", "Exact or NotOlderThan: how resourceVersion is meant."),
-    Parameter("limit", "integer", "The largest number of objects in one answer."),
-    Parameter("continue", "string", "The token of the answer before, for the next page."),
-    Parameter("timeoutSeconds", "integer", "End the call after this many seconds."),
-)
-_WATCH_PARAMETERS = (
-    Parameter("watch", "boolean", "Stream the changes instead of answering with a list."),
-    Parameter("allowWatchBookmarks", "boolean", "Let the server send BOOKMARK events."),
-    Parameter("sendInitialEvents", "boolean", "Begin the stream with the present objects and a bookmark."),
-)
-_DELETE_PARAMETERS = (
-    Parameter("gracePeriodSeconds", "integer", "Seconds until the object is gone; zero means at once."),
-    Parameter("propagationPolicy", "string", "Orphan, Background or Foreground: what happens to dependents."),
-    Parameter("orphanDependents", "boolean", "Older form of propagationPolicy."),
-)
-
-_LIST = Action("get", "list", "list", (*_LIST_PARAMETERS, *_WATCH_PARAMETERS))
-_COLLECTION_ACTIONS = (
-    _LIST,
-    Action("post", "create", "post", (_DRY_RUN, _MANAGER, _VALIDATION)),
-    Action("delete", "deletecollection", "deletecollection", (_DRY_RUN, *_LIST_PARAMETERS, *_DELETE_PARAMETERS)),
-)
-_UPDATE_ACTIONS = (
-    Action("put", "update", "put", (_DRY_RUN, _MANAGER, _VALIDATION)),
-    Action("patch", "patch", "patch", (_DRY_RUN, _MANAGER, _VALIDATION, _FORCE)),
-)
-_OBJECT_ACTIONS = (
-    Action("get", "get", "get", (_VERSION,)),
-    *_UPDATE_ACTIONS,
-    Action("delete", "delete", "delete", (_DRY_RUN, *_DELETE_PARAMETERS)),
-)
-_STATUS_ACTIONS = (Action("get", "get", "get", (_VERSION,)), *_UPDATE_ACTIONS)
-
-
 def build_paths(resource: Resource) -> dict[str, dict[str, Any]]:
-    """The path items of one resource, keyed by path template."""
-    items = {path: _build_path_item(resource, path, actions) for path, actions in _iter_path_templates(resource)}
-    return {path: item for path, item in items.items() if item is not None}
+    """Describe the one operation that kubectl reads: PATCH, or POST for a create-only resource.
 
-
-def _iter_path_templates(resource: Resource) -> Iterator[tuple[str, tuple[Action, ...]]]:
-    root = f"/apis/{resource.api_version}" if resource.group else f"/api/{resource.version}"
-    scope = f"{root}/namespaces/{{namespace}}" if resource.namespaced else root
-    if resource.namespaced:
-        yield f"{root}/{resource.plural}", (_LIST,)
-    yield f"{scope}/{resource.plural}", _COLLECTION_ACTIONS
-    yield f"{scope}/{resource.plural}/{{name}}", _OBJECT_ACTIONS
-    if resource.has_status:
-        yield f"{scope}/{resource.plural}/{{name}}/status", _STATUS_ACTIONS
-
-
-def _build_path_item(resource: Resource, path: str, actions: tuple[Action, ...]) -> dict[str, Any] | None:
-    served = {
-        action.method: _build_operation(resource, path, action) for action in actions if action.verb in resource.verbs
+    kubectl uses it to find the resource's kind, its patch types, and whether the server validates fields.
+    """
+    path = f"/{_group_version_path(resource.api_version)}"
+    path += f"/namespaces/{{namespace}}/{resource.plural}" if resource.namespaced else f"/{resource.plural}"
+    parameters = ("dryRun", "fieldManager", "fieldValidation")
+    operation = {
+        "parameters": [{"name": name, "in": "query", "schema": {"type": "string"}} for name in parameters],
+        "responses": {"default": {"description": "The object, or a Status on failure."}},
+        "x-kubernetes-group-version-kind": _gvk(resource, resource.kind),
     }
-    if not served:
-        return None
-    return {
-        **served,
-        "parameters": [_build_path_parameter(name) for name in ("name", "namespace") if f"{{{name}}}" in path],
-    }
+    if "patch" not in resource.verbs:
+        return {path: {"post": operation}}
+    types = _PATCH_TYPES if resource.custom else (*_PATCH_TYPES, _STRATEGIC)
+    return {f"{path}/{{name}}": {"patch": {**operation, "requestBody": {"content": {name: {} for name in types}}}}}
 
 
-def _build_operation(resource: Resource, path: str, action: Action) -> dict[str, Any]:
-    kind = schema_ref(component_name(resource, resource.kind))
-    response_schema = schema_ref(component_name(resource, resource.list_kind)) if action is _LIST else kind
-    if action.name.startswith("delete"):
-        response_schema = schema_ref(f"{META_PREFIX}Status")
-    operation: dict[str, Any] = {
-        "tags": [_camel_case_group_version(resource)],
-        "description": f"{action.verb} {resource.kind}",
-        "operationId": _operation_id(resource, path, action),
-        "parameters": [parameter.to_openapi() for parameter in action.parameters],
-        "responses": {
-            "201" if action.method == "post" else "200": {
-                "description": "OK",
-                "content": {"application/json": {"schema": response_schema}},
-            },
-            "401": {"description": "Unauthorized"},
-        },
-        "x-kubernetes-action": action.name,
-        "x-kubernetes-group-version-kind": {
-            "group": resource.group,
-            "kind": resource.kind,
-            "version": resource.version,
-        },
-    }
-    if (body := _build_request_body(resource, action, kind)) is not None:
-        operation["requestBody"] = body
-    return operation
-
-
-def _build_request_body(resource: Resource, action: Action, kind: dict[str, str]) -> dict[str, Any] | None:
-    if action.method == "get":
-        return None
-    if action.method == "patch":
-        types = _PATCH_TYPES if resource.custom else (*_PATCH_TYPES, _STRATEGIC)
-        return {"required": True, "content": _build_content(types, schema_ref(f"{META_PREFIX}Patch"))}
-    types = _OBJECT_TYPES if resource.custom else (*_OBJECT_TYPES, _PROTOBUF)
-    if action.method == "delete":
-        return {"content": _build_content(types, schema_ref(f"{META_PREFIX}DeleteOptions"))}
-    return {"required": True, "content": _build_content(types, kind)}
-
-
-def _build_content(types: tuple[str, ...], schema: dict[str, str]) -> dict[str, Any]:
-    return {media_type: {"schema": schema} for media_type in types}
-
-
-def _build_path_parameter(name: str) -> dict[str, Any]:
-    description = "The name of the object." if name == "name" else "The namespace of the object."
-    return {
-        "name": name,
-        "in": "path",
-        "required": True,
-        "description": description,
-        "schema": {"type": "string", "uniqueItems": True},
-    }
-
-
-def _operation_id(resource: Resource, path: str, action: Action) -> str:
-    """Unique in a document: the action, the group version, the scope and the kind, e.g. `listCoreV1NamespacedSecret`."""
-    verb = {"get": "read", "post": "create", "put": "replace", "deletecollection": "delete"}
-    head = verb.get(action.name, action.name)
-    scope = "Collection" if action.name == "deletecollection" else ""
-    scope += "Namespaced" if "{namespace}" in path else ""
-    tail = "Status" if path.endswith("/status") else "ForAllNamespaces" if resource.namespaced and not scope else ""
-    camel = _camel_case_group_version(resource)
-    return f"{head}{camel[0].upper()}{camel[1:]}{scope}{resource.kind}{tail}"
-
-
-def _camel_case_group_version(resource: Resource) -> str:
-    group = resource.group.split(".")[0] if resource.group and not resource.custom else resource.group or "core"
-    first, *rest = [part for part in group.replace("-", ".").split(".") if part]
-    version = f"{resource.version[0].upper()}{resource.version[1:]}"
-    return first + "".join(part.capitalize() for part in rest) + version
-
-
-_FORMAT_VERSION = "1"
+_FORMAT_VERSION = "2"
 """Part of every hash: clients cache documents by hash for good, so it changes when the builders change."""
 
 
@@ -333,24 +166,22 @@ def v3_hash(group_version: str, resources: Sequence[Resource]) -> str:
 def v3_document(group_version: str, resources: Sequence[Resource]) -> dict[str, Any] | None:
     """The document of `GET /openapi/v3/apis/GROUP/VERSION` (or `/api/v1`), or None when nothing has that version."""
     members = _select_resources(group_version, resources)
-    if not members:
-        return None
+    return build_document(members) if members else None
+
+
+def build_document(resources: Sequence[Resource]) -> dict[str, Any]:
+    """Return an OpenAPI v3 document that describes `resources`."""
     paths: dict[str, Any] = {}
     schemas: dict[str, Any] = dict(meta_components())
-    for resource in members:
+    for resource in resources:
         paths.update(build_paths(resource))
         schemas.update(build_components(resource))
     return {
         "openapi": "3.0.0",
-        "info": build_info(),
+        "info": {"title": "Kubernetes", "version": version_info()["gitVersion"]},
         "paths": dict(sorted(paths.items())),
         "components": {"schemas": dict(sorted(schemas.items()))},
     }
-
-
-def build_info() -> dict[str, str]:
-    """The `info` object of both versions' documents."""
-    return {"title": "Kubernetes", "version": version_info()["gitVersion"]}
 
 
 def _select_resources(group_version: str, resources: Sequence[Resource]) -> list[Resource]:

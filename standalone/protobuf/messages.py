@@ -1,13 +1,4 @@
-"""Field numbers of meta.k8s.io/v1.
-
-Field numbers of the core group's kinds.
-
-Field numbers of the named groups' kinds: coordination, discovery, events, and the self reviews.
-
-The envelope around every Kubernetes protobuf object: a magic number, the type, and the object's own bytes.
-
-Owns the choice of the description by apiVersion and kind.
-"""
+"""Field numbers of the built-in kinds that kubectl and Helm send as protobuf, and of the envelope around them."""
 
 from __future__ import annotations
 
@@ -25,7 +16,6 @@ from standalone.protobuf.wire import (
     json_object,
     map_entry,
     message,
-    micro_time,
     seconds_time,
     string,
 )
@@ -147,25 +137,6 @@ SERVICE_ACCOUNT = {
     4: Field("automountServiceAccountToken", boolean, optional=True),
 }
 
-EVENT_SOURCE = {1: Field("component", string), 2: Field("host", string)}
-EVENT_SERIES = {1: Field("count", integer), 2: Field("lastObservedTime", micro_time)}
-EVENT = {
-    1: METADATA,
-    2: Field("involvedObject", message(OBJECT_REFERENCE)),
-    3: Field("reason", string),
-    4: Field("message", string),
-    5: Field("source", message(EVENT_SOURCE)),
-    6: Field("firstTimestamp", seconds_time),
-    7: Field("lastTimestamp", seconds_time),
-    8: Field("count", integer),
-    9: Field("type", string),
-    10: Field("eventTime", micro_time),
-    11: Field("series", message(EVENT_SERIES), optional=True),
-    12: Field("action", string),
-    13: Field("related", message(OBJECT_REFERENCE), optional=True),
-    14: Field("reportingComponent", string),
-    15: Field("reportingInstance", string),
-}
 
 _SERVICE_PORT = {
     1: Field("name", string),
@@ -224,68 +195,6 @@ SERVICE = {
 }
 
 
-_LEASE_SPEC = {
-    1: Field("holderIdentity", string, optional=True),
-    2: Field("leaseDurationSeconds", integer, optional=True),
-    3: Field("acquireTime", micro_time),
-    4: Field("renewTime", micro_time),
-    5: Field("leaseTransitions", integer, optional=True),
-    6: Field("strategy", string, optional=True),
-    7: Field("preferredHolder", string, optional=True),
-}
-LEASE = {1: METADATA, 2: Field("spec", message(_LEASE_SPEC))}
-
-_ENDPOINT_CONDITIONS = {
-    1: Field("ready", boolean, optional=True),
-    2: Field("serving", boolean, optional=True),
-    3: Field("terminating", boolean, optional=True),
-}
-_NAMED = {1: Field("name", string)}
-_HINTS = {
-    1: Field("forZones", message(_NAMED), repeated=True),
-    2: Field("forNodes", message(_NAMED), repeated=True),
-}
-_ENDPOINT = {
-    1: Field("addresses", string, repeated=True),
-    2: Field("conditions", message(_ENDPOINT_CONDITIONS)),
-    3: Field("hostname", string, optional=True),
-    4: Field("targetRef", message(OBJECT_REFERENCE), optional=True),
-    5: Field("deprecatedTopology", map_entry(string), is_map=True),
-    6: Field("nodeName", string, optional=True),
-    7: Field("zone", string, optional=True),
-    8: Field("hints", message(_HINTS), optional=True),
-}
-_ENDPOINT_PORT = {
-    1: Field("name", string, optional=True),
-    2: Field("protocol", string, optional=True),
-    3: Field("port", integer, optional=True),
-    4: Field("appProtocol", string, optional=True),
-}
-ENDPOINT_SLICE = {
-    1: METADATA,
-    2: Field("endpoints", message(_ENDPOINT), repeated=True),
-    3: Field("ports", message(_ENDPOINT_PORT), repeated=True),
-    4: Field("addressType", string),
-}
-
-EVENTS_V1_EVENT = {
-    1: METADATA,
-    2: Field("eventTime", micro_time),
-    3: Field("series", message(EVENT_SERIES), optional=True),
-    4: Field("reportingController", string),
-    5: Field("reportingInstance", string),
-    6: Field("action", string),
-    7: Field("reason", string),
-    8: Field("regarding", message(OBJECT_REFERENCE)),
-    9: Field("related", message(OBJECT_REFERENCE), optional=True),
-    10: Field("note", string),
-    11: Field("type", string),
-    12: Field("deprecatedSource", message(EVENT_SOURCE)),
-    13: Field("deprecatedFirstTimestamp", seconds_time),
-    14: Field("deprecatedLastTimestamp", seconds_time),
-    15: Field("deprecatedCount", integer),
-}
-
 _SELECTOR_ATTRIBUTES = {
     1: Field("rawSelector", string),
     2: Field("requirements", message(SELECTOR_REQUIREMENT), repeated=True),
@@ -332,7 +241,6 @@ _UNKNOWN: MessageDescriptor = {
 
 _KINDS: Mapping[tuple[str, str], MessageDescriptor] = {
     ("v1", "ConfigMap"): CONFIG_MAP,
-    ("v1", "Event"): EVENT,
     ("v1", "Namespace"): NAMESPACE,
     ("v1", "Secret"): SECRET,
     ("v1", "Service"): SERVICE,
@@ -340,9 +248,6 @@ _KINDS: Mapping[tuple[str, str], MessageDescriptor] = {
     ("authentication.k8s.io/v1", "SelfSubjectReview"): SELF_SUBJECT_REVIEW,
     ("authorization.k8s.io/v1", "SelfSubjectAccessReview"): SELF_SUBJECT_ACCESS_REVIEW,
     ("authorization.k8s.io/v1", "SelfSubjectRulesReview"): SELF_SUBJECT_RULES_REVIEW,
-    ("coordination.k8s.io/v1", "Lease"): LEASE,
-    ("discovery.k8s.io/v1", "EndpointSlice"): ENDPOINT_SLICE,
-    ("events.k8s.io/v1", "Event"): EVENTS_V1_EVENT,
 }
 
 

@@ -160,12 +160,6 @@ def seconds_time(raw: int | bytes) -> str | None:
     return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S}Z"
 
 
-def micro_time(raw: int | bytes) -> str | None:
-    """`MicroTime`: RFC 3339 with six decimals."""
-    instant = _decode_timestamp(raw)
-    return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S.%f}Z"
-
-
 def int_or_string(raw: int | bytes) -> int | str:
     """`IntOrString`: type (1) says which of intVal (2) and strVal (3) counts."""
     parts = dict(iter_fields(_require_bytes(raw)))

@@ -20,7 +20,6 @@ from standalone.schema import go_format
 class FieldErrorType(Enum):
     """The `reason` of a Status cause; Kubernetes' names for what is wrong with a field."""
 
-    NOT_FOUND = "FieldValueNotFound"
     REQUIRED = "FieldValueRequired"
     DUPLICATE = "FieldValueDuplicate"
     INVALID = "FieldValueInvalid"
@@ -29,7 +28,6 @@ class FieldErrorType(Enum):
     FORBIDDEN = "FieldValueForbidden"
     TOO_LONG = "FieldValueTooLong"
     TOO_MANY = "FieldValueTooMany"
-    INTERNAL = "InternalError"
 
 
 class Omitted(Enum):
@@ -39,7 +37,6 @@ class Omitted(Enum):
 
 
 _TITLES: Final = {
-    FieldErrorType.NOT_FOUND: "Not found",
     FieldErrorType.REQUIRED: "Required value",
     FieldErrorType.DUPLICATE: "Duplicate value",
     FieldErrorType.INVALID: "Invalid value",
@@ -48,11 +45,8 @@ _TITLES: Final = {
     FieldErrorType.FORBIDDEN: "Forbidden",
     FieldErrorType.TOO_LONG: "Too long",
     FieldErrorType.TOO_MANY: "Too many",
-    FieldErrorType.INTERNAL: "Internal error",
 }
-_WITHOUT_VALUE: Final = frozenset(
-    {FieldErrorType.REQUIRED, FieldErrorType.FORBIDDEN, FieldErrorType.TOO_LONG, FieldErrorType.INTERNAL}
-)
+_WITHOUT_VALUE: Final = frozenset({FieldErrorType.REQUIRED, FieldErrorType.FORBIDDEN, FieldErrorType.TOO_LONG})
 BLOCKING_ERROR_TYPES: Final = frozenset(
     {
         FieldErrorType.NOT_SUPPORTED,
@@ -63,6 +57,8 @@ BLOCKING_ERROR_TYPES: Final = frozenset(
     }
 )
 """Kinds after which validation rules are not evaluated: the rules could not trust the object's shape."""
+
+UNSUPPORTED: Final = "not supported by the embedded API"
 
 NO_FIELD: Final = "<nil>"
 """The path Kubernetes prints when a fault belongs to the object as a whole."""

@@ -15,7 +15,7 @@ Owns the equivalences Kubernetes grants (whole floats are integers, integers are
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Final
@@ -45,16 +45,12 @@ class ValueConstraints:
     """Value validations of one node; None means the schema sets no such limit."""
 
     maximum: float | None = None
-    exclusive_maximum: bool = False
     minimum: float | None = None
-    exclusive_minimum: bool = False
-    multiple_of: float | None = None
     max_length: int | None = None
     min_length: int | None = None
     pattern: Pattern | None = None
     max_items: int | None = None
     min_items: int | None = None
-    unique_items: bool = False
     max_properties: int | None = None
     min_properties: int | None = None
 
@@ -65,10 +61,6 @@ class ValidationRule:
 
     rule: str
     message: str = ""
-    message_expression: str = ""
-    reason: str = ""
-    field_path: str = ""
-    optional_old_self: bool | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -84,19 +76,14 @@ class SchemaNode:
     properties: Mapping[str, SchemaNode] = field(default_factory=dict)
     required: tuple[str, ...] = ()
     additional: SchemaNode | None = None
-    additional_declared: bool = False
-    additional_forbidden: bool = False
     items: SchemaNode | None = None
     enum: tuple[Any, ...] = ()
     limits: ValueConstraints | None = None
-    all_of: tuple[SchemaNode, ...] = ()
     any_of: tuple[SchemaNode, ...] = ()
     one_of: tuple[SchemaNode, ...] = ()
     not_: SchemaNode | None = None
     default: Any = ABSENT
     preserve_unknown: bool = False
-    embedded: bool = False
-    int_or_string: bool = False
     list_type: ListType = ListType.ATOMIC
     list_map_keys: tuple[str, ...] = ()
     atomic_map: bool = False
@@ -105,8 +92,15 @@ class SchemaNode:
     """The Python type whose values this node accepts without a further look; None when there is more to check."""
     has_nested_defaults: bool = False
     has_keyed_lists: bool = False
-    has_nested_resources: bool = False
     has_nested_rules: bool = False
+
+    def children(self) -> Iterator[tuple[str, SchemaNode]]:
+        """Yield each direct child with its path relative to this schema."""
+        yield from ((f"properties[{name}]", child) for name, child in self.properties.items())
+        if self.additional is not None:
+            yield "additionalProperties", self.additional
+        if self.items is not None:
+            yield "items", self.items
 
 
 def correlate_property(old: Any, name: str, member: Any) -> Any:

@@ -1,6 +1,6 @@
 """Drops fields a structural schema does not know, in place, and says which.
 
-Owns pruning, including what `x-kubernetes-preserve-unknown-fields` and embedded resources keep. Never validates.
+Owns pruning, including what `x-kubernetes-preserve-unknown-fields` keeps. Never validates.
 
 Fills in defaults and drops nulls the schema does not admit, in place, as Kubernetes does while decoding.
 
@@ -26,10 +26,7 @@ def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> li
     """
     dropped: list[str] = []
     previous = old if isinstance(old, dict) else {}
-    if root.preserve_unknown:
-        _prune_known_members(root, obj, previous, "", dropped, is_resource=True)
-    else:
-        _prune_members(root, obj, previous, "", dropped, is_resource=True)
+    _prune_members(root, obj, previous, "", dropped, is_resource=True)
     return sorted(dropped)
 
 
@@ -43,10 +40,7 @@ def _prune(node: SchemaNode, value: Any, old: Any, path: str, dropped: list[str]
         return
     if isinstance(value, dict):
         previous = old if isinstance(old, dict) else {}
-        if node.preserve_unknown:
-            _prune_known_members(node, value, previous, path, dropped, is_resource=node.embedded)
-        else:
-            _prune_members(node, value, previous, path, dropped, is_resource=node.embedded)
+        _prune_members(node, value, previous, path, dropped, is_resource=False)
     elif isinstance(value, list):
         _prune_items(node, value, old if isinstance(old, list) else [], path, dropped)
 
@@ -58,29 +52,15 @@ def _prune_members(
     for name, member in value.items():
         if is_resource and name in TYPE_AND_OBJECT_META:
             continue
-        child = node.properties.get(name)
+        child = node.properties.get(name, node.additional)
         if child is None:
-            if not node.additional_declared:
+            if not node.preserve_unknown:
                 unknown.append(name)
-                continue
-            child = node.additional or _EMPTY_SCHEMA
-        if type(member) is dict or type(member) is list:
+        elif type(member) is dict or type(member) is list:
             _prune(child, member, old.get(name, ABSENT), _join_path(path, name), dropped)
     for name in unknown:
         del value[name]
         dropped.append(_join_path(path, name))
-
-
-def _prune_known_members(
-    node: SchemaNode, value: dict[str, Any], old: dict[str, Any], path: str, dropped: list[str], *, is_resource: bool
-) -> None:
-    """Keep every member, but prune inside those the schema specifies."""
-    for name, member in value.items():
-        if is_resource and name in TYPE_AND_OBJECT_META:
-            continue
-        child = node.properties.get(name, node.additional)
-        if child is not None:
-            _prune(child, member, old.get(name, ABSENT), _join_path(path, name), dropped)
 
 
 def _prune_items(node: SchemaNode, value: list[Any], old: list[Any], path: str, dropped: list[str]) -> None:

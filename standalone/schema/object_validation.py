@@ -1,25 +1,8 @@
-"""allOf, anyOf, oneOf and not: which alternatives hold, and whose objections are worth showing.
-
-Owns the summary faults and the choice of the closest alternative. The alternatives themselves are judged by `check`.
-
-Validates a value against its schema node, with the messages of Kubernetes' OpenAPI validator.
-
-Owns types, limits, enums, formats, required fields and the walk. `junctor` owns allOf, anyOf, oneOf and not;
-`uniqueness` set and map lists; `cel` validation rules. Never changes the value.
-
-Set and map lists: their items, or their items' keys, must be unique.
-
-Owns the duplicate faults. `check` owns the shape of the items.
-
-Objects inside objects (`x-kubernetes-embedded-resource`): their type and metadata.
-
-Owns what an embedded object must say of itself. The rest of it is judged by its own schema; the metadata of the outer
-object is not judged here.
-"""
+"""Validate a value against its schema, with the messages of Kubernetes' OpenAPI validator."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable
 from typing import Any, Final
 
 from standalone.schema import go_format
@@ -38,7 +21,7 @@ from standalone.schema.errors import (
     too_many,
     type_invalid,
 )
-from standalone.schema.formats import Pattern, matches_format
+from standalone.schema.formats import matches_format
 from standalone.schema.node import (
     ABSENT,
     INT64,
@@ -52,95 +35,7 @@ from standalone.schema.node import (
     matches_type,
 )
 
-Validator = Callable[[SchemaNode, Any, FieldPath | None], list[FieldError]]
-"""Returns what is wrong with a value at a path, judged against one node."""
-
-
-def check_junctors(
-    node: SchemaNode, value: Any, path: FieldPath | None, errors: list[FieldError], validate: Validator
-) -> None:
-    """Append what the junctors of `node` object to."""
-    name = go_format.quote(format_path(path))
-    if node.any_of:
-        errors.extend(
-            _validate_any_of(node.any_of, value, [validate(choice, value, path) for choice in node.any_of], name)
-        )
-    if node.one_of:
-        errors.extend(
-            _validate_one_of(node.one_of, value, [validate(choice, value, path) for choice in node.one_of], name)
-        )
-    if node.all_of:
-        errors.extend(_validate_all_of([validate(part, value, path) for part in node.all_of], name))
-    if node.not_ is not None and not validate(node.not_, value, path):
-        errors.append(_summary_error(f"{name} must not validate the schema (not)"))
-
-
-def _validate_any_of(
-    choices: Sequence[SchemaNode], value: Any, results: Sequence[list[FieldError]], name: str
-) -> list[FieldError]:
-    if not all(results):
-        return []
-    summary = _summary_error(f"{name} must validate at least one schema (anyOf)")
-    return [summary, *_best_match_errors(choices, value, results)]
-
-
-def _validate_one_of(
-    choices: Sequence[SchemaNode], value: Any, results: Sequence[list[FieldError]], name: str
-) -> list[FieldError]:
-    valid_count = sum(not errors for errors in results)
-    if valid_count == 1:
-        return []
-    found = f"Found {valid_count} valid alternatives" if valid_count else "Found none valid"
-    summary = _summary_error(f"{name} must validate one and only one schema (oneOf). {found}")
-    return [summary] if valid_count else [summary, *_best_match_errors(choices, value, results)]
-
-
-def _validate_all_of(results: Sequence[list[FieldError]], name: str) -> list[FieldError]:
-    if not any(results):
-        return []
-    suffix = ". None validated" if all(results) else ""
-    errors = [error for result in results for error in result]
-    return [*errors, _summary_error(f"{name} must validate all the schemas (allOf){suffix}")]
-
-
-def _summary_error(detail: str) -> FieldError:
-    return invalid(NO_FIELD, "", detail)
-
-
-def _best_match_errors(
-    choices: Sequence[SchemaNode], value: Any, results: Sequence[list[FieldError]]
-) -> list[FieldError]:
-    """Return the objections of the alternative with the most parts that hold; the first one wins a tie."""
-    scores = [_score_match(choice, value) for choice in choices]
-    return results[scores.index(max(scores))]
-
-
-def _score_match(node: SchemaNode, value: Any) -> int:
-    """Count what holds the way Kubernetes counts it when it picks the objections to report.
-
-    Two for the node, two for its junctors and what they add, one or two for its type, and for what the value holds.
-    """
-    if value is None:
-        return int(not node.types or node.nullable)
-    kind = json_type(value)
-    typed = 1 + matches_type(node, value, kind) if node.types or node.format else 0
-    score = 4 + typed + sum(_score_match(part, value) for part in node.all_of)
-    for choices in (node.any_of, node.one_of):
-        score += max((_score_match(choice, value) for choice in choices), default=0)
-    if kind == "string":
-        return score + 1 + bool(node.format)
-    if kind in ("integer", "number"):
-        return score + 2
-    if kind == "array":
-        return score + 2 + sum(_score_match(node.items, item) for item in value if node.items is not None)
-    if kind == "object":
-        children = ((node.properties.get(name, node.additional), member) for name, member in value.items())
-        return score + 1 + sum(_score_match(child, member) for child, member in children if child is not None)
-    return score
-
-
 _INT32: Final = range(-(1 << 31), 1 << 31)
-_FLOAT32_MAX: Final = 3.4028234663852886e38
 
 
 def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
@@ -156,8 +51,8 @@ def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, 
         return
     kind = json_type(value)
     _check_type(node, value, kind, path, errors)
-    if node.all_of or node.any_of or node.one_of or node.not_:
-        check_junctors(node, value, path, errors, validate_value)
+    if node.any_of or node.one_of or node.not_:
+        _check_junctors(node, value, path, errors)
     if kind == "string":
         _check_string(node, value, path, errors)
     elif kind in ("integer", "number"):
@@ -175,6 +70,22 @@ def validate_value(node: SchemaNode, value: Any, path: FieldPath | None) -> list
     errors: list[FieldError] = []
     check_value(node, value, ABSENT, path, errors)
     return errors
+
+
+def _check_junctors(node: SchemaNode, value: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
+    """Check anyOf, oneOf and not. If no alternative matches, also report the one with the fewest errors."""
+    name = go_format.quote(format_path(path))
+    results = [validate_value(choice, value, path) for choice in node.any_of]
+    if results and all(results):
+        errors += [invalid(NO_FIELD, "", f"{name} must validate at least one schema (anyOf)"), *min(results, key=len)]
+    results = [validate_value(choice, value, path) for choice in node.one_of]
+    if results and (valid := results.count([])) != 1:
+        found = f"{valid} valid alternatives" if valid else "none valid"
+        errors.append(invalid(NO_FIELD, "", f"{name} must validate one and only one schema (oneOf). Found {found}"))
+        closest = min(results, key=len)
+        errors += closest
+    if node.not_ is not None and not validate_value(node.not_, value, path):
+        errors.append(invalid(NO_FIELD, "", f"{name} must not validate the schema (not)"))
 
 
 def _check_null(node: SchemaNode, path: FieldPath | None, errors: list[FieldError]) -> None:
@@ -217,43 +128,23 @@ def _validate_string_limits(limits: ValueConstraints, text: str, path: FieldPath
 
 
 def _check_number(node: SchemaNode, value: float, path: FieldPath | None, errors: list[FieldError]) -> None:
-    if len(node.types) == 1 and not _in_range(node.types[0], node.format, value):
+    bounds = _INT32 if node.format == "int32" else INT64
+    if node.types == ("integer",) and not (int(value) == value and int(value) in bounds):
         with_format = f"with format {node.format}" if node.format else "(default format)"
         detail = f"Checked value must be of type {node.types[0]} {with_format} in {format_path(path)}"
         errors.append(invalid(NO_FIELD, "", detail))
     if node.limits is None:
         return
     limits = node.limits
-    if limits.multiple_of is not None and not _is_multiple(value, limits.multiple_of):
-        errors.append(_invalid(path, value, f"should be a multiple of {go_format.format_number(limits.multiple_of)}"))
-    if limits.minimum is not None:
-        bound = _coerce_bound(limits.minimum, value)
-        if value < bound or (limits.exclusive_minimum and value == bound):
-            comparison = "greater than" if limits.exclusive_minimum else "greater than or equal to"
-            errors.append(_invalid(path, value, f"should be {comparison} {go_format.format_number(bound)}"))
-    if limits.maximum is not None:
-        bound = _coerce_bound(limits.maximum, value)
-        if value > bound or (limits.exclusive_maximum and value == bound):
-            comparison = "less than" if limits.exclusive_maximum else "less than or equal to"
-            errors.append(_invalid(path, value, f"should be {comparison} {go_format.format_number(bound)}"))
+    if limits.minimum is not None and value < (bound := _coerce_bound(limits.minimum, value)):
+        errors.append(_invalid(path, value, f"should be greater than or equal to {go_format.format_number(bound)}"))
+    if limits.maximum is not None and value > (bound := _coerce_bound(limits.maximum, value)):
+        errors.append(_invalid(path, value, f"should be less than or equal to {go_format.format_number(bound)}"))
 
 
 def _coerce_bound(limit: float, value: float) -> float:
     """Integers are compared with the limit cut to an integer, floats with the limit as a float, as Kubernetes does."""
     return int(limit) if isinstance(value, int) and value in INT64 else float(limit)
-
-
-def _in_range(type_name: str, format_name: str, value: float) -> bool:
-    if type_name == "integer":
-        return int(value) == value and int(value) in (_INT32 if format_name == "int32" else INT64)
-    return format_name != "float" or abs(value) <= _FLOAT32_MAX
-
-
-def _is_multiple(value: float, factor: float) -> bool:
-    if isinstance(value, int) and float(factor).is_integer():
-        return value % int(factor) == 0
-    quotient = 1 / factor * value if factor < 1 else value / factor
-    return abs(quotient - round(quotient)) < 1e-9
 
 
 def _check_array(
@@ -272,12 +163,6 @@ def _check_array(
         errors.append(_invalid(path, len(value), f"should have at least {node.limits.min_items} items"))
     if node.limits.max_items is not None and len(value) > node.limits.max_items:
         errors.append(too_many(format_path(path) or NO_FIELD, len(value), node.limits.max_items))
-    if node.limits.unique_items and _has_duplicates(value):
-        errors.append(_invalid(path, "", "shouldn't contain duplicates"))
-
-
-def _has_duplicates(value: list[Any]) -> bool:
-    return any(json_equal(item, previous) for index, item in enumerate(value) for previous in value[:index])
 
 
 def _check_object(
@@ -288,10 +173,7 @@ def _check_object(
     properties, additional = node.properties, node.additional
     for name, member in value.items():
         child = properties.get(name, additional)
-        if child is None:
-            if node.additional_forbidden:
-                errors.append(_invalid_text(path, name, f"{format_path(path)}.{name} in body is a forbidden property"))
-        elif type(member) is not child.unconstrained_type:
+        if child is not None and type(member) is not child.unconstrained_type:
             check_value(child, member, correlate_property(old, name, member), FieldPath(path, name), errors)
     errors.extend(required(format_path(FieldPath(path, name))) for name in node.required if name not in value)
 
@@ -316,11 +198,7 @@ def _format_enum_values(node: SchemaNode) -> list[str]:
 
 
 def _invalid(path: FieldPath | None, value: Any, detail: str) -> FieldError:
-    return _invalid_text(path, value, f"{format_path(path)} in body {detail}")
-
-
-def _invalid_text(path: FieldPath | None, value: Any, detail: str) -> FieldError:
-    return invalid(format_path(path) or NO_FIELD, value, detail)
+    return invalid(format_path(path) or NO_FIELD, value, f"{format_path(path)} in body {detail}")
 
 
 def check_uniqueness(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
@@ -386,113 +264,3 @@ def _find_duplicate_indexes(identities: Iterable[Hashable]) -> list[int]:
         if seen == 2:
             indexes.append(index)
     return indexes
-
-
-_KIND: Final = Pattern(r"^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$")
-_NAMESPACE: Final = Pattern(r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
-_KIND_DETAIL: Final = (
-    "may have mixed case, but should otherwise match: a DNS-1035 label must consist of lower case alphanumeric "
-    "characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  "
-    "or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')"
-)
-_NAMESPACE_DETAIL: Final = (
-    "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with "
-    "an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is "
-    "'[a-z0-9]([-a-z0-9]*[a-z0-9])?')"
-)
-_METADATA_TYPES: Final[Mapping[str, type]] = {
-    "annotations": dict,
-    "creationTimestamp": str,
-    "deletionGracePeriodSeconds": int,
-    "deletionTimestamp": str,
-    "finalizers": list,
-    "generateName": str,
-    "generation": int,
-    "labels": dict,
-    "managedFields": list,
-    "name": str,
-    "namespace": str,
-    "ownerReferences": list,
-    "resourceVersion": str,
-    "selfLink": str,
-    "uid": str,
-}
-_TYPE_NAMES: Final = {dict: "an object", list: "a list", str: "a string", int: "an integer"}
-
-
-def check_embedded(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
-    """Append the faults of every embedded object below `value`; sub-trees equal to `old` are skipped."""
-    if not (node.embedded or node.has_nested_resources) or (old is not ABSENT and json_equal(value, old)):
-        return
-    if isinstance(value, dict):
-        if node.embedded:
-            errors.extend(_validate_type_meta(value, path))
-            if value.get("metadata") is not None:
-                errors.extend(_validate_metadata(value["metadata"], FieldPath(path, "metadata")))
-        for name, member in value.items():
-            child = node.properties.get(name)
-            child_node = child or node.additional
-            if child_node is not None:
-                previous = old.get(name, ABSENT) if isinstance(old, dict) else ABSENT
-                check_embedded(child_node, member, previous, FieldPath(path, name, child is None), errors)
-    elif isinstance(value, list) and node.items is not None:
-        for index, item in enumerate(value):
-            previous = old[index] if isinstance(old, list) and index < len(old) else ABSENT
-            check_embedded(node.items, item, previous, FieldPath(path, index), errors)
-
-
-def _validate_type_meta(value: dict[str, Any], path: FieldPath | None) -> list[FieldError]:
-    errors = []
-    for name in ("apiVersion", "kind"):
-        field_path = format_path_with_keys(FieldPath(path, name))
-        text = value.get(name)
-        if name not in value:
-            errors.append(required(field_path))
-        elif not isinstance(text, str):
-            errors.append(invalid(field_path, text, "must be a string"))
-        elif not text:
-            errors.append(invalid(field_path, text, "must not be empty"))
-        elif name == "apiVersion" and text.count("/") > 1:
-            errors.append(invalid(field_path, text, f"unexpected GroupVersion string: {text}"))
-        elif name == "kind" and not _KIND.matches(text.lower()):
-            errors.append(invalid(field_path, text, _KIND_DETAIL))
-    return errors
-
-
-def _validate_metadata(metadata: Any, path: FieldPath) -> list[FieldError]:
-    field_path = format_path_with_keys(path)
-    if not isinstance(metadata, dict):
-        return [invalid(field_path, metadata, "must be an object")]
-    type_errors = [
-        invalid(f"{field_path}.{name}", metadata[name], f"must be {_TYPE_NAMES[expected]}")
-        for name, expected in _METADATA_TYPES.items()
-        if metadata.get(name) is not None and not _has_type(metadata[name], expected)
-    ]
-    return type_errors or _validate_metadata_values(metadata, field_path)
-
-
-def _has_type(value: Any, expected: type) -> bool:
-    return isinstance(value, expected) and not isinstance(value, bool)
-
-
-def _validate_metadata_values(metadata: dict[str, Any], field_path: str) -> list[FieldError]:
-    errors = []
-    for name in ("name", "generateName"):
-        text = metadata.get(name) or ""
-        if name == "name" and text in (".", ".."):
-            errors.append(invalid(f"{field_path}.{name}", text, f"may not be '{text}'"))
-        errors.extend(
-            invalid(f"{field_path}.{name}", text, f"may not contain '{character}'")
-            for character in "/%"
-            if character in text
-        )
-    namespace = metadata.get("namespace") or ""
-    if namespace and not _NAMESPACE.matches(namespace):
-        errors.append(invalid(f"{field_path}.namespace", namespace, _NAMESPACE_DETAIL))
-    for name in ("labels", "annotations"):
-        errors.extend(
-            invalid(f"{field_path}.{name}", text, f"the value of {key} must be a string")
-            for key, text in (metadata.get(name) or {}).items()
-            if not isinstance(text, str)
-        )
-    return errors

@@ -1,34 +1,30 @@
-"""Builds nodes from an `openAPIV3Schema` that `structure` found to be structural.
-
-Owns reading the keywords and deriving, once, what the passes over objects need to know. Never judges the schema.
-
-Judges the defaults of a schema by the schema itself: a default must be what an object may hold there.
-
-Owns the faults of defaults. Applying them is in `default`.
-
-The structural schema of one custom resource version: what the API server does with objects of that version.
-
-Owns the order of the passes (prune, default, validate) and is the one entry to this package. Never does I/O; a schema
-is parsed and compiled once for each CustomResourceDefinition version and shared by all requests.
-"""
+"""Parse the schema of a resource version, and use it to prune, default and validate objects."""
 
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import orjson
 
-from standalone.schema.cel.compiler import RuleNode, compile_rules
-from standalone.schema.cel.sandbox import validate_rules
 from standalone.schema.equality import json_equal
-from standalone.schema.errors import BLOCKING_ERROR_TYPES, NO_FIELD, FieldError, FieldErrorType, SchemaError, invalid
-from standalone.schema.formats import Pattern, known_format
+from standalone.schema.errors import (
+    BLOCKING_ERROR_TYPES,
+    NO_FIELD,
+    FieldError,
+    FieldErrorType,
+    SchemaError,
+    forbidden,
+    invalid,
+)
+from standalone.schema.formats import Pattern
 from standalone.schema.node import ABSENT, ListType, SchemaNode, ValidationRule, ValueConstraints
 from standalone.schema.normalize import apply_defaults, prune_object, prune_value
-from standalone.schema.object_validation import check_embedded, check_uniqueness, check_value, validate_value
+from standalone.schema.object_validation import check_uniqueness, check_value, validate_value
+from standalone.schema.rules import RuleNode, compile_rules
+from standalone.schema.sandbox import validate_rules
 from standalone.schema.schema_validation import validate_schema
 
 _UNCONSTRAINED_TYPES: Final = {"string": str, "boolean": bool}
@@ -44,27 +40,25 @@ def parse_node(schema: Mapping[str, Any]) -> SchemaNode:
     node = SchemaNode(
         types=types,
         nullable=bool(schema.get("nullable")),
-        format=known_format(schema.get("format") or "", types),
+        format=schema.get("format") or "",
         properties={name: parse_node(child) for name, child in (schema.get("properties") or {}).items()},
         required=tuple(schema.get("required") or ()),
         additional=parse_node(additional) if isinstance(additional, Mapping) else None,
-        additional_declared=additional is not None,
-        additional_forbidden=additional is False,
         items=_parse_optional(schema.get("items")),
         enum=tuple(schema.get("enum") or ()),
         limits=_parse_limits(schema),
-        all_of=_parse_each(schema.get("allOf")),
         any_of=_parse_each(schema.get("anyOf")),
         one_of=_parse_each(schema.get("oneOf")),
         not_=_parse_optional(schema.get("not")),
         default=schema["default"] if schema.get("default") is not None else ABSENT,
         preserve_unknown=bool(schema.get("x-kubernetes-preserve-unknown-fields")),
-        embedded=bool(schema.get("x-kubernetes-embedded-resource")),
-        int_or_string=int_or_string,
         list_type=ListType(schema.get("x-kubernetes-list-type") or "atomic"),
         list_map_keys=tuple(schema.get("x-kubernetes-list-map-keys") or ()),
         atomic_map=schema.get("x-kubernetes-map-type") == "atomic",
-        rules=tuple(_parse_rule(rule) for rule in schema.get("x-kubernetes-validations") or ()),
+        rules=tuple(
+            ValidationRule(rule["rule"], rule.get("message") or "")
+            for rule in schema.get("x-kubernetes-validations") or ()
+        ),
     )
     return _with_derived_flags(node)
 
@@ -79,15 +73,14 @@ def _parse_each(schemas: Sequence[Mapping[str, Any]] | None) -> tuple[SchemaNode
 
 def _with_derived_flags(node: SchemaNode) -> SchemaNode:
     """Add what the passes over objects ask of everything below a node."""
-    children = [child for child in (*node.properties.values(), node.additional, node.items) if child is not None]
-    junctors = node.all_of or node.any_of or node.one_of or node.not_
+    children = [child for _, child in node.children()]
+    junctors = node.any_of or node.one_of or node.not_
     unconditional = not (node.limits or node.rules or node.format or node.enum or junctors) and len(node.types) == 1
     return replace(
         node,
         unconstrained_type=_UNCONSTRAINED_TYPES.get(node.types[0]) if unconditional else None,
         has_nested_defaults=any(child.has_nested_defaults or child.default is not ABSENT for child in children),
         has_keyed_lists=node.list_type is not ListType.ATOMIC or any(child.has_keyed_lists for child in children),
-        has_nested_resources=any(child.has_nested_resources or child.embedded for child in children),
         has_nested_rules=any(child.has_nested_rules or child.rules for child in children),
     )
 
@@ -96,66 +89,22 @@ def _parse_limits(schema: Mapping[str, Any]) -> ValueConstraints | None:
     pattern = schema.get("pattern")
     limits = ValueConstraints(
         maximum=schema.get("maximum"),
-        exclusive_maximum=bool(schema.get("exclusiveMaximum")),
         minimum=schema.get("minimum"),
-        exclusive_minimum=bool(schema.get("exclusiveMinimum")),
-        multiple_of=schema.get("multipleOf"),
         max_length=schema.get("maxLength"),
         min_length=schema.get("minLength"),
         pattern=Pattern(pattern) if pattern else None,
         max_items=schema.get("maxItems"),
         min_items=schema.get("minItems"),
-        unique_items=bool(schema.get("uniqueItems")),
         max_properties=schema.get("maxProperties"),
         min_properties=schema.get("minProperties"),
     )
     return None if limits == ValueConstraints() else limits
 
 
-def _parse_rule(rule: Mapping[str, Any]) -> ValidationRule:
-    return ValidationRule(
-        rule=rule["rule"],
-        message=rule.get("message") or "",
-        message_expression=rule.get("messageExpression") or "",
-        reason=rule.get("reason") or "",
-        field_path=rule.get("fieldPath") or "",
-        optional_old_self=rule.get("optionalOldSelf"),
-    )
-
-
 def validate_defaults(root: SchemaNode, path: str) -> list[FieldError]:
     """Return what every default of a schema at `path` violates, rules aside."""
-    return [
-        error
-        for node, current_path in _walk_nodes(root, path)
-        if node.default is not ABSENT
-        for error in _validate_default(node, f"{current_path}.default")
-    ]
-
-
-def validate_default_rules(node: SchemaNode, rules: RuleNode, path: str) -> list[FieldError]:
-    """Return the rules that defaults violate."""
-    errors = []
-    if node.default is not ABSENT:
-        found = validate_rules(rules, node.default, ABSENT)
-        errors += [replace(error, field=_join_path(f"{path}.default", error.field)) for error in found]
-    for name, child_node in rules.properties.items():
-        errors += validate_default_rules(node.properties[name], child_node, f"{path}.properties[{name}]")
-    if node.items is not None and rules.items is not None:
-        errors += validate_default_rules(node.items, rules.items, f"{path}.items")
-    if node.additional is not None and rules.additional is not None:
-        errors += validate_default_rules(node.additional, rules.additional, f"{path}.additionalProperties")
-    return errors
-
-
-def _walk_nodes(node: SchemaNode, path: str) -> Iterator[tuple[SchemaNode, str]]:
-    yield node, path
-    for name, child in node.properties.items():
-        yield from _walk_nodes(child, f"{path}.properties[{name}]")
-    if node.items is not None:
-        yield from _walk_nodes(node.items, f"{path}.items")
-    if node.additional is not None:
-        yield from _walk_nodes(node.additional, f"{path}.additionalProperties")
+    errors = [] if root.default is ABSENT else _validate_default(root, f"{path}.default")
+    return errors + [error for step, child in root.children() for error in validate_defaults(child, f"{path}.{step}")]
 
 
 def _validate_default(node: SchemaNode, path: str) -> list[FieldError]:
@@ -189,6 +138,7 @@ class StructuralSchema:
 
     root: SchemaNode
     rules: RuleNode | None = None
+    unsupported: str = ""
 
     @classmethod
     def parse(cls, openapi: Mapping[str, Any], field: str = "openAPIV3Schema") -> StructuralSchema:
@@ -212,10 +162,18 @@ class StructuralSchema:
         root = parse_node(openapi)
         if errors := validate_defaults(root, field):
             raise SchemaError(errors)
-        rules = compile_rules(root, field)
-        if rules is not None and (errors := validate_default_rules(root, rules, field)):
-            raise SchemaError(errors)
-        return cls(root, rules)
+        return cls(root, compile_rules(root, field) if root.rules or root.has_nested_rules else None)
+
+    @classmethod
+    def from_stored(cls, openapi: Mapping[str, Any]) -> StructuralSchema:
+        """Parse the schema of a stored CRD, which may use features that only an earlier release supported.
+
+        Such a schema rejects all writes except metadata changes, so that finalizers can still be removed.
+        """
+        try:
+            return cls.parse(openapi)
+        except SchemaError as error:
+            return cls(parse_node(openapi), unsupported=str(error))
 
     @property
     def is_expensive(self) -> bool:
@@ -234,7 +192,7 @@ class StructuralSchema:
 
         `old` is the stored object, already pruned: sub-trees equal to it are skipped.
         """
-        return prune_object(self.root, obj, ABSENT if old is None else old)
+        return [] if self.unsupported else prune_object(self.root, obj, ABSENT if old is None else old)
 
     def validate(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[FieldError]:
         """Return every fault of an object that is pruned and defaulted; empty when it is valid.
@@ -242,10 +200,11 @@ class StructuralSchema:
         With `old` the object is judged as an update: what did not change is not judged again (ratcheting), and rules
         see `oldSelf`. Neither object is changed.
         """
+        if self.unsupported and (old is None or not json_equal(obj | {"metadata": None}, old | {"metadata": None})):
+            return [forbidden(NO_FIELD, f"update this kind's CustomResourceDefinition first: {self.unsupported}")]
         previous = ABSENT if old is None else old
         errors: list[FieldError] = []
         check_value(self.root, obj, previous, None, errors)
-        check_embedded(self.root, obj, previous, None, errors)
         errors.extend(self._validate_uniqueness(obj, old))
         if self.rules is not None:
             errors.extend(_report_skipped_rules(errors) or validate_rules(self.rules, obj, previous))

@@ -14,7 +14,7 @@ from tests.rules.source import ROOT, sources
 ONLY_HERE = {
     "kubernetes": ("kube.credentials",),
     # Two rule languages on one engine: that of Provider contracts and that of CustomResourceDefinitions.
-    "cel_expr_python": ("controllers.core.celruntime", "standalone.schema.cel"),
+    "cel_expr_python": ("controllers.core.celruntime",),
     "re2": ("controllers.core.pattern", "standalone.schema"),
     "boto3": ("controllers.providers.route53",),
     "botocore": ("controllers.providers.route53",),

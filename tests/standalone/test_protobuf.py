@@ -23,7 +23,6 @@ SPARSE = {
         "immutable": False,
     },
     "ConfigMap with empty value": {"metadata": {"name": "c", "labels": {"": ""}}, "data": {"empty": ""}},
-    "Lease released": {"spec": {"holderIdentity": ""}},
     "DeleteOptions now": {"gracePeriodSeconds": 0, "orphanDependents": False},
     "SelfSubjectAccessReview of everything": {"spec": {"resourceAttributes": {}}},
     "Service with negative port": {"spec": {"ports": [{"port": -1}]}},
@@ -93,7 +92,7 @@ def test_fields_newer_than_ours_are_skipped() -> None:
         (envelope("v1", "Secret", b"\x08" + b"\xff" * 11), "longer than 10 bytes"),
         (envelope("v1", "Secret", b"\x08\xff"), "ends inside a number"),
         (envelope("v1", "Secret", b"\x00\x00"), "field number 0"),
-        (envelope("v1", "Event", field(6, b"\x08" + varint(1 << 62))), "outside the years 1 to 9999"),
+        (envelope("v1", "Secret", field(1, field(8, b"\x08" + varint(1 << 62)))), "outside the years 1 to 9999"),
         (envelope("v1", "Secret", field(1, field(17, field(7, field(1, b"{"))))), "fieldsV1: expected JSON"),
     ],
 )

@@ -11,7 +11,7 @@ always admitted or always refused. Never evaluates anything.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -97,19 +97,28 @@ def rename_calls(serialized: bytes, names: Mapping[str, str]) -> bytes:
     """Return a serialized expression in which functions are called by other names."""
     envelope = _Envelope.FromString(serialized)
     checked = _Checked.FromString(envelope.value)
-    _rename(checked, names)
+    for message in _walk(checked):
+        if message.DESCRIPTOR is _Call:
+            message.function = names.get(message.function, message.function)
     envelope.value = checked.SerializeToString()
     renamed: bytes = envelope.SerializeToString()
     return renamed
 
 
-def _rename(message: Any, names: Mapping[str, str]) -> None:
-    if message.DESCRIPTOR is _Call:
-        message.function = names.get(message.function, message.function)
+def find_names(serialized: bytes) -> set[str]:
+    """Return the variables and fields that a serialized expression refers to."""
+    messages = _walk(_Checked.FromString(_Envelope.FromString(serialized).value))
+    return {item.ident_expr.name or item.select_expr.field for item in messages if item.DESCRIPTOR.name == "Expr"} - {
+        ""
+    }
+
+
+def _walk(message: Any) -> Iterator[Any]:
+    yield message
     for field, value in message.ListFields():
         if field.message_type is not None:
             for item in value if field.is_repeated else (value,):
-                _rename(item, names)
+                yield from _walk(item)
 
 
 def _parse_node(expr: Any) -> Node:

@@ -33,7 +33,7 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
     wrappers_pb2,
 )
 
-from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, parse_checked, rename_calls
+from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, find_names, parse_checked, rename_calls
 from controllers.core.celruntime.shape import InputError, Shape, ShapeKind, bound_from_shape, convert_input
 from controllers.core.pattern import Pattern
 from zonemodel.name import validate_target_name
@@ -101,10 +101,16 @@ class DescriptorBuilder:
 
     def __init__(self) -> None:
         self._file: Any = descriptor_pb2.FileDescriptorProto(name="shapes.proto", syntax="proto2")
+        self._names: dict[int, str] = {}
         self._file.dependency.extend([struct_pb2.DESCRIPTOR.name, wrappers_pb2.DESCRIPTOR.name])
 
     def add(self, name: str, shape: Shape) -> str:
         """Add an OBJECT shape and everything below it; return the name of its message type."""
+        if id(shape) in self._names:  # Variables of one shape share a type, so they can be compared.
+            return self._names[id(shape)]
+        while name in self._names.values():
+            name += "_"
+        self._names[id(shape)] = name
         message = self._file.message_type.add(name=name)
         for number, (field_name, field_shape) in enumerate(shape.fields.items(), start=1):
             field = message.field.add(name=field_name, number=number)
@@ -194,6 +200,10 @@ class Expression:
         self.steps = steps
         self._compiled = compiled
 
+    def referenced_names(self) -> set[str]:
+        """Return the variables and fields that the expression refers to."""
+        return find_names(self._compiled.serialize())
+
     def evaluate(self, values: Bindings) -> Any | CelFailure:
         """Return what the expression gives on values that its environment admitted: plain JSON, or why there is none."""
         try:
@@ -215,9 +225,13 @@ class Bindings:
 
 
 class Environment:
-    """The variables that a family of expressions reads, by name and shape."""
+    """The variables that a family of expressions reads, by name and shape.
 
-    def __init__(self, variables: Mapping[str, Shape]) -> None:
+    With `bounded=False`, neither cost nor input size is limited, and the caller must enforce a timeout.
+    """
+
+    def __init__(self, variables: Mapping[str, Shape], *, bounded: bool = True) -> None:
+        self._bounded = bounded
         self._shapes = dict(variables)
         messages = DescriptorBuilder()
         types = {name: _cel_type(messages, name, shape) for name, shape in variables.items()}
@@ -228,14 +242,14 @@ class Environment:
 
     def compile(self, text: str, result_type: ResultType) -> Expression | CelFailure:
         """Return an expression that type-checks, has the static type asked for and an acceptable cost; or why it is refused."""
-        if len(text) > MAX_EXPRESSION_CHARS:
+        if self._bounded and len(text) > MAX_EXPRESSION_CHARS:
             return CelFailure(f"it has {len(text)} characters, allowed are {MAX_EXPRESSION_CHARS}")
         if _INVALID_CHARS.search(text):
             return CelFailure("it holds a NUL character or half of a surrogate pair")
         try:
             checked = self._typed.compile(text)
             compiled = self._untyped.compile(text)
-            if _MATCHES in text:
+            if self._bounded and _MATCHES in text:
                 compiled = self._untyped.deserialize(rename_calls(compiled.serialize(), {_MATCHES: _CACHED_MATCHES}))
         except RuntimeError as error:
             return CelFailure(_format_engine_error(str(error)))
@@ -244,7 +258,7 @@ class Environment:
                 f"its static type is {checked.return_type().name()}, required is {_TYPE_DESCRIPTIONS[result_type]}"
             )
         try:
-            steps = estimate_cost(parse_checked(checked.serialize()), self._bounds).steps
+            steps = estimate_cost(parse_checked(checked.serialize()), self._bounds).steps if self._bounded else 0
         except CostError as error:
             return CelFailure(str(error))
         if steps > MAX_COST:
@@ -256,7 +270,10 @@ class Environment:
     def bind(self, values: Mapping[str, object]) -> Bindings | CelFailure:
         """Return the values of the variables, by name, as expressions read them; or why they cannot be read."""
         try:
-            data = {name: convert_input(values.get(name), shape, name) for name, shape in self._shapes.items()}
+            data = {
+                name: convert_input(values.get(name), shape, name, bounded=self._bounded)
+                for name, shape in self._shapes.items()
+            }
         except InputError as error:
             return CelFailure(str(error))
         return Bindings(self._untyped.Activation(data))
@@ -265,6 +282,11 @@ class Environment:
 def _cel_type(messages: DescriptorBuilder, name: str, shape: Shape) -> Any:
     if shape.kind is ShapeKind.OBJECT:
         return engine.Type(messages.add(name, shape))
+    if shape.element is not None and shape.element.kind is not ShapeKind.ANY:
+        element = _DYNAMIC if shape.element.nullable else _cel_type(messages, f"{name}_item", shape.element)
+        return (
+            engine.Type.List(element) if shape.kind is ShapeKind.LIST else engine.Type.Map(engine.Type.STRING, element)
+        )
     return _SCALARS.get(shape.kind, _DYNAMIC)
 
 

@@ -54,6 +54,8 @@ class Shape:
     max_items: int = MAX_ITEMS
     max_bytes: int = MAX_TEXT_BYTES
     nullable: bool = False
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    """JSON property names by CEL identifier, for fields whose names are escaped."""
 
 
 ANY: Final = Shape(ShapeKind.ANY)
@@ -240,18 +242,19 @@ class InputError(ValueError):
     """A value that expressions cannot read: too large, too deep or no JSON; the text names the place and the limit."""
 
 
-def convert_input(value: object, shape: Shape, name: str) -> Any:
+def convert_input(value: object, shape: Shape, name: str, *, bounded: bool = True) -> Any:
     """Return a value as expressions read it: absent and unknown fields left out, numbers in the type of their schema.
 
     `name` is the variable's, for messages. Raises InputError.
     """
-    return _InputConverter().read(value, shape, name, 0)
+    return _InputConverter(bounded=bounded).read(value, shape, name, 0)
 
 
 class _InputConverter:
     """One pass over a value that keeps account of its weight."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, bounded: bool) -> None:
+        self._bounded = bounded
         self._weight = 0
 
     def read(self, value: object, shape: Shape, path: str, depth: int) -> Any:
@@ -276,7 +279,9 @@ class _InputConverter:
 
     def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: str, depth: int) -> dict[str, Any]:
         if shape.kind is ShapeKind.OBJECT:
-            declared = {key: item for key, item in value.items() if key in shape.fields and item is not None}
+            declared = {
+                key: item for key in shape.fields if (item := value.get(shape.aliases.get(key, key))) is not None
+            }
             return {
                 key: self.read(item, shape.fields[key], f"{path}.{key}", depth + 1) for key, item in declared.items()
             }
@@ -294,18 +299,18 @@ class _InputConverter:
             octets = len(value) if value.isascii() else len(value.encode())
         except UnicodeEncodeError:
             raise InputError(f"{path} holds half of a surrogate pair") from None
-        if octets > max_bytes:
+        if self._bounded and octets > max_bytes:
             raise InputError(f"{path} takes {octets} octets, allowed are {max_bytes}")
         self._add_weight(octets, path)
         return value
 
     def _check_item_count(self, items: int, shape: Shape, path: str) -> None:
-        if items > shape.max_items:
+        if self._bounded and items > shape.max_items:
             raise InputError(f"{path} has {items} items, allowed are {shape.max_items}")
 
     def _add_weight(self, octets: int, path: str) -> None:
         self._weight += octets
-        if self._weight > MAX_INPUT_BYTES:
+        if self._bounded and self._weight > MAX_INPUT_BYTES:
             raise InputError(f"everything up to {path} takes more than {MAX_INPUT_BYTES} octets")
 
 

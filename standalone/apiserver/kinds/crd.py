@@ -12,13 +12,23 @@ from typing import Any
 from standalone.apiserver.kinds.resources import Crd, has_condition
 from standalone.apiserver.kinds.strategy import Strategy, WriteRequest
 from standalone.apiserver.metadata.names import validate_dns1035_label
-from standalone.schema.errors import FieldError, SchemaError, duplicate, invalid, not_supported, required
+from standalone.printing.json_path import JsonPathError, compile_path
+from standalone.schema.errors import (
+    UNSUPPORTED,
+    FieldError,
+    SchemaError,
+    duplicate,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+)
 from standalone.schema.structural import StructuralSchema
 
 JsonObject = dict[str, Any]
 
 SCOPES = ("Cluster", "Namespaced")
-CONVERSION_STRATEGIES = ("None", "Webhook")
+CONVERSION_STRATEGIES = ("None",)
 COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 CRD_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 
@@ -119,6 +129,8 @@ def _validate(request: WriteRequest) -> list[FieldError]:
     spec = request.obj.get("spec")
     if not isinstance(spec, dict):
         return [required("spec")]
+    if request.old is not None and spec == request.old["spec"]:
+        return list(_validate_update(request))  # An earlier release may have accepted a spec that is now unsupported.
     return [*_validate_names(request.obj, spec), *_validate_versions(spec), *_validate_update(request)]
 
 
@@ -170,6 +182,8 @@ def _validate_versions(spec: Mapping[str, Any]) -> Iterator[FieldError]:
         seen.add(name)
         yield from _validate_schema(version, f"{field}.schema.openAPIV3Schema")
         yield from _validate_columns(version.get("additionalPrinterColumns") or (), f"{field}.additionalPrinterColumns")
+        if "scale" in (version.get("subresources") or {}):
+            yield forbidden(f"{field}.subresources.scale", f"{UNSUPPORTED}; remove it")
         if version.get("deprecationWarning") and not version.get("deprecated"):
             detail = "can only be set for deprecated versions"
             yield invalid(f"{field}.deprecationWarning", version["deprecationWarning"], detail)
@@ -191,11 +205,14 @@ def _validate_columns(columns: Sequence[Mapping[str, Any]], field: str) -> Itera
         for name in ("name", "type", "jsonPath"):
             if not column.get(name):
                 yield required(f"{field}[{index}].{name}")
-        kind, path = column.get("type"), column.get("jsonPath") or "."
+        kind, path = column.get("type"), column.get("jsonPath")
         if kind and kind not in COLUMN_TYPES:
             yield invalid(f"{field}[{index}].type", kind, f"must be one of {','.join(COLUMN_TYPES)}")
-        if not path.startswith("."):
-            yield invalid(f"{field}[{index}].jsonPath", path, "must be a simple json path starting with .")
+        try:
+            if path:
+                compile_path(path)
+        except JsonPathError as error:
+            yield invalid(f"{field}[{index}].jsonPath", path, str(error))
 
 
 def _validate_update(request: WriteRequest) -> Iterator[FieldError]:

@@ -146,22 +146,9 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
 )
 
 
-_GO_BYTES_FORMAT = "go-bytes"
-
-
-def with_go_bytes_format(schema: Any) -> Any:
-    """A built-in kind's schema with a format of its own for base64, of which nothing is a value, too."""
-    if isinstance(schema, Mapping):
-        return {
-            name: _GO_BYTES_FORMAT if (name, value) == ("format", "byte") else with_go_bytes_format(value)
-            for name, value in schema.items()
-        }
-    return [with_go_bytes_format(item) for item in schema] if isinstance(schema, list) else schema
-
-
 def coerce_value(node: SchemaNode, value: Any, field: str, errors: list[FieldError]) -> Any:
     """The value as it is read; what is not base64 is appended to `faults`. Parts that stay the same are shared."""
-    if node.format == _GO_BYTES_FORMAT and isinstance(value, str):
+    if node.format == "byte" and isinstance(value, str):
         return _coerce_bytes(value, field, errors)
     if isinstance(value, dict):
         return {name: _coerce_property(node, name, member, field, errors) for name, member in value.items()}

@@ -135,9 +135,9 @@ CustomResourceDefinition:
             required: [type, status]
             properties:
               lastTransitionTime: {type: string, format: date-time, nullable: true, description: When the status last changed.}
-              message: {type: string, description: The state, for people.}
+              message: {type: string, description: "The state, for people."}
               observedGeneration: {type: integer, format: int64, description: The generation it was judged at.}
-              reason: {type: string, description: The state, for programs.}
+              reason: {type: string, description: "The state, for programs."}
               status: {type: string, description: "True, False or Unknown."}
               type: {type: string, description: Which aspect this is about.}
           x-kubernetes-list-type: map

@@ -33,8 +33,8 @@ APIService:
             required: [type, status]
             properties:
               lastTransitionTime: {type: string, format: date-time, nullable: true, description: When the status last changed.}
-              message: {type: string, description: The state, for people.}
-              reason: {type: string, description: The state, for programs.}
+              message: {type: string, description: "The state, for people."}
+              reason: {type: string, description: "The state, for programs."}
               status: {type: string, description: "True, False or Unknown."}
               type: {type: string, description: Which aspect this is about.}
           x-kubernetes-list-type: map

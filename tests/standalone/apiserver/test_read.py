@@ -11,7 +11,6 @@ from tests.standalone.widget import NAMESPACES, Widgets, config_map, config_maps
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
-METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 
 
 @pytest.fixture
@@ -180,14 +179,6 @@ async def test_one_object_as_a_table(rest: RestClient, widgets: Widgets, five: l
     assert [row["cells"][0] for row in body["rows"]] == ["b"]
 
 
-async def test_metadata_alone(rest: RestClient, widgets: Widgets, five: list[dict[str, Any]]) -> None:
-    one = (await rest.get(widgets.object_path("a"), accept=METADATA)).ok()
-    expected = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": five[0]["metadata"]}
-    assert one == expected
-    many = (await rest.get(widgets.path, accept=METADATA_LIST)).ok()
-    assert (many["kind"], many["items"][0]["metadata"]) == ("PartialObjectMetadataList", five[0]["metadata"])
-
-
 async def test_a_form_nobody_offers_is_refused(rest: RestClient, widgets: Widgets) -> None:
     assert (await rest.get(widgets.path, accept="text/html")).code == 406
 
@@ -198,12 +189,6 @@ async def test_the_first_acceptable_form_is_taken(
     accept = f"application/vnd.example, {TABLE}, application/json"
     assert (await rest.get(widgets.path, accept=accept)).ok()["kind"] == "Table"
     assert (await rest.get(widgets.path, accept="*/*")).ok()["kind"] == "WidgetList"
-
-
-async def test_yaml_is_written(rest: RestClient, namespace: str) -> None:
-    (await rest.post(config_maps(namespace), config_map("one", a="b"))).ok()
-    text = (await rest.get(f"{config_maps(namespace)}/one", accept="application/yaml")).body
-    assert "kind: ConfigMap" in text
 
 
 @pytest.mark.parametrize(
@@ -240,21 +225,6 @@ async def test_health_and_version(rest: RestClient) -> None:
     assert (await rest.get("/version")).ok()["major"] == "1"
 
 
-async def test_labels_are_compared_as_numbers(rest: RestClient, namespace: str) -> None:
-    for number in ("2", "10", "x"):
-        (await rest.post(config_maps(namespace), config_map(f"n{number}", metadata={"labels": {"n": number}}))).ok()
-
-    async def found(selector: str) -> list[str]:
-        body = (await rest.get(config_maps(namespace), labelSelector=selector)).ok()
-        return [item["metadata"]["name"] for item in body["items"] if item["metadata"]["name"].startswith("n")]
-
-    assert await found("n>2") == ["n10"]
-    assert await found("n < 10") == ["n2"]
-    assert await found("n>1,n<11") == ["n10", "n2"]
-    reply = await rest.get(config_maps(namespace), labelSelector="n>x")
-    assert "the value must be an integer" in reply.assert_error(400, "BadRequest")
-
-
 async def test_a_limited_list_at_a_version_is_of_that_version(rest: RestClient, namespace: str) -> None:
     """Without a resourceVersionMatch, too."""
     path = config_maps(namespace)
@@ -268,3 +238,12 @@ async def test_a_limited_list_at_a_version_is_of_that_version(rest: RestClient, 
 async def test_initial_events_are_not_for_a_list(rest: RestClient, namespace: str) -> None:
     reply = await rest.get(config_maps(namespace), sendInitialEvents="true")
     assert "sendInitialEvents is forbidden for list" in reply.assert_error(422, "Invalid")
+
+
+@pytest.mark.usefixtures("server")
+async def test_unsupported_reads_are_rejected(rest: RestClient) -> None:
+    path = config_maps("default")
+    for accept in (METADATA, "application/yaml"):
+        (await rest.get(path, accept=accept)).assert_error(406, "NotAcceptable")
+    (await rest.get("/openapi/v2")).assert_error(406, "NotAcceptable")
+    (await rest.get(path, labelSelector="a>1")).assert_error(400, "BadRequest")

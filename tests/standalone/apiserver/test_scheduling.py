@@ -14,7 +14,7 @@ import orjson
 import pytest
 
 from standalone.apiserver.server import ApiServer
-from standalone.schema.cel import sandbox
+from standalone.schema import sandbox
 from standalone.schema.errors import FieldError
 from standalone.store.record import Key
 from tests.standalone.rest_client import APPLY_PATCH, RestClient
@@ -75,7 +75,6 @@ async def test_long_answers_let_others_have_their_turn(many: Widgets, server: Ap
     start = server._store.version - OBJECTS - 1
     queries = {
         "a printed list": (TABLE, {}, OBJECTS + 1),
-        "a list in YAML": ("application/yaml", {"limit": "300"}, 300),
         "a state that is watched as a Table": (TABLE, {"watch": "true", "timeoutSeconds": "1"}, OBJECTS + 1),
         "what was missed as a Table": (
             TABLE,

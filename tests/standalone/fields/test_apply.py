@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 
 from standalone.fields.apply import LAST_APPLIED, ApplyConflictError, ApplyError, server_side_apply
-from standalone.schema.structural import StructuralSchema
+from standalone.schema.structural import StructuralSchema, parse_node
 from tests.standalone.fields.builder import (
     API_VERSION,
     OBJECTS,
@@ -28,7 +28,7 @@ from tests.standalone.vectors import load_vectors
 
 @pytest.mark.parametrize("case", load_vectors(Path(__file__).parent / "apply_vectors.jsonl"))
 def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) -> None:
-    schema = StructuralSchema.parse(case["schema"])
+    schema = StructuralSchema(parse_node(case["schema"]))  # Merging ignores value validations, supported or not.
     live: dict[str, Any] | None = None
     for step in case["steps"]:
         expected = step["expected"]

@@ -1,7 +1,6 @@
 """Declared state: apply on either side, diff, replace, and what is refused."""
 
 import json
-from pathlib import Path
 
 from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
@@ -56,15 +55,6 @@ def test_server_side_apply_owns_fields_and_conflicts_name_the_owner(kubectl: Com
     assert owners == {"other"}
 
 
-def test_server_side_apply_merges_list_items_by_their_key(kubectl: Command) -> None:
-    apply = ("apply", "--server-side", "-f", "-")
-    kubectl.ok(*apply, "--field-manager=one", stdin=crontab(steps=[{"name": "a", "command": "x"}]))
-    kubectl.ok(*apply, "--field-manager=two", stdin=crontab(steps=[{"name": "b"}]))
-    assert {step["name"] for step in kubectl.json("get", "ct", "nightly")["spec"]["steps"]} == {"a", "b"}
-    kubectl.ok(*apply, "--field-manager=two", stdin=crontab())
-    assert kubectl.json("get", "ct", "nightly")["spec"]["steps"] == [{"name": "a", "command": "x"}]
-
-
 def test_server_side_apply_takes_over_from_client_side_apply(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab(image="alpine"))
     manifest = crontab(labels={"team": "a"})
@@ -88,20 +78,6 @@ def test_diff_shows_the_change_without_making_it(kubectl: Command) -> None:
     assert kubectl.json("get", "ct", "nightly")["spec"]["replicas"] == 1
 
 
-def test_diff_of_an_object_that_is_not_there_shows_all_of_it(kubectl: Command) -> None:
-    result = kubectl.run("diff", "-f", "-", stdin=crontab())
-    assert (result.code, result.stderr) == (1, "")
-    assert "+kind: CronTab\n" in result.stdout
-    assert "NotFound" in kubectl.fails("get", "ct", "nightly")
-
-
-def test_create_refuses_a_second_one_of_the_same_name(kubectl: Command) -> None:
-    kubectl.ok("create", "-f", "-", stdin=crontab())
-    complaint = kubectl.fails("create", "-f", "-", stdin=crontab())
-    assert "Error from server (AlreadyExists)" in complaint
-    assert 'crontabs.stable.example.com "nightly" already exists' in complaint
-
-
 def test_replace_sets_the_whole_object_and_needs_it_to_be_there(kubectl: Command) -> None:
     assert "Error from server (NotFound)" in kubectl.fails("replace", "-f", "-", stdin=crontab())
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine", labels={"team": "a"}))
@@ -110,15 +86,6 @@ def test_replace_sets_the_whole_object_and_needs_it_to_be_there(kubectl: Command
     assert (found["spec"]["image"], found["spec"]["replicas"]) == ("busybox", 2)
     assert "labels" not in found["metadata"]
     assert "crontab.stable.example.com/nightly replaced" in kubectl.ok("replace", "--force", "-f", "-", stdin=crontab())
-
-
-def test_replace_of_a_stale_object_is_a_conflict(kubectl: Command) -> None:
-    kubectl.ok("create", "-f", "-", stdin=crontab())
-    stale = kubectl.ok("get", "ct", "nightly", "-o", "json")
-    kubectl.ok("label", "ct", "nightly", "team=a")
-    complaint = kubectl.fails("replace", "-f", "-", stdin=stale.replace('"replicas": 1', '"replicas": 2'))
-    assert "Error from server (Conflict)" in complaint
-    assert "the object has been modified" in complaint
 
 
 def test_a_wrong_manifest_gets_one_refusal_with_every_fault(kubectl: Command) -> None:
@@ -133,14 +100,6 @@ def test_a_wrong_manifest_gets_one_refusal_with_every_fault(kubectl: Command) ->
     assert "spec.schedule" in complaint
     assert "spec.replicas" in complaint
     assert "NotFound" in kubectl.fails("get", "ct", "nightly")
-
-
-def test_a_list_item_without_its_key_cannot_be_applied(kubectl: Command) -> None:
-    wrong = crontab(steps=[{"command": "nameless"}])
-    assert "spec.steps[0].name: Required value" in kubectl.fails("apply", "-f", "-", stdin=wrong)
-    complaint = kubectl.fails("apply", "--server-side", "-f", "-", stdin=wrong)
-    assert ".spec.steps" in complaint
-    assert '"name"' in complaint
 
 
 def test_an_unknown_field_is_refused_or_warned_of_as_asked(kubectl: Command) -> None:
@@ -161,13 +120,6 @@ def test_a_dry_run_on_the_server_says_what_would_be_and_keeps_nothing(kubectl: C
     assert defaulted == "busybox"
 
 
-def test_apply_set_of_many_objects_and_delete_by_the_same_file(kubectl: Command) -> None:
-    many = "\n---\n".join(crontab(f"job-{number}") for number in range(5))
-    assert kubectl.ok("apply", "-f", "-", stdin=many).count(" created\n") == 5
-    assert kubectl.ok("delete", "-f", "-", stdin=many).count(" deleted") == 5
-    assert kubectl.ok("get", "ct", "-o", "name") == ""
-
-
 def test_apply_prunes_what_is_no_longer_in_the_set(kubectl: Command) -> None:
     labels = {"app": "cron"}
     prune = ("apply", "--prune", "-l", "app=cron", "--prune-allowlist=stable.example.com/v1/CronTab", "-f", "-")
@@ -181,9 +133,3 @@ def test_a_list_in_one_document_is_applied_item_by_item(kubectl: Command) -> Non
     manifest = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
     assert kubectl.ok("apply", "-f", "-", stdin=manifest).count(" created\n") == 3
     assert kubectl.ok("diff", "-f", "-", stdin=manifest) == ""
-
-
-def test_a_kustomization_is_applied(kubectl: Command, tmp_path: Path) -> None:
-    (tmp_path / "job.yaml").write_text(crontab())
-    (tmp_path / "kustomization.yaml").write_text("resources: [job.yaml]\nnamePrefix: very-\n")
-    assert kubectl.ok("apply", "-k", str(tmp_path)) == "crontab.stable.example.com/very-nightly created\n"

@@ -13,22 +13,6 @@ def config_map(name: str = "settings", **more: Any) -> str:
     return json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} | more)
 
 
-def test_an_object_in_a_namespace_that_is_not_there(cluster: Command) -> None:
-    complaint = cluster.with_namespace("nowhere").fails("create", "configmap", "settings")
-    assert 'namespaces "nowhere" not found' in complaint
-
-
-@pytest.mark.parametrize("name", ["Bad_Name", "-x", "a" * 254, "a..b"])
-def test_a_name_that_is_none(kubectl: Command, name: str) -> None:
-    complaint = kubectl.fails("create", "-f", "-", stdin=config_map(name))
-    assert f'The ConfigMap "{name}" is invalid: metadata.name: Invalid value: "{name}"' in complaint
-
-
-def test_a_namespace_name_is_a_single_label(cluster: Command) -> None:
-    complaint = cluster.fails("create", "namespace", "a.b")
-    assert 'metadata.name: Invalid value: "a.b": must not contain dots' in complaint
-
-
 def test_labels_that_are_none(kubectl: Command) -> None:
     wrong = json.dumps(
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "labels": {"a b": "c", "d": "e f"}}}
@@ -51,13 +35,6 @@ def test_annotations_past_their_limit(kubectl: Command) -> None:
     assert kubectl.ok("apply", "--server-side", "-f", "-", stdin=config_map(data={"a": "x" * 270_000}))
 
 
-def test_an_object_past_the_size_limit(kubectl: Command) -> None:
-    complaint = kubectl.fails("create", "-f", "-", stdin=config_map(data={"a": "x" * 1_100_000}))
-    assert "Too long" in complaint
-    complaint = kubectl.fails("create", "-f", "-", stdin=crontab(image="x" * 1_700_000))
-    assert "too large" in complaint
-
-
 def test_a_secret_keeps_its_type_and_an_immutable_one_its_data(kubectl: Command) -> None:
     kubectl.ok("create", "secret", "generic", "login", "--from-literal=a=b")
     retyped = kubectl.fails("patch", "secret", "login", "--type=merge", "-p", '{"type":"kubernetes.io/tls"}')
@@ -66,21 +43,6 @@ def test_a_secret_keeps_its_type_and_an_immutable_one_its_data(kubectl: Command)
     kubectl.ok("patch", "secret", "login", "--type=merge", "-p", '{"immutable":true}')
     changed = kubectl.fails("patch", "secret", "login", "--type=merge", "-p", '{"data":{"a":"Yw=="}}')
     assert "data: Forbidden: field is immutable when `immutable` is set" in changed
-
-
-def test_data_that_is_no_base64(kubectl: Command) -> None:
-    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}, "data": {"a": "not base64!"}}
-    complaint = kubectl.fails("create", "-f", "-", stdin=json.dumps(secret))
-    assert "data" in complaint
-    assert "base64" in complaint
-
-
-def test_identity_is_not_changed_by_an_update(kubectl: Command) -> None:
-    kubectl.ok("create", "-f", "-", stdin=crontab())
-    complaint = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"metadata":{"uid":"other"}}')
-    assert 'metadata.uid: Invalid value: "other": field is immutable' in complaint
-    renamed = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"metadata":{"name":"other"}}')
-    assert "the name of the object (other) does not match the name on the URL (nightly)" in renamed
 
 
 def test_a_definition_whose_schema_is_not_structural(cluster: Command) -> None:
@@ -110,29 +72,6 @@ def test_a_definition_whose_schema_is_not_structural(cluster: Command) -> None:
     )
 
 
-def test_a_definition_whose_name_does_not_fit(cluster: Command) -> None:
-    definition = {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": "other.example.org"},
-        "spec": {
-            "group": "example.org",
-            "scope": "Namespaced",
-            "names": {"plural": "things", "kind": "Thing"},
-            "versions": [
-                {
-                    "name": "v1",
-                    "served": True,
-                    "storage": True,
-                    "schema": {"openAPIV3Schema": {"type": "object"}},
-                }
-            ],
-        },
-    }
-    complaint = cluster.fails("create", "-f", "-", stdin=json.dumps(definition))
-    assert 'metadata.name: Invalid value: "other.example.org": must be spec.names.plural+"."+spec.group' in complaint
-
-
 def test_a_validation_rule_says_its_message(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine"))
     complaint = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"mode":"loud"}}')
@@ -140,27 +79,3 @@ def test_a_validation_rule_says_its_message(kubectl: Command) -> None:
     assert complaint.endswith(": loud jobs need two replicas\n")
     wrong = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"mode":"shrill"}}')
     assert 'spec.mode: Unsupported value: "shrill": supported values: "quiet", "loud"' in wrong
-
-
-def test_a_field_that_a_rule_freezes(kubectl: Command) -> None:
-    kubectl.ok("create", "-f", "-", stdin=crontab(owner="me"))
-    complaint = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"owner":"you"}}')
-    assert "spec.owner: Invalid value" in complaint
-    assert "the owner cannot be changed" in complaint
-
-
-def test_a_kind_that_is_not_served(kubectl: Command) -> None:
-    unheard = '{"apiVersion":"v1","kind":"Unheard","metadata":{"name":"x"}}'
-    complaint = kubectl.fails("apply", "-f", "-", stdin=unheard)
-    assert 'no matches for kind "Unheard" in version "v1"' in complaint
-
-
-def test_an_event_about_an_object_elsewhere(kubectl: Command) -> None:
-    event = {
-        "apiVersion": "v1",
-        "kind": "Event",
-        "metadata": {"name": "x"},
-        "involvedObject": {"kind": "CronTab", "name": "a", "namespace": "elsewhere"},
-    }
-    complaint = kubectl.fails("create", "-f", "-", stdin=json.dumps(event))
-    assert "involvedObject.namespace: Invalid value" in complaint

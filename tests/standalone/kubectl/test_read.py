@@ -36,12 +36,6 @@ def test_get_prints_the_columns_of_the_definition(three: Command) -> None:
     assert second.split()[-2] == "1"
 
 
-def test_wide_output_adds_the_columns_of_lower_priority(three: Command) -> None:
-    header, _, second, _ = three.ok("get", "ct", "-o", "wide").splitlines()
-    assert columns(header) == ["NAME", "SCHEDULE", "REPLICAS", "READY", "IMAGE", "AGE"]
-    assert "alpine" in second
-
-
 def test_lists_are_sorted_by_a_field_and_read_in_pages(three: Command) -> None:
     by_replicas = three.ok("get", "ct", "--sort-by=.spec.replicas", "--no-headers").splitlines()
     assert [line.split()[0] for line in by_replicas] == ["b", "c", "a"]
@@ -49,61 +43,9 @@ def test_lists_are_sorted_by_a_field_and_read_in_pages(three: Command) -> None:
     assert [line.split()[0] for line in in_pages] == ["a", "b", "c"]
 
 
-def test_objects_are_selected_by_labels_and_fields(three: Command) -> None:
-    assert three.ok("get", "ct", "-l", "team=x", "-o", "name").splitlines() == [
-        "crontab.stable.example.com/a",
-        "crontab.stable.example.com/b",
-    ]
-    assert three.ok("get", "ct", "-l", "team in (y,z)", "-o", "name") == "crontab.stable.example.com/c\n"
-    assert three.ok("get", "ct", "-l", "!team", "-o", "name") == ""
-    assert three.ok("get", "ct", "--field-selector=metadata.name!=a", "-o", "name").count("\n") == 2
-    complaint = three.fails("get", "ct", "--field-selector=spec.image=alpine")
-    assert "field label not supported: spec.image" in complaint
-
-
-def test_output_in_every_form(three: Command) -> None:
-    assert three.ok("get", "ct", "b", "-o", "jsonpath={.spec.image}") == "alpine"
-    assert three.ok("get", "ct", "-o", "jsonpath={.items[*].metadata.name}") == "a b c"
-    assert three.ok("get", "ct", "b", "-o", "yaml").startswith("apiVersion: stable.example.com/v1\nkind: CronTab\n")
-    table = three.ok("get", "ct", "-o", "custom-columns=N:.metadata.name,I:.spec.image").splitlines()
-    assert [columns(line) for line in table] == [["N", "I"], ["a", "busybox"], ["b", "alpine"], ["c", "busybox"]]
-    assert "team=y" in three.ok("get", "ct", "c", "--show-labels")
-    assert three.ok("get", "ct", "c", "-L", "team").splitlines()[0].endswith("TEAM")
-    assert three.json("get", "ct")["kind"] == "List"
-
-
 def test_get_all_takes_in_every_kind_of_that_category(three: Command) -> None:
     output = three.ok("get", "all")
     assert "crontab.stable.example.com/a" in output
-
-
-def test_get_over_all_namespaces_shows_the_namespace(three: Command) -> None:
-    lines = three.ok("get", "ct", "-A").splitlines()
-    assert columns(lines[0])[0] == "NAMESPACE"
-    assert sum(line.split()[0] == three.namespace for line in lines) == 3
-
-
-@pytest.mark.parametrize(
-    ("kind", "header"),
-    [
-        ("namespaces", ["NAME", "STATUS", "AGE"]),
-        ("customresourcedefinitions", ["NAME", "SCOPE", "VERSIONS", "CREATED", "AT"]),
-    ],
-)
-def test_built_in_kinds_have_columns_of_their_own(kubectl: Command, kind: str, header: list[str]) -> None:
-    found = columns(kubectl.ok("get", kind).splitlines()[0])
-    if "SCOPE" not in found and int(json.loads(kubectl.ok("get", "--raw", "/version"))["minor"]) < 37:
-        header = [name for name in header if name not in {"SCOPE", "VERSIONS"}]  # Older releases lack these columns.
-    assert found == header
-
-
-def test_secrets_and_services_are_printed_in_short(kubectl: Command) -> None:
-    kubectl.ok("create", "secret", "generic", "login", "--from-literal=password=hunter2")
-    kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080")
-    header, row = kubectl.ok("get", "secrets").splitlines()
-    assert columns(header) == ["NAME", "TYPE", "DATA", "AGE"]
-    assert columns(row)[:3] == ["login", "Opaque", "1"]
-    assert "80/TCP" in kubectl.ok("get", "services")
 
 
 def test_watch_shows_the_present_state_and_then_each_change(three: Command) -> None:
@@ -117,21 +59,6 @@ def test_watch_shows_the_present_state_and_then_each_change(three: Command) -> N
         watch.wait_for_line(lambda line: line.startswith("d "))
         three.ok("delete", "ct", "a", "--wait=false")
         watch.wait_for_line(lambda line: line.startswith("a "))
-
-
-def test_watch_in_events_tells_what_happened(three: Command) -> None:
-    with three.stream("get", "ct", "-w", "--output-watch-events", "-l", "team=y") as watch:
-        watch.wait_for_line(lambda line: columns(line)[:2] == ["ADDED", "c"])
-        three.ok("label", "ct", "c", "seen=1")
-        three.ok("label", "ct", "c", "team=x", "--overwrite")
-        watch.wait_for_line(lambda line: columns(line)[:2] == ["DELETED", "c"])
-
-
-def test_watch_of_one_object_in_json(three: Command) -> None:
-    with three.stream("get", "ct", "a", "-w", "-o", "jsonpath={.spec.replicas}{'\\n'}") as watch:
-        watch.wait_for_line(lambda line: line == "3")
-        three.ok("patch", "ct", "a", "--type=merge", "-p", '{"spec":{"replicas":7}}')
-        watch.wait_for_line(lambda line: line == "7")
 
 
 def test_describe_shows_the_object_and_its_events(three: Command) -> None:
@@ -274,26 +201,12 @@ def test_kubectl_reads_the_server_version(kubectl: Command) -> None:
     assert told["serverVersion"]["major"] == told["clientVersion"]["major"]
 
 
-def test_health_and_documents_are_read_raw(kubectl: Command) -> None:
-    assert kubectl.ok("get", "--raw", "/readyz") == "ok"
-    assert json.loads(kubectl.ok("get", "--raw", "/openapi/v2"))["swagger"] == "2.0"
-    assert "api/v1" in json.loads(kubectl.ok("get", "--raw", "/openapi/v3"))["paths"]
-    assert "could not find the requested resource" in kubectl.fails("get", "--raw", "/apis/nobody.example.com/v1")
-    assert "control plane is running at http" in kubectl.ok("cluster-info")
-
-
 def test_one_may_do_everything_and_is_the_administrator(kubectl: Command) -> None:
     assert kubectl.ok("auth", "can-i", "delete", "crontabs") == "yes\n"
     assert kubectl.ok("auth", "can-i", "get", "crontabs", "--subresource=status") == "yes\n"
     assert kubectl.ok("auth", "can-i", "get", "/version") == "yes\n"
     assert "*.*" in kubectl.ok("auth", "can-i", "--list")
     assert "system:masters" in kubectl.ok("auth", "whoami")
-
-
-def test_a_resource_that_is_not_served_is_an_error(kubectl: Command) -> None:
-    assert kubectl.fails("get", "unheards") == 'error: the server doesn\'t have a resource type "unheards"\n'
-    complaint = kubectl.fails("get", "ct", "absent")
-    assert complaint == 'Error from server (NotFound): crontabs.stable.example.com "absent" not found\n'
 
 
 def test_a_new_definition_is_usable_as_soon_as_it_is_established_and_gone_when_deleted(cluster: Command) -> None:

@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from standalone.schema.cel import sandbox
+from standalone.schema import sandbox
 from standalone.schema.errors import FieldError
+from standalone.schema.rules import inline_limit
 from standalone.schema.structural import StructuralSchema
 from tests.standalone.schema.builder import messages, obj, root, schema_with_rule
 
@@ -90,3 +91,16 @@ def test_what_was_there_before_counts_as_much_as_what_comes(monkeypatch: pytest.
     assert not asked
     checked.validate(obj(texts=["a"]), obj(texts=MANY))
     assert asked
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        "[self].all(a, [a + a].all(b, [b + b].all(c, c != '')))",
+        "self.replace('', self) != ''",
+        "true && " * 200 + "true",
+    ],
+    ids=["nested", "expanding", "long"],
+)
+def test_potentially_slow_rules_never_run_in_process(rule: str) -> None:
+    assert inline_limit(rule) == 0

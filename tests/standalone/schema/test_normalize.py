@@ -47,19 +47,6 @@ def test_type_and_metadata_of_the_object_are_never_pruned() -> None:
     assert given_object == {"apiVersion": "a/v1", "kind": "A", "metadata": {"name": "x", "labels": {"a": "b"}}}
 
 
-def test_embedded_resources_keep_their_type_and_metadata() -> None:
-    embedded = schema(
-        template={
-            "type": "object",
-            "x-kubernetes-embedded-resource": True,
-            "properties": {"spec": {"type": "object", "properties": {"a": {"type": "string"}}}},
-        }
-    )
-    template = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "x"}, "spec": {"a": "b", "c": 1}, "other": 1}
-    given_object = obj(template=template)
-    assert embedded.prune(given_object) == ["spec.template.other", "spec.template.spec.c"]
-
-
 def test_defaults_fill_what_is_missing_and_only_below_what_is_there() -> None:
     given_object = obj(a={}, b=[{}, {"a": 2}])
     NESTED.default(given_object)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from standalone.schema.errors import FieldErrorType
+from standalone.schema.errors import FieldErrorType, SchemaError
 from standalone.schema.structural import StructuralSchema
 from tests.standalone.schema.builder import messages, obj, root, schema
 
@@ -33,16 +33,10 @@ RECORDS = {
         ({"type": "integer", "minimum": 1}, 0, "Invalid value: 0: spec.a in body should be greater than or equal to 1"),
         ({"type": "integer", "maximum": 9}, 10, "Invalid value: 10: spec.a in body should be less than or equal to 9"),
         (
-            {"type": "integer", "maximum": 9, "exclusiveMaximum": True},
-            9,
-            "Invalid value: 9: spec.a in body should be less than 9",
-        ),
-        (
             {"type": "number", "maximum": 1e6},
             2.5e6,
             "Invalid value: 2.5e+06: spec.a in body should be less than or equal to 1e+06",
         ),
-        ({"type": "integer", "multipleOf": 5}, 7, "Invalid value: 7: spec.a in body should be a multiple of 5"),
         ({"type": "string"}, 5, 'Invalid value: "integer": spec.a in body must be of type string: "integer"'),
         ({"type": "integer"}, True, 'Invalid value: "boolean": spec.a in body must be of type integer: "boolean"'),
         ({"type": "integer"}, 1.5, 'Invalid value: "number": spec.a in body must be of type integer: "number"'),
@@ -88,7 +82,6 @@ def test_a_value_out_of_bounds_is_told_in_kubernetes_words(keywords: Any, value:
         ({"x-kubernetes-int-or-string": True}, 5),
         ({"x-kubernetes-int-or-string": True}, "50%"),
         ({"x-kubernetes-preserve-unknown-fields": True}, {"any": [1, None]}),
-        ({"type": "string", "format": "nobody-knows"}, "x"),
         ({"type": "string", "maxLength": 2}, "éé"),
     ],
 )
@@ -181,3 +174,19 @@ def test_items_of_atomic_lists_are_judged_again_when_the_list_changes() -> None:
         "spec.a[0]: Too long: may not be more than 1 byte"
     ]
     assert messages(checked, obj(a=["long"]), obj(a=["long"])) == []
+
+
+@pytest.mark.parametrize(
+    ("keyword", "value"),
+    [
+        ("format", "isbn"),
+        ("allOf", [{}]),
+        ("multipleOf", 2),
+        ("exclusiveMinimum", True),
+        ("additionalProperties", True),
+        ("x-kubernetes-embedded-resource", True),
+    ],
+)
+def test_unsupported_keywords_are_rejected(keyword: str, value: Any) -> None:
+    with pytest.raises(SchemaError, match=f"{keyword}: .*not supported by the embedded API"):
+        schema(a={"type": "string", keyword: value})

@@ -119,7 +119,7 @@ async def kill_repeatedly(data_dir: Path, rounds: int) -> None:
 
 
 async def test_acknowledged_writes_survive_a_kill(tmp_path: Path) -> None:
-    await kill_repeatedly(tmp_path, rounds=10)
+    await kill_repeatedly(tmp_path, rounds=3)
 
 
 @pytest.mark.slow

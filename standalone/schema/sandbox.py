@@ -22,11 +22,12 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.schema.cel.compiler import RuleNode, compile_rules
-from standalone.schema.cel.evaluate import BUDGET_S, OUT_OF_BUDGET, evaluate_rules
 from standalone.schema.errors import FieldError, format_path_with_keys, invalid
 from standalone.schema.node import ABSENT
+from standalone.schema.rules import RuleNode, compile_rules, evaluate_rules
 
+BUDGET_S: Final = 2.0
+OUT_OF_BUDGET: Final = "validation failed due to running out of cost budget, no further validation rules will be run"
 START_TIMEOUT_S: Final = 30.0
 MAX_MEMORY_BYTES: Final = 1024 * 1024 * 1024
 
@@ -37,7 +38,7 @@ def validate_rules(tree: RuleNode, obj: Any, old: Any) -> list[FieldError]:
     `old` is the object before the update, or ABSENT. Blocks; call it beside an event loop when `tree.may_take_long`.
     """
     if not tree.is_expensive or _encoded_size(obj) + _encoded_size(old) <= tree.max_inline_bytes:
-        return evaluate_rules(tree, obj, old)
+        return list(evaluate_rules(tree, obj, old))
     errors = _WORKER.evaluate(tree, obj, old)
     return [invalid(format_path_with_keys(None), "object", OUT_OF_BUDGET)] if errors is None else errors
 
@@ -120,15 +121,12 @@ atexit.register(_WORKER.stop)
 
 @lru_cache(maxsize=256)
 def _serialize_schema(tree: RuleNode) -> bytes:
-    return pickle.dumps((tree.node, tree.is_resource))
+    return pickle.dumps(tree.node)
 
 
 @lru_cache(maxsize=64)
 def _compile_schema(schema: bytes) -> RuleNode:
-    node, is_resource = pickle.loads(schema)
-    tree = compile_rules(node, "", is_resource=is_resource)
-    assert tree is not None, "only schemas with rules are asked about"
-    return tree
+    return compile_rules(pickle.loads(schema), "")
 
 
 def _serve(connection: Connection) -> None:
@@ -143,7 +141,7 @@ def _serve(connection: Connection) -> None:
             tree = _compile_schema(schema)
             connection.send(None)
             signal.alarm(ceil(BUDGET_S) + 1)
-            connection.send(evaluate_rules(tree, obj, old))
+            connection.send(list(evaluate_rules(tree, obj, old)))
             signal.alarm(0)
 
 
