@@ -43,8 +43,8 @@ from controllers.core.withdrawal.informer import WithdrawalInformers
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
-from controllers.providers.shared.context import ProviderContext, SharedInformers
-from controllers.providers.shared.registration import EnabledProvider
+from controllers.providers.registration import EnabledProvider, ProviderContext
+from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client

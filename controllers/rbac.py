@@ -24,7 +24,7 @@ from controllers.apps.endpoint.conversion_api import AUTH_CONFIG_NAME, AUTH_CONF
 from controllers.apps.registry import SOURCES
 from controllers.apps.shared.context import SourceRegistration
 from controllers.manager import LEASE_NAME
-from controllers.providers.shared.registration import ProviderRegistration
+from controllers.providers.registration import ProviderRegistration
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, Permission, allow
 from controllers.runtime.recorder import EVENTS

@@ -7,7 +7,7 @@ from typing import Final
 from controllers.providers.cloudflare.registration import CLOUDFLARE
 from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.hosted.registration import HOSTED
+from controllers.providers.registration import ProviderRegistration
 from controllers.providers.route53.registration import ROUTE53
-from controllers.providers.shared.registration import ProviderRegistration
 
 REGISTRATIONS: Final[tuple[ProviderRegistration, ...]] = (HOSTED, ROUTE53, CLOUDFLARE, EXTERNAL)

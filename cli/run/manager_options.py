@@ -18,8 +18,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from controllers.apps.registry import SOURCES, AppsConfig
-from controllers.providers.shared.api import ProviderBinding
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     EnabledProvider,
     FlagError,
     MissingLibraryError,
@@ -27,6 +26,7 @@ from controllers.providers.shared.registration import (
     ProviderOptions,
     ProviderRegistration,
 )
+from controllers.providers.shared.api import ProviderBinding
 from controllers.registry import REGISTRATIONS
 
 CONVERSION: Final = "endpoint_conversion_enabled"

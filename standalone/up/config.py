@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from controllers.apps.registry import AppsConfig
-from controllers.providers.shared.registration import EnabledProvider
+from controllers.providers.registration import EnabledProvider
 from server.config import ServerConfig
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"

@@ -11,16 +11,16 @@ from typer.testing import CliRunner
 
 from cli.run import manager_options
 from cli.run.manager_options import ProviderFactory, with_manager_options, with_up_options
-from controllers.providers.shared.api import ProviderBinding
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
     FlagError,
+    ProviderContext,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,
 )
+from controllers.providers.shared.api import ProviderBinding
 
 chosen: list[tuple[str, ProviderOptions]] = []
 

@@ -28,9 +28,9 @@ from controllers.providers.external.config import ExternalConfig
 from controllers.providers.external.registration import enable_external
 from controllers.providers.hosted.config import SERVER_SERVICE, HostedConfig, Intervals
 from controllers.providers.hosted.registration import enable_hosted
+from controllers.providers.registration import EnabledProvider
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.registration import enable_route53
-from controllers.providers.shared.registration import EnabledProvider
 from kube.client import Client
 from server.config import ServerConfig
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE

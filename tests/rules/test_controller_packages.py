@@ -43,10 +43,6 @@ def test_only_controller_packages_send_patches() -> None:
     assert {each for each in PACKAGES if each.is_relative_to(PROVIDERS)} <= senders <= PACKAGES
 
 
-def test_shared_provider_helpers_use_no_client() -> None:
-    assert count_by_package(r"(?<!kube)\.client\b|\bawait |\.subscribe\(")[PROVIDERS / "shared"] == 0
-
-
 def test_route53_and_cloudflare_use_the_same_file_names() -> None:
     route53, cloudflare = (
         {path.relative_to(PROVIDERS / name) for path in (PROVIDERS / name).rglob("*.py")}

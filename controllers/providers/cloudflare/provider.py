@@ -11,8 +11,7 @@ from controllers.providers.cloudflare.session import AccountRegistry
 from controllers.providers.cloudflare.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.cloudflare.zoneunit.controller import setup_zone_unit_controller
 from controllers.providers.cloudflare.zoneunit.state import CloudflareInformers
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import AttachedProvider, RunningProvider
+from controllers.providers.registration import AttachedProvider, ProviderContext, RunningProvider
 from controllers.runtime.controller import Watches
 
 

@@ -10,11 +10,11 @@ from controllers.providers.cloudflare.config import BINDING, ApiEndpoint, Cloudf
 from controllers.providers.cloudflare.contract import ENDPOINT, provider_manifest
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS
 from controllers.providers.cloudflare.webhook import KINDS
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
     IdentityKind,
+    ProviderContext,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,

@@ -13,10 +13,10 @@ from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import ENDPOINT, provider_manifest
 from controllers.providers.external.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.external.zoneunit.controller import setup_zone_unit_controller
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
+    ProviderContext,
     ProviderOptions,
     ProviderRegistration,
     RunningProvider,

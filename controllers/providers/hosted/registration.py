@@ -18,10 +18,10 @@ from controllers.providers.hosted.contract import ENDPOINT, HOSTED_ZONE, provide
 from controllers.providers.hosted.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.hosted.zoneunit.controller import setup_zone_unit_controller
 from controllers.providers.hosted.zoneunit.view import HostedInformers
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
+    ProviderContext,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,

@@ -7,14 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing
 from typing import Final
 
+from controllers.providers.registration import ProviderContext, RunningProvider
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.identity.controller import setup_identity_controller
 from controllers.providers.route53.identity.resource import Route53Identity
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.route53.zoneunit.controller import AwsClientFactory, setup_zone_unit_controller
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import RunningProvider
 from controllers.runtime.controller import Watches
 from kube.informer import Informer
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy

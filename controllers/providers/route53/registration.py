@@ -6,21 +6,21 @@ import re
 from functools import partial
 from typing import Final
 
+from controllers.providers.registration import (
+    AttachedProvider,
+    EnabledProvider,
+    FlagError,
+    IdentityKind,
+    ProviderContext,
+    ProviderFlag,
+    ProviderOptions,
+    ProviderRegistration,
+)
 from controllers.providers.route53.config import PROVIDER_NAME, REQUESTS_PER_S, Intervals, Route53Config
 from controllers.providers.route53.contract import ENDPOINT, provider_manifest
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS, ROUTE53_IDENTITIES, parse_identity
 from controllers.providers.route53.webhook import IDENTITY
 from controllers.providers.shared.api import ProviderBinding
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import (
-    AttachedProvider,
-    EnabledProvider,
-    FlagError,
-    IdentityKind,
-    ProviderFlag,
-    ProviderOptions,
-    ProviderRegistration,
-)
 from kube.informer import Informer
 
 KINDS: Final = (IDENTITY,)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
@@ -11,15 +10,13 @@ from typing import Final
 from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
-from controllers.core.providercontract.conversion import ConversionClient
-from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter, ZoneClassConverter
+from controllers.core.providercontract.conversion_queue import ZoneClassConverter
 from controllers.providers.shared.api import ProviderBinding, identity_key
 from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder
-from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey
-from kube.timestamp import format_time, utc_now
+from kube.timestamp import format_time
 
 ZONE_INDEX: Final = "ledger/zone"
 """Parts of a ledger by the key of their Zone."""
@@ -48,27 +45,6 @@ class SharedInformers:
         )
         self.zone_units.add_index(
             DOMAIN_INDEX, lambda unit: (unit.spec.zone.domain_name,) if unit.spec.part == 0 else ()
-        )
-
-
-@dataclass(frozen=True, slots=True)
-class ProviderContext:
-    """Given to a provider when it is attached to a manager."""
-
-    client: Client
-    informers: SharedInformers
-    recorder: EventRecorder
-    wall_clock: Callable[[], datetime] = utc_now
-    clock: Callable[[], float] = time.monotonic
-
-    def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
-        """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
-        converted: Channel[ObjectKey] = Channel()
-        classes = ZoneClassConverter(
-            ConversionQueue(converter or ConversionClient(), converted.publish), binding.provider
-        )
-        return ControllerContext(
-            self.informers, self.recorder, binding, classes, converted, self.wall_clock, self.clock
         )
 
 

@@ -28,8 +28,8 @@ from controllers.manager import Manager, ManagerConfig
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.providers.registration import ProviderOptions
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from controllers.providers.shared.registration import ProviderOptions
 from kube.client import Client, Manifest
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef

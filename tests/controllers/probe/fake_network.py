@@ -23,7 +23,7 @@ SOA = "@ 300 IN SOA ns1.example. h.example. 1 1 1 1 60\n"
 
 @dataclass
 class FakeServer:
-    """One name server: its zones by name; `rcode` is what it says to everything, `silent_about` the types that it says nothing to."""
+    """One name server: its zones by name; `rcode` is what it says to everything, `dropped` the types that it says nothing to."""
 
     zones: dict[str, dns.zone.Zone] = field(default_factory=dict)
     rcode: dns.rcode.Rcode | None = None

@@ -49,8 +49,9 @@ from controllers.providers.cloudflare.contract import (
 )
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, CloudflareIdentity, parse_identity
 from controllers.providers.cloudflare.session import Account, AccountRegistry, secret_informer
+from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.api import identity_key
-from controllers.providers.shared.context import ControllerContext, ProviderContext
+from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.view import ItemCache, ZoneUnitView, gather_zone_unit
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta

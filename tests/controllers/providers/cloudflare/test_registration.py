@@ -14,8 +14,8 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.cloudflare.registration import CLOUDFLARE
-from controllers.providers.shared.context import ProviderContext, SharedInformers
-from controllers.providers.shared.registration import ProviderOptions
+from controllers.providers.registration import ProviderContext, ProviderOptions
+from controllers.providers.shared.context import SharedInformers
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client

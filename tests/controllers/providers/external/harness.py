@@ -18,8 +18,7 @@ from controllers.probe.round import ProbeRound
 from controllers.providers.external.config import BINDING, ExternalConfig
 from controllers.providers.external.contract import provider_manifest
 from controllers.providers.external.registration import lead
-from controllers.providers.shared.context import ProviderContext
-from controllers.providers.shared.registration import AttachedProvider, EnabledProvider
+from controllers.providers.registration import AttachedProvider, EnabledProvider, ProviderContext
 from kube.client import Client
 from kube.errors import AlreadyExists, NotFound
 from kube.objects import ResourceRef

@@ -22,7 +22,8 @@ from controllers.providers.hosted.config import HostedConfig, Intervals
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.registration import lead
 from controllers.providers.hosted.zoneunit.view import HostedInformers
-from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.registration import ProviderContext
+from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.recorder import EVENTS, EventRecorder
 from kube.client import Client
 from kube.errors import KubeError, NotFound

@@ -25,7 +25,8 @@ from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEn
 from controllers.providers.hosted.zoneunit.status import RolloutStatus
 from controllers.providers.hosted.zoneunit.view import HostedView
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
-from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.registration import ProviderContext
+from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.informer import Informer

@@ -18,6 +18,7 @@ from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, PROVIDERS,
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
+from controllers.providers.registration import ProviderContext
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.contract import provider_manifest
 from controllers.providers.route53.identity.resource import Route53Identity, parse_identity
@@ -25,13 +26,7 @@ from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.rules import ZoneClassResolver
 from controllers.providers.route53.zoneunit.controller import AwsClientFactory, ZoneUnitReconciler
 from controllers.providers.route53.zoneunit.state import parse_record_set_state
-from controllers.providers.shared.context import (
-    CLASS_INDEX,
-    DOMAIN_INDEX,
-    ZONE_INDEX,
-    ProviderContext,
-    SharedInformers,
-)
+from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, ZONE_INDEX, SharedInformers
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
 from kube.errors import Invalid

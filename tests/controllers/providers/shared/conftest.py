@@ -13,7 +13,7 @@ import pytest
 from controllers.api.crd import build_crd
 from controllers.api.group import API_VERSION, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.manager import Manager, ManagerConfig
-from controllers.providers.shared.registration import ProviderOptions
+from controllers.providers.registration import ProviderOptions
 from kube.client import Client
 from kube.errors import KubeError, NotFound
 from kube.objects import ResourceRef

@@ -16,17 +16,18 @@ from controllers.api.group import PROVIDERS
 from controllers.api.meta import ApiObject, make_parser
 from controllers.api.zone_class import ZoneClass
 from controllers.core.providercontract.extension_kind import ExtensionKind
-from controllers.providers.shared.api import ProviderBinding, identity_key
-from controllers.providers.shared.context import ControllerContext, ProviderContext
-from controllers.providers.shared.keys import KeyMapper
-from controllers.providers.shared.registration import (
+from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
+    ProviderContext,
     ProviderFlag,
     ProviderOptions,
     ProviderRegistration,
     RunningProvider,
 )
+from controllers.providers.shared.api import ProviderBinding, identity_key
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import BasicItem, ItemResult, StatusDelay, ZoneResult, basic_items
 from controllers.providers.shared.view import (

@@ -13,9 +13,9 @@ from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.providers.external.config import BINDING
-from controllers.providers.shared.context import ProviderContext, SharedInformers
+from controllers.providers.registration import ProviderContext, ProviderOptions, ProviderRegistration
+from controllers.providers.shared.context import SharedInformers
 from controllers.providers.shared.keys import KeyMapper
-from controllers.providers.shared.registration import ProviderOptions, ProviderRegistration
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder

@@ -15,8 +15,9 @@ from controllers.api.group import API_VERSION, NAMESPACES, PROVIDERS, ZONE_CLASS
 from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
+from controllers.providers.registration import ProviderContext
 from controllers.providers.shared.api import ProviderBinding
-from controllers.providers.shared.context import ControllerContext, ProviderContext, SharedInformers
+from controllers.providers.shared.context import ControllerContext, SharedInformers
 from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import ZoneResult
 from controllers.runtime.recorder import EventRecorder

@@ -88,7 +88,7 @@ async def test_an_apex_that_came_to_name_another_server_within_the_round_counts(
 
 async def test_a_server_that_does_not_tell_who_else_there_is_has_not_answered() -> None:
     world = build_network(f"shop NS ns1.shop\nns1.shop A {ONE}\n", {})
-    world.serve(ONE, ZONE, f"@ NS ns1\nns1 A {ONE}\n", silent_about=frozenset({"NS"}))
+    world.serve(ONE, ZONE, f"@ NS ns1\nns1 A {ONE}\n", dropped=frozenset({"NS"}))
     assert [(word.server, word.rcode) for word in (await seen(world)).unanswered] == [("ns1.shop.test", "TIMEOUT")]
 
 

@@ -6,24 +6,51 @@ kinds, and what the manager runs.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from importlib.util import find_spec
 from typing import Any
 
 from controllers.api.endpoint import EndpointConversion
-from controllers.core.providercontract.conversion_queue import ConversionQueue
+from controllers.core.providercontract.conversion import ConversionClient
+from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter, ZoneClassConverter
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.shared.api import ProviderBinding
-from controllers.providers.shared.context import ProviderContext
-from controllers.runtime.controller import Controller
+from controllers.providers.shared.context import ControllerContext, SharedInformers
+from controllers.runtime.controller import Channel, Controller
 from controllers.runtime.rbac import Permission
+from controllers.runtime.recorder import EventRecorder
+from kube.client import Client
 from kube.informer import Informer
-from kube.objects import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
+from kube.timestamp import utc_now
 from zonemodel.extras import missing_extra_message
 
 FlagValue = str | int | float | bool
+
+
+@dataclass(frozen=True, slots=True)
+class ProviderContext:
+    """Given to a provider when it is attached to a manager."""
+
+    client: Client
+    informers: SharedInformers
+    recorder: EventRecorder
+    wall_clock: Callable[[], datetime] = utc_now
+    clock: Callable[[], float] = time.monotonic
+
+    def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
+        """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
+        converted: Channel[ObjectKey] = Channel()
+        classes = ZoneClassConverter(
+            ConversionQueue(converter or ConversionClient(), converted.publish), binding.provider
+        )
+        return ControllerContext(
+            self.informers, self.recorder, binding, classes, converted, self.wall_clock, self.clock
+        )
 
 
 @dataclass(frozen=True, slots=True)
