@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import multiprocessing.forkserver
 import os
 import ssl
 from collections.abc import Generator, Iterator
@@ -45,6 +46,12 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.freeze()
         gc.set_threshold(20_000, 10, 10)
         gc.enable()
+
+
+def pytest_sessionfinish() -> None:
+    """Reap the fork server of tools/fork.py, so that `time` includes the CPU time of its children."""
+    if not multiprocessing.active_children():
+        multiprocessing.forkserver._forkserver._stop()  # type: ignore[attr-defined]
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from functools import lru_cache
@@ -9,6 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+
+from tools.process import GO_ENV
 
 ROOT = Path(__file__).parents[1]
 CHART = ROOT / "helm"
@@ -22,7 +25,9 @@ Manifest = dict[str, Any]
 
 def helm(*words: str) -> subprocess.CompletedProcess[str]:
     """Run helm to its end."""
-    return subprocess.run([str(BIN / "helm"), *words], capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run(
+        [str(BIN / "helm"), *words], env=os.environ | GO_ENV, capture_output=True, text=True, timeout=60, check=False
+    )
 
 
 def template(*settings: str, namespace: str = NAMESPACE) -> subprocess.CompletedProcess[str]:

@@ -5,21 +5,35 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+
+from tools.fork import ForkedCommand
 
 ROOT = Path(__file__).parents[1]
 STOP_TIMEOUT_S = 30.0
+GO_ENV = {"GOGC": "off", "GOMEMLIMIT": "256MiB", "GOMAXPROCS": "1"}
+"""Go runtime settings that save short-lived commands about a third of their CPU time."""
 
 
 class ManagedProcess:
     """Its output goes to the end of `log`, whose name says which program it is."""
 
-    def __init__(self, words: Sequence[str | Path], log: Path, environment: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self,
+        words: Sequence[str | Path],
+        log: Path,
+        environment: Mapping[str, str] | None = None,
+        *,
+        fork: bool = False,
+    ) -> None:
+        self._spawn: Callable[..., subprocess.Popen[bytes] | ForkedCommand] = (
+            ForkedCommand if fork else subprocess.Popen
+        )
         self.log = log
         self._words = [str(each) for each in words]
         self._environment = {**os.environ, **(environment or {})}
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: subprocess.Popen[bytes] | ForkedCommand | None = None
 
     @property
     def pid(self) -> int:
@@ -28,7 +42,7 @@ class ManagedProcess:
 
     def start(self) -> None:
         with self.log.open("ab") as log:
-            self._process = subprocess.Popen(self._words, cwd=ROOT, stdout=log, stderr=log, env=self._environment)
+            self._process = self._spawn(self._words, cwd=ROOT, stdout=log, stderr=log, env=self._environment)
 
     def stop(self, signum: int = signal.SIGTERM) -> None:
         """End it in order, or by SIGKILL as a power failure would; nothing happens when it does not run."""

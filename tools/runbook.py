@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -77,6 +78,7 @@ def _provider_tables() -> Iterator[tuple[str, Table]]:
                     yield kind, {(added["conditionType"], added["status"]): (added["reason"],)}
 
 
+@cache
 def load_entries() -> dict[str, tuple[str, str]]:
     """Return meaning and remedy of every reason that there are words for."""
     loaded = yaml.safe_load(ENTRIES_FILE.read_text(encoding="utf-8"))

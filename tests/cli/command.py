@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import queue
-import signal
 import subprocess
 import sys
 import threading
@@ -19,6 +18,7 @@ import yaml
 from typer.testing import CliRunner
 
 from cli.main import build_app
+from tools.fork import ForkedCommand
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 60.0
@@ -81,7 +81,7 @@ class Cli:
 class Process:
     """A running command; its lines are read one at a time and never lost."""
 
-    def __init__(self, process: subprocess.Popen[str]) -> None:
+    def __init__(self, process: ForkedCommand) -> None:
         self._process = process
         self.stdout = LineReader(process.stdout)
         self.stderr = LineReader(process.stderr)
@@ -158,24 +158,17 @@ class LineReader:
         self._lines.put(None)
 
 
-def restore_sigint() -> None:
-    """Have Ctrl-C mean something, even where a shell started the tests in the background: then nobody heeds SIGINT."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-
-
 @contextmanager
 def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
     """Run a command as a process of its own, which ends with the context."""
     own = {name: value for name, value in os.environ.items() if name not in ("KUBECONFIG", "HOME")}
     process = Process(
-        subprocess.Popen(
+        ForkedCommand(
             [sys.executable, "-m", "cli.main", *words],
             cwd=folder,
-            env={**own, "PYTHONPATH": str(ROOT), "PYTHONUNBUFFERED": "1", **environment},
+            env={**own, "PYTHONPATH": str(ROOT), **environment},
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            text=True,
-            preexec_fn=restore_sigint,
         )
     )
     try:

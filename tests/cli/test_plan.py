@@ -20,6 +20,7 @@ from standalone.up.kubeconfig import write_kubeconfig
 from tests.cli.api import ApiClient
 from tests.cli.command import Cli, run_process
 from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
+from tests.effort import effort
 from tests.standalone.insecure import InsecureApiServer
 
 NO_CHANGE, REFUSED, CHANGED = 0, 1, 2
@@ -341,7 +342,7 @@ async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
         assert api.writes == before
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(effort(2, full=4)))
 def test_the_ledger_becomes_what_was_planned(cli: Cli, namespace: str, served_zone: str, seed: int) -> None:
     chance = random.Random(seed)
     apply(cli, *(claim for claim in claims(chance, 6) if not conflicting(claim, 6)))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -49,6 +50,7 @@ class InjectedFault:
     grows: float = 0.0
 
 
+@cache
 def alerts() -> list[Alert]:
     groups = [group for path in ALERTS for group in yaml.safe_load(path.read_text(encoding="utf-8"))]
     return [
@@ -88,6 +90,7 @@ def build_history(scraped: Vector, *faults: InjectedFault) -> History:
     return history
 
 
+@cache
 def _samples(value: float, grows: float) -> list[tuple[float, float]]:
     moments = range(int(PASSED_S / SCRAPE_S) + 1)
     return [(number * SCRAPE_S, value + grows * number * SCRAPE_S / 60) for number in moments]

@@ -59,9 +59,8 @@ def parse_samples(exposition: str, **target: str) -> Vector:
 
 
 def _matches(node: Selector, labels: Labels) -> bool:
-    found = dict(labels)
-    return found["__name__"] == node.name and all(
-        _MATCH[sign](found.get(label, ""), wanted) for label, sign, wanted in node.matchers
+    return ("__name__", node.name) in labels and all(
+        _MATCH[sign](dict(labels).get(label, ""), wanted) for label, sign, wanted in node.matchers
     )
 
 

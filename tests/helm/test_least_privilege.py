@@ -14,7 +14,7 @@ from tests.helm.cluster import Cluster, run_cluster
 from tests.helm.lifecycle import create_everything, delete_everything
 from tests.helm.monitoring import EVERYDAY, FAULTS, PASSED_S, alerts, build_history, panels
 from tests.helm.promql import kept_labels, missing_labels, parse
-from tests.helm.promql_eval import Vector, evaluate, parse_samples
+from tests.helm.promql_eval import History, Vector, evaluate, parse_samples
 from tests.helm.rbac import Permission, required_permission
 
 _OTHER_PROVIDERS = "only a hosted zone has endpoints here"
@@ -128,13 +128,17 @@ def test_every_panel_shows_something_of_a_product_that_has_lived(scraped: Vector
     assert empty <= {"Failed reconciles", "Repaired drift", "Listings, restarted and failed watches"}
 
 
+def firing(history: History) -> list[str]:
+    return [alert.name for alert in alerts() if alert.fires(history)]
+
+
 def test_no_alert_fires_while_all_is_well(scraped: Vector) -> None:
-    assert [alert.name for alert in alerts() if alert.fires(build_history(scraped))] == []
+    assert firing(build_history(scraped)) == []
     for what, events in EVERYDAY.items():
-        assert [alert.name for alert in alerts() if alert.fires(build_history(scraped, *events))] == [], what
+        assert firing(build_history(scraped, *events)) == [], what
 
 
 def test_every_alert_fires_at_the_fault_that_it_is_for_and_no_other_does(scraped: Vector) -> None:
     assert {alert.name for alert in alerts()} == FAULTS.keys()
     for name, faults in FAULTS.items():
-        assert [alert.name for alert in alerts() if alert.fires(build_history(scraped, *faults))] == [name], name
+        assert firing(build_history(scraped, *faults)) == [name], name

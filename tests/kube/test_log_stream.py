@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
-import time
 from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
 
 from kube.log_stream import NonBlockingStream
 
@@ -24,14 +26,22 @@ def test_lines_that_nobody_takes_are_left_out_and_counted() -> None:
     os.close(writing)
 
 
-def test_a_slow_reader_is_not_waited_for_again_and_again() -> None:
+def test_a_slow_reader_is_not_waited_for_again_and_again(monkeypatch: pytest.MonkeyPatch) -> None:
     reading, writing = os.pipe()
     stream = NonBlockingStream(writing)
-    begun_s = time.monotonic()
+    poller, waited_s = stream._poller, 0.0
+
+    def poll(timeout_ms: float) -> list[tuple[int, int]]:
+        nonlocal waited_s
+        waited_s += timeout_ms / 1000
+        return poller.poll(0)
+
+    monkeypatch.setattr(stream, "_poller", SimpleNamespace(poll=poll))
+    monkeypatch.setattr("kube.log_stream.time", SimpleNamespace(monotonic=lambda: waited_s))
     for _ in range(40):
         stream.write("x" * 100_000 + "\n")
         os.read(reading, 8192)
-    assert time.monotonic() - begun_s < 1
+    assert 0 < waited_s < 0.1
     os.close(reading)
     os.close(writing)
 

@@ -35,6 +35,7 @@ from zonemodel.records.caa import CAABody, CAARecord
 from zonemodel.records.mx import MXBody, MXRecord
 
 PROD = OwnerID("prod")
+LARGE = effort(2_048, full=16_384)
 UINT16 = st.integers(0, 65535)
 TEXT = st.text(max_size=80)
 OWNERS = st.text(st.characters(exclude_characters=",", categories=("L", "N", "P", "S")), max_size=20).map(OwnerID)
@@ -61,8 +62,12 @@ def decoded(snapshot: Snapshot) -> Snapshot:
 def snapshots(draw: st.DrawFn) -> Snapshot:
     owner = draw(OWNERS)
     made = st.builds(build_entry, st.just(owner), FQDNS, MEMBERS, METADATA)
-    first = next_snapshot(None, owner, draw(st.lists(made, max_size=30)), draw(st.sampled_from([1200, 2000, 3500])))
-    return draw(st.sampled_from([first, next_snapshot(first, owner, draw(st.lists(made, max_size=30)), 3500)]))
+    first = next_snapshot(
+        None, owner, draw(st.lists(made, max_size=effort(12, full=30))), draw(st.sampled_from([1200, 2000, 3500]))
+    )
+    return draw(
+        st.sampled_from([first, next_snapshot(first, owner, draw(st.lists(made, max_size=effort(12, full=30))), 3500)])
+    )
 
 
 @given(snapshots())
@@ -227,9 +232,9 @@ def test_the_claims_of_others_are_refused() -> None:
         next_snapshot(None, OwnerID("test"), many(1), 3500)
 
 
-@pytest.mark.parametrize("at", [0, 700, 9_000, 16_383])
+@pytest.mark.parametrize("at", [0, 700, LARGE // 2, LARGE - 1])
 def test_one_change_in_a_great_snapshot_makes_one_new_page(at: int) -> None:
-    entries = many(16_384)
+    entries = many(LARGE)
     before = next_snapshot(None, PROD, entries, 3500)
     changed = [
         *entries[:at],

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import IO
 
 from tests.server.client import DnsClient
+from tools.fork import ForkedCommand
 
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
@@ -30,8 +31,10 @@ class Product:
         self.log = folder / "up.log"
         self.api_port = free_port()
         self.dns = DnsClient("127.0.0.1", free_port())
+        self.fork = True
+        """Set to False to start a new interpreter, which has its own hash seed."""
         self._options = tuple(options)
-        self._process: subprocess.Popen[str] | None = None
+        self._process: subprocess.Popen[str] | ForkedCommand | None = None
 
     @property
     def kubeconfig(self) -> Path:
@@ -49,11 +52,12 @@ class Product:
     def launch(self) -> LineReader:
         """Start the process and return its output; it is not ready yet."""
         command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(self.data_dir)]
-        command += ["--api", f"127.0.0.1:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}"]
+        command += ["--api", f"127.0.0.1:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}", *self._options]
         with self.log.open("ab") as log:
-            self._process = subprocess.Popen(
-                [*command, *self._options], cwd=ROOT, stdout=subprocess.PIPE, stderr=log, text=True
-            )
+            if self.fork:
+                self._process = ForkedCommand(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=log)
+            else:
+                self._process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=log, text=True)
         assert self._process.stdout is not None
         return LineReader(self._process.stdout)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
 import sys
 import urllib.error
 import urllib.request
@@ -14,6 +13,7 @@ from typing import Any
 
 from tests.product.product import ROOT, free_port
 from tests.server.client import DnsClient
+from tools.fork import ForkedCommand
 from tools.polling import poll_until
 
 END_S = 20.0
@@ -28,14 +28,14 @@ class ServerProcess:
         self.dns = DnsClient("127.0.0.1", free_port())
         self._http_port = free_port()
         self._options = options
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ForkedCommand | None = None
 
     def start(self) -> None:
         """Start it and wait until it takes questions."""
         command = [sys.executable, "-m", "cli.main", "server", "--listen", f"{self.dns.host}:{self.dns.port}"]
         command += ["--http", f"127.0.0.1:{self._http_port}", *self._options]
         with self.log.open("ab") as log:
-            self._process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)
+            self._process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)
         poll_until(self._answers, f"a reply to a health check; the log says {self.log}")
 
     def kill(self) -> None:

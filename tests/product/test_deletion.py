@@ -6,6 +6,7 @@ import pytest
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from kube.errors import Forbidden
+from tests.effort import effort
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
 from tests.product.harness import Harness
 
@@ -148,7 +149,7 @@ async def test_a_zone_of_several_pages_leaves_none(stage: Harness) -> None:
 
 async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Harness) -> None:
     await stage.set_up()
-    for _ in range(2):
+    for _ in range(effort(1, full=2)):
         await publish_huge(stage)
         assert len(await stage.names(ZONE_UNITS)) > 2, "the zone is to be too large for one ledger object"
         await delete_all(stage, HUGE[1:])

@@ -20,7 +20,7 @@ from tests.product.product import Product
 from tests.product.write_counter import checkpoint, versions, writes_since
 
 SETTLED_S = 3
-MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(100)]
+MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(effort(40, full=100))]
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(40)]
 KILLS_IN_DELETION = effort(2, full=8)
 
@@ -36,6 +36,7 @@ async def test_a_restart_writes_nothing(fragile: Product, end: End) -> None:
         before = await versions(client, ALL_RESOURCES)
     serial = stage.serial()
     end(fragile)
+    fragile.fork = False  # Output that depends on set order would now differ.
     fragile.start()
     stage.assert_answered([*MANY[:20], *LARGE])
     assert stage.serial() == serial

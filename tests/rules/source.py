@@ -46,7 +46,7 @@ def sources(*packages: str) -> Iterator[Source]:
 
 def parse(path: Path, text: str) -> Source:
     tree = ast.parse(text, str(path))
-    nodes = list(ast.walk(tree))
+    nodes = list(_statements(tree))
     unread = {line for node in nodes if isinstance(node, ast.If) for line in _checked_only(node)}
     return Source(
         path,
@@ -58,6 +58,14 @@ def parse(path: Path, text: str) -> Source:
             for module in _modules(path, node)
         ),
     )
+
+
+def _statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Walk a tree without descending into expressions."""
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield child
+            yield from _statements(child)
 
 
 @cache

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 import tomllib
+from functools import cache
 from importlib.metadata import packages_distributions
 
 import pytest
@@ -32,6 +33,9 @@ PART_OF = {
 }
 
 
+distributions_by_module = cache(packages_distributions)
+
+
 def canonical(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
@@ -55,7 +59,7 @@ def third_party(module: str) -> bool:
 
 @pytest.mark.parametrize("package", sorted(OURS))
 def test_a_package_imports_only_libraries_that_are_declared_for_it(package: str) -> None:
-    wanted, providers = declared(package), packages_distributions()
+    wanted, providers = declared(package), distributions_by_module()
     faults = []
     for source in sources(package):
         for each in source.imports:
@@ -85,7 +89,7 @@ def test_every_requirement_is_pinned_without_urls() -> None:
 
 def test_every_optional_dependency_has_an_install_hint() -> None:
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["optional-dependencies"]
-    providers = packages_distributions()
+    providers = distributions_by_module()
     hinted = {(extra, canonical(name)) for module, extra in EXTRA_BY_MODULE.items() for name in providers[module]}
     runtime_extras = extras.keys() - {"dev", "docs", "lint", "test"}
     runtime_extras -= {provider.name for provider in REGISTRATIONS if provider.libraries}  # `enable` gives the hint.

@@ -16,6 +16,7 @@ from server.zone.catalog import Catalog
 from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
+from tests.effort import effort
 from tests.server.conftest import ZONES
 from zonemodel import rdtype
 from zonemodel.name import WireName
@@ -83,8 +84,10 @@ def test_every_question_gets_a_reply_that_can_be_read(path: Path, damage: Damage
     catalog.replace(compile_zone(validate_zone(zone)))
     matcher = Matcher(catalog)
     names = [dns.name.from_wire(each, 0)[0] for each in ZoneIndex.from_zone(zone).children]
-    for name in names + [dns.name.Name((label, *each.labels)) for each in names for label in (b"absent", b"*")]:
-        for kind in TYPES:
+    names += [dns.name.Name((label, *each.labels)) for each in names for label in (b"absent", b"*")]
+    step = effort(3, full=1)
+    for index, name in enumerate(names):
+        for kind in TYPES[index % step :: step]:
             query = dns.message.make_query(name, kind, want_dnssec=True, flags=0)
             reply = matcher.answer(query.to_wire(), "192.0.2.1", Transport.TCP)
             assert isinstance(reply, bytes)

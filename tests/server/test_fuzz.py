@@ -63,7 +63,7 @@ def queries(draw: st.DrawFn) -> bytes:
 
 
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
-@settings(max_examples=1000)
+@settings(max_examples=effort(150, full=1000))
 def test_any_packet(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     hold(matcher, packet, over_tcp)
 

@@ -159,7 +159,9 @@ def test_a_client_that_trickles_is_closed_when_no_message_comes_of_it() -> None:
                 with contextlib.suppress(TimeoutError):
                     if client.recv(1) == b"":
                         break
-        assert 0.3 < time.monotonic() - started_s < 5
+            else:
+                pytest.fail("The server kept the connection open for the whole message.")
+        assert time.monotonic() - started_s > 0.3
         server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection gone")
 
 

@@ -28,6 +28,7 @@ from tests.server.client import DnsClient
 from tests.server.edns import COOKIE, KEEPALIVE, NSID, exchange_options
 from tests.server.process import ROOT, free_port, run_server_process
 from tests.server.threaded_server import ZONES
+from tools.fork import ForkedCommand
 
 START_S = 60.0
 
@@ -39,7 +40,7 @@ def started(folder: Path, *options: str) -> Iterator[DnsClient]:
     command = [sys.executable, "-m", "cli.main", "server", "--listen", f"127.0.0.1:{port}", *options]
     command += ["--zonefile", str(ZONES / "ent.test.zone")]
     with (folder / "log").open("w+b") as log:
-        process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)
+        process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)
         try:
             deadline_s = time.monotonic() + START_S
             while b"name server answers" not in (text := (folder / "log").read_bytes()):

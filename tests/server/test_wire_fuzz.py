@@ -14,6 +14,7 @@ from pathlib import Path
 import dns.message
 import pytest
 
+from tests.effort import effort
 from tests.server.client import framed, read_framed
 from tests.server.packets import mutated_query
 from tests.server.process import ServerProcess, run_server_process
@@ -127,7 +128,7 @@ def hold_alive(server: ServerProcess) -> None:
 
 
 def test_tens_of_thousands_of_packets(server: ServerProcess) -> None:
-    fuzz(server, 50_000, 45.0, seed=1)
+    fuzz(server, effort(20_000, full=50_000), 45.0, seed=1)
     hold_alive(server)
 
 

@@ -16,12 +16,13 @@ import dns.rdatatype
 from server.config import ZoneFile
 from server.zone.compile import recompile
 from server.zone.index import ZoneChanges
+from tests.effort import effort
 from tests.server.client import DnsClient
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from zonemodel.rrset import RRset
 from zonemodel.zonefile.codec import parse_zone_text
 
-VERSIONS = 150
+VERSIONS = effort(40, full=150)
 QUESTIONS = [
     ("alias.swap.test.", "A"),
     ("no.swap.test.", "A"),

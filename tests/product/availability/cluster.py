@@ -49,7 +49,7 @@ class EmbeddedApi:
         self._security = load_security_config(self.address, folder / "data")
         self.kubeconfig = self._kubeconfig_by("admin", None)
         words = [sys.executable, "-m", module, "--data-dir", str(folder / "data"), "--port", str(self.port)]
-        self._program = ManagedProcess(words, folder / "api.log")
+        self._program = ManagedProcess(words, folder / "api.log", fork=True)
 
     def start(self) -> None:
         self._program.start()
@@ -178,7 +178,8 @@ class Cluster:
         own = self.api.manager_args(name, api_port) if words is None else words
         environment = self._environment | {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
         line = [sys.executable, *entry, *own, *self._words]
-        self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment)
+        fork = "cli.main" in entry  # Other entry points patch the product before importing it.
+        self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment, fork=fork)
         self.managers[name].start()
 
     def connect(self) -> Client:

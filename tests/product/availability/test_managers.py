@@ -12,13 +12,14 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS
 from kube.client import Client
+from tests.effort import effort
 from tests.product.availability.cluster import API, Cluster, run_cluster, wait_for_leader
 from tests.product.availability.proxy import DisconnectingProxy
 from tests.product.availability.publications import Publications, watch_publications
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, condition
 
-COUNT = 150
+COUNT = effort(60, full=150)
 TAKEOVER_S = 60.0
 
 
@@ -115,7 +116,7 @@ async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, 
         async with watch_publications(client, stage.namespace) as published:
             for number in range(0, COUNT, 10):
                 await apply(stage, batch(number, 10))
-                await asyncio.sleep(0.2)
+                await asyncio.sleep(30 / COUNT)
             await settled(stage, batch(), published)
         cutting.cancel()
         assert cutter.cuts >= 3

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import signal
-import subprocess
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -17,6 +16,7 @@ from tests.server.async_server import wait_until
 from tests.server.process import ROOT, STOP_TIMEOUT_S, free_port
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
 from tests.server.transfer.zone import MutableZone, RecordTuple, fetch, serial, wait_for_serial
+from tools.fork import ForkedCommand
 
 ZONE = "edit.test"
 
@@ -29,13 +29,13 @@ class DnsApiServer:
         self.port = free_port()
         self.folder = folder
         self._options = options
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ForkedCommand | None = None
 
     def start(self) -> None:
-        command = [sys.executable, "-c", "from cli.main import main; main()", "server"]
+        command = [sys.executable, "-m", "cli.main", "server"]
         command += ["--listen", f"{HOST}:{self.port}", "--cache-dir", str(self.folder / "cache"), *self._options]
         with (self.folder / "server.log").open("ab") as output:
-            self._process = subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output)
+            self._process = ForkedCommand(command, cwd=ROOT, stdout=output, stderr=output)
 
     def reload(self) -> None:
         assert self._process is not None

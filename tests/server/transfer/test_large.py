@@ -36,7 +36,7 @@ from zonemodel.rrset import RRset, ZoneData
 COUNT = 100_000
 SOON_S = 1.0
 SOON_SHARE = 0.5
-"""For a query while a zone is transferred: so long, or that share of the transfer on a machine that has other things to do."""
+"""A query may wait for this much CPU time, or for this share of the transfer on a slow machine."""
 
 
 def version(serial: int) -> Zone:
@@ -91,13 +91,13 @@ async def received(port: int, midway: Callable[[], object] = lambda: None) -> li
 
 
 async def asked_meanwhile(server: NameServer, work: asyncio.Task[Any]) -> list[float]:
-    """How long each query took until the work was done."""
+    """Query until the work is done. Return the CPU time that this process used during each query."""
     durations_s = []
     message = dns.message.make_query("h5.edit.test", "A", flags=0)
     while not work.done():
-        began_s = time.perf_counter()
+        began_s = time.process_time()
         await dns.asyncquery.udp(message, HOST, 30, server.ports[0])
-        durations_s.append(time.perf_counter() - began_s)
+        durations_s.append(time.process_time() - began_s)
     return durations_s
 
 

@@ -49,7 +49,7 @@ async def ends_equal(server: NameServer, daemon: Daemon, zone: MutableZone) -> N
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_secondary_follows_edits_by_ixfr(kind: str, tmp_path: Path) -> None:
-    zone = MutableZone().fill(500)
+    zone = MutableZone().fill(effort(150, full=500))
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
         sent = server.transfers.counters.sent
         assert sent["AXFR"] >= 1
@@ -63,7 +63,7 @@ async def test_a_secondary_follows_edits_by_ixfr(kind: str, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_secondary_that_missed_edits_catches_up_in_one_step(kind: str, tmp_path: Path) -> None:
-    zone = MutableZone().fill(500)
+    zone = MutableZone().fill(effort(150, full=500))
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
         for _ in range(20):
             await edit(server, zone, file)

@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Any
 
+from tools.process import GO_ENV
+
 TIMEOUT_S = 90.0
 
 
@@ -89,7 +91,7 @@ class Command:
     def _environment(self, extra: dict[str, str] | None) -> dict[str, str]:
         """Nothing of the person who runs the tests: neither configuration nor caches nor proxies."""
         own = {"HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig"), "PATH": os.environ["PATH"]}
-        return own | (extra or {})
+        return own | GO_ENV | (extra or {})
 
 
 class LineReader:
