@@ -127,6 +127,7 @@ def test_import_and_export_bring_back_everything_that_was_not_reported(name: str
     assert_round_trip(ZONES / name)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
 def test_import_and_export_bring_back_real_zones() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):

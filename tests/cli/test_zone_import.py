@@ -321,6 +321,7 @@ def test_a_missing_file_is_named() -> None:
     assert "absent.zone: No such file or directory" in result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
 def test_real_zones_are_imported_or_refused_for_their_name() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):

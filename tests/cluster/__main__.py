@@ -51,7 +51,12 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_doctor.py",
         "tests/cluster/test_release.py",
     ),
-    "external zones and endpoints": (*TOGETHER, "tests/controllers/providers/external", "tests/controllers/apps"),
+    "external zones and endpoints": (
+        *TOGETHER,
+        *LONG,
+        "tests/controllers/providers/external",
+        "tests/controllers/apps",
+    ),
     "availability": (*TOGETHER, *LONG, "tests/product/availability", "tests/cluster/test_admission_down.py"),
     "quiet": (*ALONE, *LONG, "-s", "tests/cluster/test_idle_writes.py"),
 }

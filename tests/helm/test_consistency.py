@@ -233,6 +233,7 @@ def test_what_cannot_work_is_refused_with_the_name_of_its_value(settings: tuple[
     assert told in render_error(*only_providers("hosted"), *settings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("component", ["manager", SERVER])
 def test_no_option_that_the_chart_gives_itself_is_taken_twice(component: str) -> None:
     for word in container(render(*ALL_ENABLED), component.rpartition(".")[2])["args"][1:]:

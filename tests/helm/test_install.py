@@ -209,6 +209,7 @@ def test_a_switch_turned_off_takes_its_objects_and_rights_along(home: Path, kube
     helm.ok("uninstall", "dns-api", "--timeout=25s")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(bool(REAL_URL), reason="a real server asks the webhook about Zones, and no manager runs here")
 def test_zones_outlive_every_change_of_switches_and_the_release_itself(
     home: Path, kubectl: Command, chart: str

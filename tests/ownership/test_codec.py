@@ -62,12 +62,8 @@ def decoded(snapshot: Snapshot) -> Snapshot:
 def snapshots(draw: st.DrawFn) -> Snapshot:
     owner = draw(OWNERS)
     made = st.builds(build_entry, st.just(owner), FQDNS, MEMBERS, METADATA)
-    first = next_snapshot(
-        None, owner, draw(st.lists(made, max_size=effort(12, full=30))), draw(st.sampled_from([1200, 2000, 3500]))
-    )
-    return draw(
-        st.sampled_from([first, next_snapshot(first, owner, draw(st.lists(made, max_size=effort(12, full=30))), 3500)])
-    )
+    first = next_snapshot(None, owner, draw(st.lists(made, max_size=30)), draw(st.sampled_from([1200, 2000, 3500])))
+    return draw(st.sampled_from([first, next_snapshot(first, owner, draw(st.lists(made, max_size=30)), 3500)]))
 
 
 @given(snapshots())
@@ -196,6 +192,7 @@ def test_nothing_follows_the_last_revision() -> None:
         next_snapshot(Snapshot(last, (), ()), PROD, many(1), 3500)
 
 
+@pytest.mark.slow
 def test_the_greatest_snapshot_is_written_and_read() -> None:
     snapshot = next_snapshot(None, PROD, many(16_384), 3500)
     assert decoded(snapshot) == snapshot

@@ -158,6 +158,7 @@ def test_cut_off_at_every_await_and_started_again(setting: tuple[bool, bool]) ->
     assert turns > 60
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", SETTINGS)
 def test_cut_off_at_every_await_with_another_owner_at_work(setting: tuple[bool, bool]) -> None:
     """The other one publishes as a whole at each await; then this one goes on, or is cut off and starts again."""
@@ -182,6 +183,7 @@ def test_cut_off_at_every_await_with_another_owner_at_work(setting: tuple[bool, 
             turns += 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT, CallOutcome.CONFLICT])
 def test_every_answer_lost_or_wrong_once(setting: tuple[bool, bool], fate: CallOutcome) -> None:
@@ -229,6 +231,7 @@ def test_a_write_whose_answer_is_lost_is_not_repeated() -> None:
     assert held(zone) == OLD
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("enumerates", [True, False])
 def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was(enumerates: bool) -> None:
     """A condition on what was seen keeps it out; the writer has published something else meanwhile."""

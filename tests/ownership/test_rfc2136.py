@@ -134,6 +134,7 @@ async def test_an_update_without_an_answer_is_read_back(primary: Primary, what: 
     assert await held(primary, PROD) == claims
 
 
+@pytest.mark.slow
 async def test_the_greatest_snapshot_is_kept(primary: Primary) -> None:
     member = Member(MemberType.CNAME, "ingress.example.net")
     claims = sorted_entries(build_entry(PROD, Fqdn(f"host-{number:05}.{ZONE}"), member) for number in range(16_384))
@@ -165,6 +166,7 @@ class Cut:
         return call
 
 
+@pytest.mark.slow
 async def test_a_writer_that_is_cut_off_goes_on_where_it_was(primary: Primary) -> None:
     """After each of its calls, while another owner is at work."""
     held_before: tuple[Entry, ...] = ()

@@ -31,7 +31,7 @@ KILLS = effort(5, full=50)
 WRITERS = 4
 SLOTS_EACH = 10
 LONGEST_WRITING_S = 1.5
-LONGEST_START_S = 2.0
+LONGEST_START_S = 0.8
 EARLY = 5
 """Every so many starts is killed before it is over."""
 REPLY_S = 1.0

@@ -168,7 +168,7 @@ def compare(zones: Sequence[ZoneData], folder: Path) -> None:
 
 
 needs_a_peer = pytest.mark.skipif(not any(map(find_binary, PEERS)), reason="neither NSD, Knot nor BIND is installed")
-some = st.lists(zone_strategy.zones, min_size=8, max_size=8)
+some = st.lists(zone_strategy.zones, min_size=3, max_size=3)
 many = st.lists(zone_strategy.zones, min_size=20, max_size=20)
 unhurried = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]
 

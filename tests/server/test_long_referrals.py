@@ -279,6 +279,7 @@ def master_file(folder: Path, count: int) -> ZoneFile:
     return ZoneFile(path)
 
 
+@pytest.mark.slow
 def test_a_client_of_any_alias_gets_the_whole_set_and_the_next_one(tmp_path: Path) -> None:
     with run_in_thread(config(zone_files=(master_file(tmp_path, 4000),))) as server:
         hold_over_the_wire(server, 4000)

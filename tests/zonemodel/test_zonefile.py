@@ -405,6 +405,7 @@ def test_records_of_any_type_survive_the_text(sample: str) -> None:
     assert sets_of(again) == sets_of(zone)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
 def test_real_zones_survive_the_text() -> None:
     paths = sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone"))

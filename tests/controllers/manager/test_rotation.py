@@ -14,6 +14,7 @@ from controllers.core.webhook.handler import AdmissionHandlers
 from controllers.core.webhook.server import ServingCertificate, WebhookServer
 from tests.controllers.core.webhook.build import FakeReader, record_set
 from tests.controllers.core.webhook.test_handler import review
+from tests.effort import effort
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
 PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
@@ -21,7 +22,7 @@ QUESTIONS = [
     review("recordsets", "CREATE", record_set()),
     review("recordsets", "CREATE", record_set("A", {"spec.ttl": 0})),
 ]
-ROTATIONS = range(2, 7)
+ROTATIONS = range(2, effort(4, full=7))
 LIMIT_S = 60.0
 
 

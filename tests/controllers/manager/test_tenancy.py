@@ -123,6 +123,7 @@ async def test_senders_that_never_end_hold_nobody_up(world: Harness) -> None:
     assert max(taken) < GUARD_S
 
 
+@pytest.mark.slow
 async def test_the_heaviest_patterns_hold_nobody_up(world: Harness) -> None:
     """The manager that leads judges many guests under as many slow patterns as a Zone may have, and answers meanwhile."""
     port = free_port()

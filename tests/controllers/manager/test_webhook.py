@@ -40,6 +40,7 @@ async def test_every_manager_answers_whoever_leads(world: Harness) -> None:
     assert b"spec.ttl: found 0" in answers[0][1]
 
 
+@pytest.mark.slow
 async def test_answers_are_those_of_calls_in_process_byte_for_byte(world: Harness) -> None:
     port = free_port()
     manager = await world.start_manager(port)

@@ -138,6 +138,7 @@ async def test_aliases_to_ever_new_names_are_followed_at_the_server_that_told_th
     assert sum(len(each) for each in found.answers.values()) <= 2 * most
 
 
+@pytest.mark.slow
 async def test_what_is_kept_of_one_zone_has_a_bound_and_what_is_beyond_it_is_not_known() -> None:
     number = count()
 
@@ -168,6 +169,7 @@ async def test_what_many_servers_say_alike_is_kept_once() -> None:
     assert {answer.code for each in found.answers.values() for answer in each.values()} == {"NOERROR"}
 
 
+@pytest.mark.slow
 async def test_slow_zones_take_neither_workers_nor_sockets_from_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.probe.prober.FAST_DEADLINE_S", 2.0)
     monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", 64)

@@ -94,6 +94,7 @@ async def test_a_leader_that_is_killed_is_replaced(cluster: Cluster, client: Cli
         assert await wait_for_leader(client) == "second"
 
 
+@pytest.mark.slow
 async def test_an_api_that_is_killed_and_comes_back_is_taken_up_again(
     cluster: Cluster, client: Client, stage: Harness
 ) -> None:
@@ -108,6 +109,7 @@ async def test_an_api_that_is_killed_and_comes_back_is_taken_up_again(
     assert await wait_for_leader(client) == "first"
 
 
+@pytest.mark.slow
 async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
     async with DisconnectingProxy(cluster.api.port) as cutter:
         cluster.start_manager("first", api_port=cutter.port)
@@ -123,6 +125,7 @@ async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, 
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("api", ["tests.product.availability.small_history"])
 async def test_a_manager_that_was_cut_off_longer_than_history_lasts_lists_again(
     cluster: Cluster, client: Client, stage: Harness
@@ -142,6 +145,7 @@ async def test_a_manager_that_was_cut_off_longer_than_history_lasts_lists_again(
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
+@pytest.mark.slow
 async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
     jumping = ("-m", "tests.product.availability.jumping_clock")
     cluster.start_manager("first", entry=jumping)
@@ -156,6 +160,7 @@ async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client:
     assert await wait_for_leader(client) == "first"
 
 
+@pytest.mark.slow
 async def test_claims_that_nobody_judged_when_they_were_written_hold_up_no_other(
     cluster: Cluster, stage: Harness
 ) -> None:

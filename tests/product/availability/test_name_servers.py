@@ -11,6 +11,7 @@ from pathlib import Path
 import dns.asyncquery
 import dns.exception
 import dns.message
+import pytest
 
 from controllers.api.group import NAMESPACES
 from tests.product.availability.cluster import publish_server_endpoints, run_cluster
@@ -67,6 +68,7 @@ class Load:
         return False
 
 
+@pytest.mark.slow
 async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster, cluster.connect() as client:
         second = await asyncio.to_thread(cluster.start_server, "dns-api-b")

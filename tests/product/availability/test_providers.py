@@ -95,6 +95,7 @@ def once(wanted: bool, strike: Callable[[], None]) -> tuple[Callable[[bool], Non
     return heard, struck
 
 
+@pytest.mark.slow
 async def test_a_leader_that_is_told_to_end_leaves_a_batch_to_the_next(scene: Scene) -> None:
     await scene.claim(NAMES[: COUNT // 2], "192.0.2.1")
     ending = asyncio.to_thread(scene.cluster.managers["first"].stop)

@@ -12,13 +12,14 @@ import pytest
 
 from controllers.api.group import PROVIDERS, RECORD_SETS
 from kube.errors import BadRequest, Invalid, KubeError, TooLarge
+from tests.effort import effort
 from tests.product.claim import claim, manifest, zone_class
 from tests.product.contract.fake_provider import payload, version
 from tests.product.harness import Harness, Object
 from tests.product.tenancy.conftest import zone_with_grant
 
 LIMIT_S = 5.0
-ATTACKERS, ROUNDS = 3, 3
+ATTACKERS, ROUNDS = 3, effort(1, full=3)
 SELECTOR = {"matchLabels": {"team": "web"}}
 PATTERNS = {
     "many repetitions": ["(a{0,60}b{0,60}){0,60}"],

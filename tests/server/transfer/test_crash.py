@@ -11,6 +11,7 @@ from pathlib import Path
 
 import dns.query
 import dns.rdatatype
+import pytest
 
 from tests.server.async_server import wait_until
 from tests.server.process import ROOT, STOP_TIMEOUT_S, free_port
@@ -107,6 +108,7 @@ async def test_the_history_survives_a_crash(tmp_path: Path) -> None:
         assert await asyncio.to_thread(soa_serials, server.port, 1) == [6, 1, 6, 6]
 
 
+@pytest.mark.slow
 async def test_a_secondary_ends_equal_through_crashes(tmp_path: Path) -> None:
     zone, notified = MutableZone().fill(300), free_port()
     server = primary_of(zone, tmp_path, "--notify", f"{ZONE}={HOST}:{notified}#{KEY_NAME}")

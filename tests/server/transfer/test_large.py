@@ -107,6 +107,7 @@ async def address_of(server: NameServer) -> str:
     return str(reply.answer[0][0]) if reply.answer else dns.rcode.to_text(reply.rcode())
 
 
+@pytest.mark.slow
 async def test_it_goes_out_as_it_was_when_it_began(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
     async with serving(versions[0], tmp_path) as server:
         work = asyncio.create_task(received(server.ports[0], lambda: server.catalog.replace(versions[1])))
@@ -119,6 +120,7 @@ async def test_it_goes_out_as_it_was_when_it_began(versions: tuple[Zone, Zone], 
         assert max(durations_s) < max(SOON_S, SOON_SHARE * sum(durations_s))
 
 
+@pytest.mark.slow
 async def test_it_comes_in_and_nothing_is_served_of_it_before_it_is_whole(
     versions: tuple[Zone, Zone], tmp_path: Path
 ) -> None:
@@ -138,6 +140,7 @@ async def test_it_comes_in_and_nothing_is_served_of_it_before_it_is_whole(
             assert server.catalog.zones[to_wire(ZONE)].index.sets == versions[0].index.sets
 
 
+@pytest.mark.slow
 async def test_it_is_whole_in_another_server(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
     port = free_port()
     async with (

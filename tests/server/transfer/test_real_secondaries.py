@@ -61,6 +61,7 @@ async def test_a_secondary_follows_edits_by_ixfr(kind: str, tmp_path: Path) -> N
         assert sent["AXFR"] <= 3  # the first, and the two that compare
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 async def test_a_secondary_that_missed_edits_catches_up_in_one_step(kind: str, tmp_path: Path) -> None:
     zone = MutableZone().fill(effort(150, full=500))

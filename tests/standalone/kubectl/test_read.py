@@ -105,17 +105,17 @@ def _post_event(kubectl: Command, name: str, uid: str) -> None:
     kubectl.ok("create", "-f", "-", stdin=json.dumps(event))
 
 
-@pytest.mark.parametrize("kind", ["namespace", "secret", "configmap", "service", "serviceaccount", "crd", "lease"])
-def test_describe_of_built_in_kinds(kubectl: Command, kind: str) -> None:
+def test_describe_of_built_in_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "secret", "generic", "login", "--from-literal=password=hunter2")
     kubectl.ok("create", "configmap", "settings", "--from-literal=a=1")
     kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080")
     kubectl.ok("create", "serviceaccount", "robot")
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "leader"}, "spec": {}}
     kubectl.ok("create", "-f", "-", stdin=json.dumps(lease))
-    described = kubectl.ok("describe", kind)
-    assert "Name:" in described
-    assert "hunter2" not in described
+    for kind in ("namespace", "secret", "configmap", "service", "serviceaccount", "crd", "lease"):
+        described = kubectl.ok("describe", kind)
+        assert "Name:" in described, kind
+        assert "hunter2" not in described, kind
 
 
 def test_describe_of_a_service_shows_its_endpoints(kubectl: Command) -> None:

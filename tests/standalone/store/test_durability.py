@@ -118,6 +118,7 @@ async def kill_repeatedly(data_dir: Path, rounds: int) -> None:
         assert await check(rest, known, unanswered, version) > 50
 
 
+@pytest.mark.slow
 async def test_acknowledged_writes_survive_a_kill(tmp_path: Path) -> None:
     await kill_repeatedly(tmp_path, rounds=3)
 

@@ -157,6 +157,7 @@ def hold_book(book: RuleSet, read: dict[str, Any]) -> int:
     return len(shared)
 
 
+@pytest.mark.slow
 def test_rules_and_toggles_of_providers_are_answered_alike() -> None:
     asked = 0
     for contract in _contracts():

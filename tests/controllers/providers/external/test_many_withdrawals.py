@@ -6,6 +6,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from controllers.api.group import ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
@@ -15,6 +17,7 @@ LIMIT = 256
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n* IN A 192.0.2.1\n"
 
 
+@pytest.mark.slow
 async def test_one_too_many_refuses_the_inventory_and_loses_none(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BODY)}) as peer,

@@ -206,6 +206,7 @@ DRIFT_THAT_IS_LOOKED_FOR_IN_VAIN = Schedule(
 )
 
 
+@pytest.mark.slow
 @given(schedules)
 @example(DELETION_REFUSED_TWICE)
 @example(DRIFT_THAT_IS_LOOKED_FOR_IN_VAIN)

@@ -59,6 +59,7 @@ async def converges(world: Harness, count: int) -> None:
     assert world.aws.count(CHANGE) == calls, "a second look writes nothing"
 
 
+@pytest.mark.slow
 async def test_some_hundred_record_sets_converge_in_one_batch_and_stay_quiet(tmp_path: Path, aws: FakeAws) -> None:
     async with run_harness(tmp_path, aws) as world:
         await converges(world, 300)
