@@ -81,7 +81,7 @@ class Cli:
 class Process:
     """A running command; its lines are read one at a time and never lost."""
 
-    def __init__(self, process: ForkedCommand) -> None:
+    def __init__(self, process: ForkedCommand | subprocess.Popen[str]) -> None:
         self._process = process
         self.stdout = LineReader(process.stdout)
         self.stderr = LineReader(process.stderr)

@@ -147,6 +147,7 @@ def rendered(row: Sequence[str]) -> list[Manifest]:
     return [each for each in yaml.load_all(done.stdout, Loader=yaml.CSafeLoader) if each]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=range(len(ROWS)))
 def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
     manifests = rendered(row)

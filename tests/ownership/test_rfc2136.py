@@ -77,6 +77,7 @@ async def test_only_the_selected_revision_stays(primary: Primary) -> None:
     assert await primary.query(golden.SHARED_STATE) == [emptied.snapshot.sealed.value]
 
 
+@pytest.mark.slow
 async def test_owners_publish_at_once(primary: Primary) -> None:
     owners = [PROD, TEST, OwnerID("")]
     for turn in range(3):

@@ -192,6 +192,7 @@ def test_a_set_is_not_stored_for_each_name_that_draws_on_it(compiled: Compiler) 
     assert longest < octets_of(many) < octets_of(few) + longest
 
 
+@pytest.mark.slow
 @COMPILERS
 def test_many_types_of_one_name_are_not_stored_for_each_alias_of_it(compiled: Compiler) -> None:
     sets = [RRset(BIG, TXT, 60, tuple(b"\xf0" + bytes((number,)) * 240 for number in range(8)))]

@@ -12,6 +12,7 @@ import dns.flags
 import dns.message
 import dns.rcode
 import dns.rdatatype
+import pytest
 
 from server.config import ZoneFile
 from server.zone.compile import recompile
@@ -122,6 +123,7 @@ def test_files_read_again_under_load(tmp_path: Path) -> None:
         hold(askers)
 
 
+@pytest.mark.slow
 def test_versions_made_from_what_changed_under_load(tmp_path: Path) -> None:
     """As snapshots from the API are served: the next version shares with the last one what is the same."""
     file = tmp_path / "swap.zone"
