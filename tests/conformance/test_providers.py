@@ -11,9 +11,14 @@ from collections.abc import Iterator
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, PROVIDERS, RECORD_SETS
+from kube.errors import Invalid
+from ownership.entry import build_entry
+from ownership.member import Member, MemberType
+from ownership.naming import OwnerID
 from tests.conformance.drivers import DRIVERS, CloudDriver, Object, rrset
 from tests.conformance.harness import Harness, start_harness
 from tests.conformance.scenario import Scenario
+from zonemodel.name import Fqdn
 
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"
 UNAVAILABLE = ("False/ProviderUnavailable", "Unknown/ProviderUnavailable")
@@ -88,10 +93,12 @@ def cloud(case: Scenario) -> CloudDriver:
 
 
 def revisions(case: Scenario) -> object:
-    """Return a value that changes with every write to the backend or to a RecordSet."""
+    """Return a value that changes with every write to the backend, a RecordSet or the ZoneUnit status."""
     case.harness.wait_until_idle()
     versions = [each["metadata"]["resourceVersion"] for each in case.harness.list_objects(RECORD_SETS)]
-    return case.driver.revision(), versions
+    # The external provider records the time of each probe.
+    status = case.driver.name != "external" and case.get({**case.zone, "kind": "ZoneUnit"})["status"]
+    return case.driver.revision(), versions, status
 
 
 def test_every_installed_provider_has_a_driver(harness: Harness) -> None:
@@ -271,14 +278,14 @@ def test_foreign_records_at_other_names_are_preserved(case: Scenario) -> None:
 @clouds
 def test_foreign_records_at_the_same_name_are_a_conflict(harness: Harness, case: Scenario) -> None:
     case.publish(case.zone)
-    before = revisions(case)
+    before = case.driver.revision()
     for owner, address in (("equal", FOREIGN), ("different", NEW)):
         case.set_addresses(owner, FOREIGN)
         record_set = case.a(owner, address)
         harness.apply(record_set)
         case.expect(record_set, "False/ProviderConflict")
         case.remove(record_set)
-        assert revisions(case) == before
+        assert case.driver.revision() == before
         case.set_addresses(owner)
 
 
@@ -359,3 +366,31 @@ def test_programmed_zone_cannot_adopt_another_zone(harness: Harness, case: Scena
 
     case.zone["spec"]["adoption"] = own
     case.publish(case.zone)
+
+
+@clouds
+def test_invalid_ownership_parameters_are_rejected(harness: Harness, case: Scenario) -> None:
+    for ownership in ({"mode": "Snapshot"}, {"mode": "Snapshot", "ownerID": "a,b"}, {"mode": "Often"}):
+        with pytest.raises(Invalid, match="ownership"):
+            harness.apply(case.use_class(ownership=ownership))
+
+
+@clouds
+def test_record_sets_cannot_forge_ownership_entries(harness: Harness, case: Scenario) -> None:
+    www, takeover = case.a("www", OLD), case.a("foreign", FOREIGN)
+    harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
+    case.publish(case.zone, www)
+    case.set_addresses("foreign", FOREIGN)
+    entry = build_entry(OwnerID("team"), Fqdn(case.fqdn("foreign")), Member(MemberType.A, FOREIGN))
+    for owner in ("_dnsweaver.foreign", "_dnsweaver-state"):
+        forged = case.record_set(owner, "TXT", {"values": [entry.value]})
+        harness.apply(forged)
+        case.expect(forged, "False/ProviderInvalidRequest")
+    harness.apply(takeover)
+    case.expect(takeover, "False/ProviderConflict")
+    case.remove(www, takeover)
+    assert (case.lookup("www"), case.lookup("foreign")) == (set(), rrset("A", FOREIGN))
+
+    case.set_addresses("foreign")
+    case.clean_up()
+    assert not case.driver.has_zone(case.domain), "our own ownership records must not block zone deletion"

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import shutil
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -30,9 +29,8 @@ from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import RateLimitPolicy
 from kube.transport import ClientConfig
-from standalone.up.install import install
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
-from tests.standalone.insecure import InsecureApiServer
+from tests.standalone.preinstalled import preinstalled_api
 
 SYSTEM = "dns-api-system"
 TEAM = "team"
@@ -58,21 +56,11 @@ REFS = {
 Object = dict[str, Any]
 
 
-async def prepare(folder: Path) -> None:
-    """Leave the data of an API in a folder, with everything installed and the team's namespace."""
-    async with InsecureApiServer(folder) as api, Client(ClientConfig(api.url), field_manager="test") as client:
-        await install(client)
-        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
-
-
 class Harness:
     """Use as an asynchronous context manager; `account` is the one that the planted token sees."""
 
-    def __init__(
-        self, folder: Path, installation: Path, *, records_per_page: int = 500, intervals: Intervals = INTERVALS
-    ) -> None:
-        shutil.copytree(installation, folder / "api")
-        self.api = InsecureApiServer(folder / "api")
+    def __init__(self, folder: Path, *, records_per_page: int = 500, intervals: Intervals = INTERVALS) -> None:
+        self._data_dir = folder / "api"
         self.cloudflare = FakeCloudflare()
         self.intervals = intervals
         self._per_page = records_per_page
@@ -81,11 +69,12 @@ class Harness:
         self._manager: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Harness:
-        await self._stack.enter_async_context(self.api)
+        self.api = await self._stack.enter_async_context(preinstalled_api(self._data_dir))
         await self._stack.enter_async_context(self.cloudflare)
         self.account = self.cloudflare.state.add_account()
         self.cloudflare.state.add_token(TOKEN, self.account)
         self.client = await self._stack.enter_async_context(Client(ClientConfig(self.api.url), field_manager="test"))
+        await self.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
         self.identities = Informer(self.client, CLOUDFLARE_IDENTITIES, parse_identity)
         self.classes = Informer(self.client, ZONE_CLASSES, parse_zone_class)
         self.zones = Informer(self.client, ZONES, parse_zone)

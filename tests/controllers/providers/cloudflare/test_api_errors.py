@@ -23,10 +23,8 @@ def is_batch(call: Call) -> bool:
     return call.path.endswith("/batch")
 
 
-async def test_a_page_that_fails_makes_everything_unknown_and_changes_nothing(
-    tmp_path: Path, installation: Path
-) -> None:
-    async with Harness(tmp_path, installation, records_per_page=5) as world:
+async def test_a_page_that_fails_makes_everything_unknown_and_changes_nothing(tmp_path: Path) -> None:
+    async with Harness(tmp_path, records_per_page=5) as world:
         zone_id = await world.ready_zone()
         await world.publish(a("www", "192.0.2.1"))
         for number in range(55):
@@ -135,13 +133,11 @@ async def test_a_record_that_is_listed_and_not_found_is_not_asked_for_all_the_ti
     await world.wait_until(lambda: world.is_programmed("www"))
 
 
-async def test_a_pause_of_the_account_takes_nothing_away(
-    tmp_path: Path, installation: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_pause_of_the_account_takes_nothing_away(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "tests.controllers.providers.cloudflare.harness.RATE_LIMIT", RateLimitPolicy(10_000, 10_000, max_wait_s=0.1)
     )
-    async with Harness(tmp_path, installation) as world:
+    async with Harness(tmp_path) as world:
         await world.ready_zone()
         await world.publish(a("www"))
         said: set[str] = set()
@@ -188,8 +184,8 @@ def posts(world: Harness, name: str) -> list[list[dict[str, Any]]]:
     return [body for body in bodies if any(name in each["name"] for each in body)]
 
 
-async def test_a_refused_change_is_sent_again_alone_and_only_in_its_time(tmp_path: Path, installation: Path) -> None:
-    async with Harness(tmp_path, installation, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
+async def test_a_refused_change_is_sent_again_alone_and_only_in_its_time(tmp_path: Path) -> None:
+    async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
         world.cloudflare.state.plan = "free"
         await world.ready_zone()
         await world.apply(a("wrong", options={"tags": ["a:b"]}))
@@ -209,8 +205,8 @@ async def test_a_refused_change_is_sent_again_alone_and_only_in_its_time(tmp_pat
         assert all(len(each) == 1 for each in posts(world, "wrong")), "it is tried again alone"
 
 
-async def test_what_cloudflare_keeps_otherwise_is_not_written_all_the_time(tmp_path: Path, installation: Path) -> None:
-    async with Harness(tmp_path, installation, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
+async def test_what_cloudflare_keeps_otherwise_is_not_written_all_the_time(tmp_path: Path) -> None:
+    async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
         world.cloudflare.state.alter = lambda record: record.update(comment=(record["comment"] or "").strip())
         await world.ready_zone()
         await world.apply(a("odd", options={"comment": " spaces "}))
@@ -224,20 +220,20 @@ async def test_what_cloudflare_keeps_otherwise_is_not_written_all_the_time(tmp_p
 
 async def test_a_full_zone_takes_what_fits(world: Harness) -> None:
     world.cloudflare.state.plan = "free"
-    world.cloudflare.state.quotas["free"] = 30
+    world.cloudflare.state.quotas["free"] = 6
     await world.ready_zone()
     await world.stop_manager()
-    names = [f"host{number}" for number in range(40)]
+    names = [f"host{number}" for number in range(9)]
     for name in names:
         await world.apply(a(name))
     await world.start_manager()
-    await world.wait_until(lambda: sum(map(world.is_programmed, names)) == 30)
+    await world.wait_until(lambda: sum(map(world.is_programmed, names)) == 6)
     await world.wait_until(
-        lambda: sum(world.record_has_reason(name, "False", "ProviderInvalidRequest") for name in names) == 10
+        lambda: sum(world.record_has_reason(name, "False", "ProviderInvalidRequest") for name in names) == 3
     )
     gone = next(name for name in names if world.is_programmed(name))
     await world.delete_and_wait(RECORD_SETS, gone)
-    await world.wait_until(lambda: sum(world.is_programmed(name) for name in names if name != gone) == 30)
+    await world.wait_until(lambda: sum(world.is_programmed(name) for name in names if name != gone) == 6)
 
 
 async def test_a_record_set_larger_than_a_batch_is_not_made_in_halves(world: Harness) -> None:

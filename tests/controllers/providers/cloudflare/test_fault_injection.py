@@ -216,9 +216,9 @@ QUICK = replace(INTERVALS, credential_retry_s=0.3)
 """A fault may hit the check of the token, which is made again in minutes otherwise."""
 
 
-async def play(steps: Sequence[Step], installation: Path) -> None:
+async def play(steps: Sequence[Step]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with Harness(Path(folder), installation, intervals=QUICK) as world:
+        async with Harness(Path(folder), intervals=QUICK) as world:
             await Run(world).play(steps)
 
 
@@ -233,13 +233,13 @@ SETTINGS: dict[str, Any] = {
 
 @settings(max_examples=5, derandomize=True, **SETTINGS)
 @given(steps=SCHEDULES)
-def test_schedules_of_faults_converge(installation: Path, steps: list[Step]) -> None:
-    asyncio.run(play(steps, installation))
+def test_schedules_of_faults_converge(steps: list[Step]) -> None:
+    asyncio.run(play(steps))
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @settings(max_examples=effort(20, full=300), **SETTINGS)
 @given(steps=SCHEDULES)
-def test_many_schedules_of_faults_converge(installation: Path, steps: list[Step]) -> None:
-    asyncio.run(play(steps, installation))
+def test_many_schedules_of_faults_converge(steps: list[Step]) -> None:
+    asyncio.run(play(steps))

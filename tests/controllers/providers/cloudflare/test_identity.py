@@ -159,9 +159,9 @@ async def test_a_token_that_is_refused_later_is_checked_again(world: Harness) ->
 
 
 async def test_a_token_that_one_request_refuses_and_another_calls_active_is_not_checked_all_the_time(
-    tmp_path: Path, installation: Path
+    tmp_path: Path,
 ) -> None:
-    async with Harness(tmp_path, installation, intervals=replace(INTERVALS, rejection_retry_s=60.0)) as world:
+    async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=60.0)) as world:
         await world.ready_zone()
         fault = world.cloudflare.fail(FaultKind.UNAUTHORIZED, lambda call: call.path.startswith("/zones"), times=10_000)
         world.cloudflare.calls.clear()

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -14,7 +13,6 @@ from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.config import ApiEndpoint
 from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
-from kube.errors import KubeError
 from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import Backend
 from ownership.entry import build_entry
@@ -35,7 +33,6 @@ from tests.controllers.providers.cloudflare.harness import (
     a,
     cname,
     txt,
-    zone_class,
 )
 from tests.ownership.contract import BackendContract
 from zonemodel.name import Fqdn
@@ -108,7 +105,7 @@ async def test_records_whose_status_was_lost_are_taken_back(world: Harness) -> N
 
 
 async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_else(
-    world: Harness, tmp_path: Path, installation: Path
+    world: Harness, tmp_path: Path
 ) -> None:
     own = (a("www", "192.0.2.1", "192.0.2.2"), txt("text", "one", "x" * 300), cname("alias", "web.example.net"))
     zone_id = await world.ready_zone(parameters=PARAMETERS)
@@ -124,7 +121,7 @@ async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_e
     await world.stop_manager()
     before = world.contents()
     (tmp_path / "again").mkdir()
-    async with Harness(tmp_path / "again", installation) as again:
+    async with Harness(tmp_path / "again") as again:
         again.cloudflare.state = world.cloudflare.state
         await again.set_up(parameters=PARAMETERS, adoption={"zoneID": zone_id})
         for each in (*own, a("theirs", "198.51.100.1"), a("nobodys", "198.51.100.1")):
@@ -166,45 +163,6 @@ async def test_what_others_claim_too_is_neither_deleted_nor_replaced(world: Harn
     await world.wait_for_deletion(ZONES, ZONE)
 
 
-async def test_records_of_another_owner_are_a_conflict_that_names_it(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
-    world.cloudflare.state.add_record(zone_id, type="A", name=WWW, content="198.51.100.1", ttl=300)
-    backend, client = await backend_of(world)
-    await Publisher(backend, OTHER).add([build_entry(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))])
-    await client.close()
-    await world.apply(a("www"))
-    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
-    condition = world.condition(world.record_set("www"), "Programmed")
-    assert condition is not None
-    assert "elsewhere" in condition.message
-    await world.delete_and_wait(RECORD_SETS, "www")
-    assert addresses(world) == {"198.51.100.1"}
-
-
-async def test_records_that_nobody_claims_are_a_conflict(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
-    world.cloudflare.state.add_record(zone_id, type="A", name=WWW, content="198.51.100.1", ttl=300)
-    await world.apply(a("www", "198.51.100.1"))
-    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
-    assert addresses(world) == {"198.51.100.1"}
-
-
-async def test_a_record_set_cannot_say_who_owns_what(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
-    await world.publish(a("www"))
-    world.cloudflare.state.add_record(zone_id, type="A", name=f"theirs.{DOMAIN}", content="198.51.100.1", ttl=300)
-    forged = build_entry(ME, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
-    await world.apply(txt("_dnsweaver.theirs", forged.value, name="forged"))
-    await world.apply(txt("_dnsweaver-state", "garbage", name="garbage"))
-    for name in ("forged", "garbage"):
-        await world.wait_until(partial(world.record_has_reason, name, "False", "ProviderInvalidRequest"))
-    await world.apply(a("theirs", "198.51.100.9"))
-    await world.wait_until(lambda: world.record_has_reason("theirs", "False", "ProviderConflict"))
-    for name in ("www", "forged", "garbage"):
-        await world.delete_and_wait(RECORD_SETS, name)
-    assert addresses(world) == {"198.51.100.1"}
-
-
 async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
@@ -228,12 +186,6 @@ async def test_faults_while_claiming_change_nothing_that_is_not_claimed(world: H
     await world.publish(a("www", "192.0.2.1"))
     assert addresses(world) == {"192.0.2.1"}
     assert await holder(world) is OwnerKind.SELF
-
-
-@pytest.mark.parametrize("ownership", [{"mode": "Snapshot"}, {"mode": "Snapshot", "ownerID": "a,b"}, {"mode": "Often"}])
-async def test_ownership_needs_a_name(world: Harness, ownership: dict[str, Any]) -> None:
-    with pytest.raises(KubeError, match="ownership"):
-        await world.apply(zone_class({"ownership": ownership}))
 
 
 async def test_the_command_reads_a_zone(world: Harness) -> None:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import timedelta
-from typing import cast
+from typing import Any, cast
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -29,7 +30,13 @@ from controllers.providers.cloudflare.zoneunit.plan import (
     reject_type_conflicts,
 )
 from controllers.providers.cloudflare.zoneunit.record_set import RecordSetSyncer
-from controllers.providers.cloudflare.zoneunit.state import Intents, RecordIntent, ZoneCache, parse_intents
+from controllers.providers.cloudflare.zoneunit.state import (
+    DesiredRecordSet,
+    Intents,
+    RecordIntent,
+    ZoneCache,
+    parse_intents,
+)
 from controllers.providers.shared.status import invalid_item_result
 from kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare.builders import (
@@ -104,14 +111,6 @@ def test_a_cname_makes_room_for_addresses_in_one_request() -> None:
     assert [part.change.deletes for part in split_batch(request)] == [(record_id(1),), ()], (
         "refused, the room is made first"
     )
-
-
-def test_addresses_do_not_come_beside_an_alias_that_stays() -> None:
-    records = [record(1, "CNAME", content="a.test")]
-    (blocked,) = reject_type_conflicts([plan(a("www"), records)], observed(*records))
-    assert blocked.condition is not None
-    assert blocked.condition.reason == "ProviderConflict"
-    assert not blocked.change
 
 
 def test_a_request_never_holds_a_part_of_an_item() -> None:
@@ -302,3 +301,49 @@ async def test_a_full_zone_lets_go_of_what_is_deleted_at_once() -> None:
     leaving = plan(a("gone", deletionRequested=True), [there], RecordSetState((there.id,)))
     client = CrowdedClient(0)
     assert names_done(await submitted(client, build_batches([*large_ones(4), leaving], 200))) == {"gone-a"}
+
+
+@pytest.mark.parametrize(
+    ("existing", "desired"),
+    [
+        (record(1, "CNAME", content="a.test"), a("www")),
+        (record(1), cname("www", "a.test")),
+        (record(1, "NS", content="a.test"), item("TXT", "www", {"values": ["hello"]})),
+    ],
+)
+def test_foreign_record_of_an_incompatible_type_is_a_conflict(
+    existing: CloudflareRecord, desired: DesiredRecordSet
+) -> None:
+    (blocked,) = reject_type_conflicts([plan(desired, [existing])], observed(existing))
+    assert blocked.condition is not None
+    assert blocked.condition.reason == "ProviderConflict"
+    assert not blocked.change
+
+
+@pytest.mark.parametrize(
+    ("existing", "spec", "reason"),
+    [
+        (record(1), {"ttl": None, "options": {"ttl": "Auto"}}, "Mismatch"),
+        (record(1, proxied=True), {}, "Mismatch"),
+        (record(1, comment="other"), {"options": {"comment": "declared"}}, "Mismatch"),
+        (record(1, tags=["a:b"]), {"options": {"tags": ["a:c"]}}, "Mismatch"),
+        (record(1, name="other.example.com"), {}, "Mismatch"),
+        (record(1), {"adoption": {"recordIDs": [record_id(1), record_id(2)]}}, "NotFound"),
+    ],
+)
+def test_failed_adoption_neither_changes_nor_deletes_records(
+    existing: CloudflareRecord, spec: dict[str, Any], reason: str
+) -> None:
+    spec = {"adoption": {"recordIDs": [existing.id]}, **spec}
+    rejected = plan(a("www", **spec), [existing])
+    assert rejected.condition is not None
+    assert rejected.condition.reason == f"ExternalResource{reason}"
+    assert not rejected.change
+    assert not plan(a("www", deletionRequested=True, **spec), [existing]).change
+
+
+def test_adoption_ignores_target_case_and_undeclared_comments() -> None:
+    existing = record(1, "CNAME", content="Example.NET", comment="manual")
+    result = plan(cname("www", "example.net", adoption={"recordIDs": [existing.id]}), [existing])
+    assert result.adopted
+    assert not result.change

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONES
 from kube.errors import KubeError
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
-from tests.controllers.providers.cloudflare.fake.state import new_id
 from tests.controllers.providers.cloudflare.harness import (
     DOMAIN,
     ZONE,
-    ZONE_CLASS,
     Harness,
     a,
     secret,
-    zone,
     zone_class,
 )
 
@@ -32,25 +29,6 @@ async def test_a_zone_is_created_and_told_of(world: Harness) -> None:
     assert world.has_reason(found, "Accepted", "True", "Accepted")
 
 
-async def test_a_zone_is_kept_unless_the_class_says_otherwise(world: Harness) -> None:
-    zone_id = await world.ready_zone()
-    await world.delete_and_wait(ZONES, ZONE)
-    assert list(world.cloudflare.state.zones) == [zone_id]
-    await world.wait_for_event(ZONE, "ExternalResourceRetained")
-
-
-async def test_a_zone_is_deleted_after_its_records_where_the_class_says_so(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
-    await world.publish(a("www"))
-    await world.delete(ZONES, ZONE)
-    await world.wait_until_idle()
-    assert list(world.cloudflare.state.zones) == [zone_id], "its record set is still there"
-    await world.delete_and_wait(RECORD_SETS, "www")
-    await world.wait_for_deletion(ZONES, ZONE)
-    assert world.cloudflare.state.zones == {}
-    await world.wait_for_event(ZONE, "ExternalResourceDeleted")
-
-
 async def test_another_zone_of_the_name_is_never_deleted(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
     del world.cloudflare.state.zones[zone_id], world.cloudflare.state.records[zone_id]
@@ -59,27 +37,6 @@ async def test_another_zone_of_the_name_is_never_deleted(world: Harness) -> None
     await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ExternalResourceNotFound"))
     await world.delete_and_wait(ZONES, ZONE)
     assert list(world.cloudflare.state.zones) == [other]
-
-
-async def test_a_zone_of_the_same_name_is_a_conflict(world: Harness) -> None:
-    other = world.cloudflare.state.add_zone(world.account, DOMAIN)
-    await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    await world.apply(a("www"))
-    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderConflict"))
-    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
-    await world.delete_and_wait(RECORD_SETS, "www")
-    await world.delete_and_wait(ZONES, ZONE)
-    assert list(world.cloudflare.state.zones) == [other]
-    assert world.cloudflare.writes == []
-
-
-async def test_an_existing_zone_is_adopted_by_its_identifier(world: Harness) -> None:
-    zone_id = world.cloudflare.state.add_zone(world.account, DOMAIN, status="active")
-    foreign = world.cloudflare.state.add_record(zone_id, type="A", name=DOMAIN, content="192.0.2.77", ttl=300)
-    assert await world.ready_zone(adoption={"zoneID": zone_id}, parameters={"zoneCreationPolicy": "Deny"}) == zone_id
-    await world.wait_for_event(ZONE, "ExternalResourceAdopted")
-    await world.publish(a("www"))
-    assert foreign in world.cloudflare.state.records[zone_id]
 
 
 @pytest.mark.parametrize("adopts", [False, True], ids=["created", "adopted"])
@@ -103,37 +60,20 @@ async def test_an_internationalised_domain_that_is_there_is_a_conflict(world: Ha
     assert world.cloudflare.writes == []
 
 
-async def test_a_class_may_deny_creation(world: Harness) -> None:
-    await world.set_up(parameters={"zoneCreationPolicy": "Deny"})
-    await world.wait_until(lambda: world.has_reason(world.zone, "Accepted", "False", "DeniedByPolicy"))
-    assert world.cloudflare.state.zones == {}
-    zone_id = world.cloudflare.state.add_zone(world.account, DOMAIN)
-    await world.apply(zone({"zoneID": zone_id}))
-    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "True", "Programmed"))
-
-
-@pytest.mark.parametrize("fault", ["name", "type", "moved"])
+@pytest.mark.parametrize("fault", ["type", "moved"])
 async def test_a_zone_that_is_another_one_is_not_adopted(world: Harness, fault: str) -> None:
     zone_id = world.cloudflare.state.add_zone(
         world.account,
-        "example.org" if fault == "name" else DOMAIN,
+        DOMAIN,
         kind="partial" if fault == "type" else "full",
         status="moved" if fault == "moved" else "active",
     )
-    await world.set_up(adoption={"zoneID": zone_id})
+    await world.set_up(adoption={"zoneID": zone_id}, parameters={"zoneDeletionPolicy": "Delete"})
     await world.apply(a("www"))
     await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ExternalResourceMismatch"))
     await world.delete_and_wait(RECORD_SETS, "www")
     await world.delete_and_wait(ZONES, ZONE)
     assert world.cloudflare.writes == []
-
-
-async def test_a_zone_that_was_not_adopted_is_not_deleted(world: Harness) -> None:
-    zone_id = world.cloudflare.state.add_zone(world.account, DOMAIN, status="moved")
-    await world.set_up(adoption={"zoneID": zone_id}, parameters={"zoneDeletionPolicy": "Delete"})
-    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ExternalResourceMismatch"))
-    await world.delete_and_wait(ZONES, ZONE)
-    assert list(world.cloudflare.state.zones) == [zone_id]
 
 
 async def test_a_zone_in_another_account_is_not_called_gone(world: Harness) -> None:
@@ -170,25 +110,12 @@ async def test_a_page_that_is_not_the_apis_makes_no_zone_missing(world: Harness)
     assert world.cloudflare.state.zones == {}
 
 
-async def test_a_zone_that_is_not_there_is_not_found(world: Harness) -> None:
-    await world.set_up(adoption={"zoneID": new_id()})
-    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ExternalResourceNotFound"))
-    await world.delete_and_wait(ZONES, ZONE)
-
-
 async def test_a_zone_of_another_account_is_not_adopted(world: Harness) -> None:
     other = world.cloudflare.state.add_account("Other")
     zone_id = world.cloudflare.state.add_zone(other, DOMAIN)
     await world.set_up(adoption={"zoneID": zone_id})
     await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderAccessDenied"))
     assert world.cloudflare.writes == []
-
-
-async def test_an_adoption_that_names_another_zone_later_is_refused(world: Harness) -> None:
-    await world.ready_zone()
-    other = world.cloudflare.state.add_zone(world.account, "example.org")
-    await world.apply(zone({"zoneID": other}))
-    await world.wait_until(lambda: world.has_reason(world.zone, "Accepted", "False", "ManagedResourceMismatch"))
 
 
 @pytest.mark.parametrize(
@@ -212,13 +139,6 @@ async def test_a_zone_whose_creation_was_not_answered_is_recognised(world: Harne
     fault = world.cloudflare.fail(FaultKind.AFTER_HANG_UP, lambda call: (call.method, call.path) == ("POST", "/zones"))
     await world.ready_zone()
     assert fault.times == 0
-    assert len(world.cloudflare.state.zones) == 1
-
-
-async def test_the_policy_outlives_its_class(world: Harness) -> None:
-    await world.ready_zone()
-    await world.delete(ZONE_CLASSES, ZONE_CLASS)
-    await world.delete_and_wait(ZONES, ZONE)
     assert len(world.cloudflare.state.zones) == 1
 
 

@@ -21,14 +21,6 @@ async def served_zone(world: Harness, *claims: str) -> None:
     await world.wait_until(lambda: all(world.is_programmed("zone", claim) for claim in claims))
 
 
-async def test_deleted_ledger_is_let_go_when_nothing_is_published_any_more(world: Harness) -> None:
-    await served_zone(world, "www")
-    await world.delete_unit("zone")
-    assert await world.hosted("zone") is None
-    await world.wait_until(lambda: world.cached_unit("zone") is None)
-    assert "HostedZoneDeleted" in await world.events("zone")
-
-
 async def test_ledger_goes_without_its_class_too(world: Harness) -> None:
     await served_zone(world, "www")
     await world.client.delete(world.class_ref, namespace=TEAM, name="hosted")

@@ -242,27 +242,6 @@ async def test_record_without_a_wire_form_does_not_spoil_the_zone(world: Harness
     assert keys(world.servers["ns-a"].records(ZONE)) == {"www", "ftp"}
 
 
-async def test_quiet_zone_is_not_written_to(world: Harness) -> None:
-    await served_zone(world, "www", "mail")
-    await world.wait_until_idle()
-    request = {"metadata": {"annotations": {"dns.appthrust.io/reconcile-request": "now"}}}
-    await world.client.patch_merge(world.unit_ref, request, namespace=TEAM, name="zone")
-    before = await _versions(world)
-    world.provider.controllers[1].enqueue(ZONE)
-    await world.wait_until_idle()
-    assert await _versions(world) == before
-
-
-async def test_restart_writes_nothing_when_nothing_changed(world: Harness) -> None:
-    await served_zone(world, "www", "mail")
-    await world.wait_until_idle()
-    before = await _versions(world)
-    await world.stop("manager")
-    await world.start_manager()
-    await world.wait_until_idle()
-    assert await _versions(world) == before
-
-
 async def test_snapshot_deleted_by_hand_is_published_again(world: Harness) -> None:
     await served_zone(world, "www")
     hosted = await world.hosted("zone")
@@ -278,13 +257,6 @@ async def test_snapshot_deleted_by_hand_is_published_again(world: Harness) -> No
     assert found is not None
     assert found["spec"]["serial"] > hosted["spec"]["serial"]
     await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
-
-
-async def _versions(world: Harness) -> dict[str, str]:
-    unit = await world.client.get(world.unit_ref, namespace=TEAM, name="zone")
-    hosted = await world.hosted("zone")
-    assert hosted is not None
-    return {"unit": unit["metadata"]["resourceVersion"], "hosted": hosted["metadata"]["resourceVersion"]}
 
 
 async def _has_events(world: Harness, reasons: set[str]) -> bool:

@@ -26,7 +26,6 @@ from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
-from standalone.up.install import install
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.fake.zone import HostedZone
 from tests.standalone.preinstalled import preinstalled_api
@@ -202,9 +201,10 @@ async def run_harness(folder: Path, aws: FakeAws, *, start: bool = True) -> Asyn
     """Have the world run for as long as the context is entered."""
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
     async with (
-        preinstalled_api(folder / "data", _install) as api,
+        preinstalled_api(folder / "data") as api,
         Client(ClientConfig(api.url), field_manager="test") as client,
     ):
+        await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
         world = Harness(api, client, aws)
         if start:
             await world.start_manager()
@@ -212,11 +212,6 @@ async def run_harness(folder: Path, aws: FakeAws, *, start: bool = True) -> Asyn
             yield world
         finally:
             await world.stop_manager()
-
-
-async def _install(client: Client) -> None:
-    await install(client)
-    await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
 
 
 def runtime_credentials() -> dict[str, str]:

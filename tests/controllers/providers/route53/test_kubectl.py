@@ -41,7 +41,6 @@ from tests.standalone.kubectl.command import Command
 MOTO_ACCOUNT = "123456789012"
 ACCOUNT = "111111111111"
 OPTIONS = ("--route53", "--route53-requests-per-second", "1000", "--route53-change-check-seconds", "0.1")
-MOTO_CANNOT_ADOPT = "its hosted zone IDs do not begin with Z, which every one of Route 53 does"
 INTERVALS = "--timeout=30s"
 
 
@@ -144,7 +143,8 @@ def stage(stack: Stack) -> Stage:
     return Stage(stack, stack.kubectl.with_namespace(namespace), namespace)
 
 
-both = pytest.mark.parametrize("aws_url", ["fake", "moto"], indirect=True, scope="module")
+on_fake = pytest.mark.parametrize("aws_url", ["fake"], indirect=True, scope="module")
+on_moto = pytest.mark.parametrize("aws_url", ["moto"], indirect=True, scope="module")
 
 LIVES: dict[str, tuple[Object, dict[str, Any]]] = {
     "A": (a("www", "192.0.2.1"), {"a": {"addresses": ["192.0.2.2"]}}),
@@ -174,7 +174,7 @@ LIVES: dict[str, tuple[Object, dict[str, Any]]] = {
 }
 
 
-@both
+@on_moto
 @pytest.mark.parametrize(
     "kind", [each if each in {"TXT", "ALIAS"} else pytest.param(each, marks=pytest.mark.slow) for each in LIVES]
 )
@@ -195,7 +195,7 @@ def test_a_record_set_lives_from_apply_to_delete(stage: Stage, kind: str) -> Non
     assert len(stage.zones()) == 1, "Retain is the default"
 
 
-@both
+@on_moto
 def test_a_hosted_zone_is_deleted_or_left_with_its_zone(stage: Stage) -> None:
     stage.set_up(a("www"), zoneDeletionPolicy="Delete")
     assert len(stage.zones()) == 1
@@ -207,10 +207,8 @@ def test_a_hosted_zone_is_deleted_or_left_with_its_zone(stage: Stage) -> None:
     assert len(stage.zones()) == 1
 
 
-@both
+@on_fake  # moto generates hosted zone IDs without the leading Z that adoption requires.
 def test_an_existing_hosted_zone_is_taken_over(stage: Stage) -> None:
-    if stage.stack.name == "moto":
-        pytest.xfail(f"moto cannot follow: {MOTO_CANNOT_ADOPT}")
     api = stage.stack.route53
     made = api.create_hosted_zone(Name=stage.domain, CallerReference=secrets.token_hex(8))["HostedZone"]
     old = {"Name": f"old.{stage.domain}.", "Type": "A", "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.1"}]}
@@ -224,7 +222,7 @@ def test_an_existing_hosted_zone_is_taken_over(stage: Stage) -> None:
     assert stage.zones() == [made["Id"]]
 
 
-@pytest.mark.parametrize("aws_url", ["fake"], indirect=True, scope="module")
+@on_fake
 def test_admission_refuses_what_an_alias_cannot_have(stage: Stage) -> None:
     claim = alias("www", "lb.example.net.")
     for more in ({"ttl": 60}, {"a": {"addresses": ["192.0.2.1"]}}):

@@ -17,7 +17,6 @@ from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.identity.resource import IdentitySpec
 from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
-from kube.errors import KubeError
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.entry import build_entry
@@ -241,39 +240,6 @@ async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(worl
     await world.request_reconcile("clear")
     await world.wait_for_deletion(RECORD_SETS, "www")
     assert list(plain(world)) == [(f"more.{DOMAIN}.", "A")]
-
-
-async def test_a_record_set_cannot_say_who_owns_what(world: Harness) -> None:
-    await world.set_up(a("www"), parameters=SNAPSHOT)
-    put(world, api_record_set(f"theirs.{DOMAIN}.", "A", "198.51.100.1"))
-    forged = build_entry(ME, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
-    await world.apply(
-        txt("_dnsweaver.theirs", forged.value, name="forged"), txt("_dnsweaver-state", "garbage", name="garbage")
-    )
-    for name in ("forged", "garbage"):
-        refused = await world.wait_for_condition(RECORD_SETS, name, "Programmed", "False", "ProviderInvalidRequest")
-        assert "tell who owns what" in refused["message"]
-    await world.apply(a("theirs", "198.51.100.9"))
-    await world.wait_for_condition(RECORD_SETS, "theirs", "Programmed", "False", "ProviderConflict")
-    for name in ("www", "forged", "garbage"):
-        await world.delete(RECORD_SETS, name)
-        await world.wait_for_deletion(RECORD_SETS, name)
-    assert list(plain(world)) == [(f"theirs.{DOMAIN}.", "A")]
-
-
-async def test_a_hosted_zone_goes_with_what_was_said_in_it(world: Harness) -> None:
-    await world.set_up(a("www"), parameters={**SNAPSHOT, "zoneDeletionPolicy": "Delete"})
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == []
-
-
-async def test_ownership_needs_a_name(world: Harness) -> None:
-    for ownership in ({"mode": "Snapshot"}, {"mode": "Snapshot", "ownerID": "a,b"}, {"mode": "Often"}):
-        with pytest.raises(KubeError, match="ownership"):
-            await world.apply(zone_class(ownership=ownership))
 
 
 async def test_the_command_reads_a_hosted_zone(world: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch) -> None:

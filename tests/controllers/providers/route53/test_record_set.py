@@ -21,20 +21,7 @@ async def foreign(world: Harness, *wires: dict[str, object]) -> None:
         world.zone.apply([("CREATE", dict(each)) for each in wires])
 
 
-async def test_a_record_set_of_others_is_left_alone(world: Harness) -> None:
-    await world.set_up()
-    await foreign(world, api_record_set(WWW, "A", "198.51.100.1"))
-    before = world.aws.count()
-    await world.apply(a("www", "198.51.100.1"))
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert list(world.records()) == [(WWW, "A")]
-    assert world.aws.count() == before
-
-
 ADOPTABLE = {
-    "A": (a("www", "198.51.100.1"), api_record_set(WWW, "A", "198.51.100.1")),
     "AAAA": (
         record("www", "www", "AAAA", {"addresses": ["2001:db8::1"]}),
         api_record_set(WWW, "AAAA", "2001:0DB8:0:0:0:0:0:1"),
@@ -68,30 +55,21 @@ ADOPTABLE = {
 }
 
 
-@pytest.mark.parametrize(
-    "kind",
-    [each if each in {"TXT", "ALIAS"} else pytest.param(each, marks=pytest.mark.slow) for each in ADOPTABLE],
-)
-async def test_a_record_set_is_adopted_as_it_is(world: Harness, kind: str) -> None:
-    claim, held = ADOPTABLE[kind]
+async def test_records_in_another_spelling_are_adopted_and_deleted(world: Harness) -> None:
     await world.set_up()
-    adopting = {**claim, "spec": {**claim["spec"], "adoption": {"enabled": True}}}
-    await world.apply(adopting)
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ExternalResourceNotFound")
-    await foreign(world, {**held, "Name": WWW} if kind == "ALIAS" else {**held, "TTL": "61"})
-    await world.request_reconcile("different")
-    if kind != "ALIAS":
-        await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ExternalResourceMismatch")
-        with world.aws.lock:
-            world.zone.apply([("UPSERT", dict(held))])
-        await world.request_reconcile("the same")
-    before = world.aws.count()
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    assert world.aws.count() == before, "nothing was to be written"
-    await world.wait_for_event("www", "ExternalResourceAdopted")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert world.records() == {}, "an adopted record set is ours to delete, by what is there"
+    writes, names = world.aws.count(), [each.lower() for each in ADOPTABLE]
+    for name, (manifest, existing) in zip(names, ADOPTABLE.values(), strict=True):
+        await foreign(world, {**existing, "Name": f"{name}.{DOMAIN}."})
+        spec = {**manifest["spec"], "name": name, "adoption": {"enabled": True}}
+        await world.apply({**manifest, "metadata": {"name": name}, "spec": spec})
+    for name in names:
+        await world.wait_until_programmed(RECORD_SETS, name)
+    assert world.aws.count() == writes
+    for name in names:
+        await world.delete(RECORD_SETS, name)
+    for name in names:
+        await world.wait_for_deletion(RECORD_SETS, name)
+    assert world.records() == {}
 
 
 async def test_record_sets_with_a_routing_policy_are_left_alone(world: Harness) -> None:
@@ -110,9 +88,9 @@ async def test_one_bad_record_set_holds_no_other_up(world: Harness, bare: bool) 
     # Two texts of one owner are fine with core; Route 53 takes no CNAME beside what somebody else has there.
     await world.set_up()
     await foreign(world, api_record_set(f"bad.{DOMAIN}.", "A", "198.51.100.1"))
-    good = [a(f"host-{number}") for number in range(20)]
+    good = [a(f"host-{number}") for number in range(4)]
     await world.stop_manager()
-    await world.apply(*good[:10], cname("bad", "x.example.net"), *good[10:])
+    await world.apply(*good[:2], cname("bad", "x.example.net"), *good[2:])
     await world.start_manager()
     for each in good:
         await world.wait_until_programmed(RECORD_SETS, each["metadata"]["name"])

@@ -59,10 +59,9 @@ async def converges(world: Harness, count: int) -> None:
     assert world.aws.count(CHANGE) == calls, "a second look writes nothing"
 
 
-@pytest.mark.slow
-async def test_some_hundred_record_sets_converge_in_one_batch_and_stay_quiet(tmp_path: Path, aws: FakeAws) -> None:
+async def test_many_record_sets_converge_in_one_batch_and_stay_quiet(tmp_path: Path, aws: FakeAws) -> None:
     async with run_harness(tmp_path, aws) as world:
-        await converges(world, 300)
+        await converges(world, effort(40, full=300))
         assert world.aws.count(CHANGE) == 1
 
 

@@ -79,16 +79,6 @@ async def test_creation_may_be_denied(world: Harness) -> None:
     await world.wait_for_deletion(ZONES, "zone")
 
 
-async def test_a_public_zone_of_the_same_name_is_in_the_way(world: Harness) -> None:
-    other = somebodys(world.aws)
-    await world.apply(identity(), zone_class(), zone())
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
-    assert world.zones == [other]
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == [other]
-
-
 async def test_a_zone_of_the_same_name_may_be_allowed(world: Harness) -> None:
     somebodys(world.aws)
     await world.set_up(parameters={"sameNameZonePolicy": "Allow"})
@@ -103,51 +93,14 @@ async def test_private_zones_and_others_below_the_name_are_not_in_the_way(world:
     assert len(world.zones) == 4
 
 
-async def test_an_existing_zone_is_adopted_and_deleted_records_of_others_stay(world: Harness) -> None:
-    other = somebodys(world.aws)
-    other.apply([("CREATE", api_record_set(f"old.{DOMAIN}.", "A", "198.51.100.1"))])
-    await world.apply(identity(), zone_class(), zone(adopt=other.id), a("www"))
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    status = (await world.get(ZONES, "zone"))["status"]
-    assert status["provider"]["data"] == {"hostedZoneID": other.id}
-    assert other.tags == {}, "tags are for created zones"
-    await world.wait_for_event("zone", "ExternalResourceAdopted")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert list(world.records(other)) == [(f"old.{DOMAIN}.", "A")]
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    await world.wait_for_event("zone", "ExternalResourceRetained")
-    assert world.zones == [other]
-
-
-async def test_an_adoption_that_does_not_fit_is_told(world: Harness) -> None:
-    private, named = somebodys(world.aws, private=True), somebodys(world.aws, "other.test")
-    await world.apply(identity(), zone_class(), zone(adopt="ZNOWHERE1"))
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceNotFound")
-    await world.apply(zone(adopt=private.id))
+async def test_only_public_zones_are_adopted_and_they_are_not_tagged(world: Harness) -> None:
+    private, public = somebodys(world.aws, private=True), somebodys(world.aws)
+    await world.apply(identity(), zone_class(), zone(adopt=private.id))
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
-    await world.apply(zone(adopt=named.id))
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
-    assert world.aws.count() == 0
-
-
-async def test_a_programmed_zone_does_not_move_to_another_one(world: Harness) -> None:
-    await world.set_up()
-    made, other = world.zone, somebodys(world.aws)
-    await world.apply(zone(adopt=other.id))
-    await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "ManagedResourceMismatch")
-    await world.apply(zone(adopt=made.id))
+    await world.apply(zone(adopt=public.id))
     await world.wait_until_programmed(ZONES, "zone")
-
-
-async def test_delete_takes_the_hosted_zone_along(world: Harness) -> None:
-    await world.set_up(a("www"), parameters={"zoneDeletionPolicy": "Delete"})
-    await world.delete(ZONES, "zone")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == []
-    await world.wait_for_event("zone", "ExternalResourceDeleted")
+    assert public.tags == {}
+    assert world.aws.count() == 0
 
 
 async def test_a_hosted_zone_with_records_of_others_is_not_deleted(world: Harness) -> None:
@@ -162,14 +115,6 @@ async def test_a_hosted_zone_with_records_of_others_is_not_deleted(world: Harnes
     await world.request_reconcile("again")
     await world.wait_for_deletion(ZONES, "zone")
     assert world.zones == []
-
-
-async def test_retain_leaves_the_hosted_zone(world: Harness) -> None:
-    await world.set_up()
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert len(world.zones) == 1
-    await world.wait_for_event("zone", "ExternalResourceRetained")
 
 
 async def test_a_lost_status_adopts_nothing_silently(world: Harness) -> None:
