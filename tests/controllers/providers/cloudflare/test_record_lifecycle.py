@@ -120,7 +120,6 @@ async def test_changes_are_told_as_events(world: Harness) -> None:
         assert (event["involvedObject"]["kind"], event["related"]["kind"]) == ("RecordSet", "Zone")
 
 
-@pytest.mark.slow
 async def test_a_large_zone_takes_few_requests(world: Harness) -> None:
     await world.ready_zone()
     await world.stop_manager()

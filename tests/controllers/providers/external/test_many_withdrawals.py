@@ -9,16 +9,19 @@ from typing import Any
 import pytest
 
 from controllers.api.group import ZONE_UNITS
-from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
+from controllers.api.record_withdrawal import MAX_WITHDRAWALS, RECORD_WITHDRAWALS
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harness
 
-LIMIT = 256
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n* IN A 192.0.2.1\n"
 
 
-@pytest.mark.slow
-async def test_one_too_many_refuses_the_inventory_and_loses_none(tmp_path: Path) -> None:
+@pytest.mark.parametrize("limit", [8, pytest.param(MAX_WITHDRAWALS, marks=pytest.mark.slow)])
+async def test_one_too_many_refuses_the_inventory_and_loses_none(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: int
+) -> None:
+    monkeypatch.setattr("controllers.core.withdrawal.inventory.MAX_WITHDRAWALS", limit)
+    last = f"c{limit - 1:03}"
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BODY)}) as peer,
         Harness(tmp_path) as world,
@@ -43,24 +46,27 @@ async def test_one_too_many_refuses_the_inventory_and_loses_none(tmp_path: Path)
             return list(found["spec"]["withdrawals"])
 
         await world.zone(peer.address)
-        for start in range(0, LIMIT, 32):
+        for start in range(0, limit, 32):
             await asyncio.gather(
-                *(world.withdrawal(f"c{number:03}", f"h{number}", "192.0.2.1") for number in range(start, start + 32))
+                *(
+                    world.withdrawal(f"c{number:03}", f"h{number}", "192.0.2.1")
+                    for number in range(start, min(start + 32, limit))
+                )
             )
-        await until({"Accepted": LIMIT})
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "c255", "False", "StillPublished", "Withdrawn")
-        assert len(await items()) == LIMIT
+        await until({"Accepted": limit})
+        await world.wait_for_condition(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
+        assert len(await items()) == limit
 
         await world.withdrawal("one-more", "h256", "192.0.2.1")
-        await until({"InvalidWithdrawal": LIMIT + 1})
+        await until({"InvalidWithdrawal": limit + 1})
         kept = await items()
-        assert [each["claimName"] for each in kept] == [f"c{number:03}" for number in range(LIMIT)]
+        assert [each["claimName"] for each in kept] == [f"c{number:03}" for number in range(limit)]
         assert not any(each["allowed"] for each in kept)
         await world.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
         message = (await world.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
-        assert message == "The Zone has 257 RecordWithdrawals, allowed are 256; none of them is observed."
+        assert message == f"The Zone has {limit + 1} RecordWithdrawals, allowed are {limit}; none of them is observed."
 
-        await world.delete(RECORD_WITHDRAWALS, "c007")
-        await until({"Accepted": LIMIT})
-        assert {each["claimName"] for each in await items()} >= {"one-more", "c000", "c255"}
+        await world.delete(RECORD_WITHDRAWALS, "c003")
+        await until({"Accepted": limit})
+        assert {each["claimName"] for each in await items()} >= {"one-more", "c000", last}
         await world.wait_for_condition(RECORD_WITHDRAWALS, "one-more", "False", "StillPublished", "Withdrawn")
