@@ -406,10 +406,10 @@ def test_no_call_of_native_code_panics_into_python() -> None:
         Packer(bytes(4), b"\0\0\1\0\1", b"", []).add([(b"\0", 15, 60, b"")])
     with pytest.raises(RuntimeError):
         Limiter(1, 1, 1, 99, 99, []).count("192.0.2.1", bytes(12))
-    for path in NATIVE.glob("*.rs"):
+    for path in NATIVE.rglob("*.rs"):
         for methods in re.findall(r"^#\[pymethods\]\n(.*?)^}", path.read_text(), re.MULTILINE | re.DOTALL):
             for name, body in re.findall(r"^    fn (\w+)(.*?)^    }", methods, re.MULTILINE | re.DOTALL):
-                assert "guarded(" in body or "self.publish(" in body or "catch_unwind(" in body, f"{path.name}: {name}"
+                assert "catch_panic(" in body or "self.publish(" in body or "catch_unwind(" in body, f"{path.name}: {name}"
 
 
 @pytest.mark.slow

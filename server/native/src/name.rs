@@ -1,40 +1,38 @@
-//! The question name of a packet, in lower case and split into labels, with a hash for it and each of its suffixes.
-//!
-//! Owns what a plain name is and how names are hashed. Never looks at what a name means.
+//! Parsing and hashing of wire-format domain names.
 #![forbid(unsafe_code)]
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::sync::OnceLock;
 
-pub const MOST_OCTETS: usize = 255;
-const MOST_LABELS: usize = 128;
-const LONGEST_LABEL: u8 = 63;
-/// Room for the longest name, and for eight octets to be read at any place of it.
-const ROOM: usize = 264;
-const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
+pub const MAX_NAME_LEN: usize = 255;
+const MAX_LABELS: usize = 128;
+const MAX_LABEL_LEN: u8 = 63;
+/// Fits the longest name, plus padding for an eight-byte read at any offset.
+const BUFFER_LEN: usize = 264;
+const HASH_MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// A name read from a packet or a table; used again for every packet, so that nothing is allocated.
+/// A lowercase name with a hash for each suffix. Reusable, to avoid allocating per query.
 pub struct Name {
-    octets: [u8; ROOM],
+    bytes: [u8; BUFFER_LEN],
     length: usize,
-    starts: [u8; MOST_LABELS],
-    hashes: [u64; MOST_LABELS],
+    starts: [u8; MAX_LABELS],
+    hashes: [u64; MAX_LABELS],
     labels: usize,
 }
 
 impl Name {
     pub fn new() -> Self {
-        Name { octets: [0; ROOM], length: 0, starts: [0; MOST_LABELS], hashes: [0; MOST_LABELS], labels: 0 }
+        Name { bytes: [0; BUFFER_LEN], length: 0, starts: [0; MAX_LABELS], hashes: [0; MAX_LABELS], labels: 0 }
     }
 
-    /// Reads the uncompressed name at the start of `octets`; returns its length, or None when it is not plain and whole.
-    pub fn read(&mut self, octets: &[u8]) -> Option<usize> {
+    /// Parses the name at the start of `bytes`. Returns its length, or `None` if it is compressed or malformed.
+    pub fn read(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut end = 0;
         let mut labels = 0;
         loop {
-            let length = *octets.get(end)?;
-            if length > LONGEST_LABEL || labels == MOST_LABELS || end >= MOST_OCTETS {
+            let length = *bytes.get(end)?;
+            if length > MAX_LABEL_LEN || labels == MAX_LABELS || end >= MAX_NAME_LEN {
                 return None;
             }
             self.starts[labels] = end as u8;
@@ -45,71 +43,70 @@ impl Name {
             end += length as usize + 1;
         }
         let length = end + 1;
-        self.octets[..length].copy_from_slice(&octets[..length]);
-        self.octets[..length].make_ascii_lowercase();
+        self.bytes[..length].copy_from_slice(&bytes[..length]);
+        self.bytes[..length].make_ascii_lowercase();
         self.length = length;
         self.labels = labels;
         let mut hash = seed();
         self.hashes[labels] = hash;
         for label in (0..labels).rev() {
             let (start, next) = (self.starts[label] as usize, self.starts[label + 1] as usize);
-            hash = self.extended(hash, start, next - start);
+            hash = self.hash_label(hash, start, next - start);
             self.hashes[label] = hash;
         }
         Some(length)
     }
 
-    /// The number of labels, the root's not counted.
+    /// Returns the number of labels, excluding the root.
     pub fn labels(&self) -> usize {
         self.labels
     }
 
-    /// The name without its first `skipped` labels.
+    /// Returns the name without its first `skipped` labels.
     pub fn suffix(&self, skipped: usize) -> &[u8] {
-        &self.octets[self.starts[skipped] as usize..self.length]
+        &self.bytes[self.starts[skipped] as usize..self.length]
     }
 
-    /// The hash of that suffix.
+    /// Returns the hash of `suffix(skipped)`.
     pub fn hash(&self, skipped: usize) -> u64 {
         self.hashes[skipped]
     }
 
-    /// Goes on with a hash over a label, eight octets at a time: what lies behind the label is masked out.
-    fn extended(&self, mut hash: u64, start: usize, length: usize) -> u64 {
+    /// Mixes a label into `hash` eight bytes at a time, masking bytes past its end.
+    fn hash_label(&self, mut hash: u64, start: usize, length: usize) -> u64 {
         let mut done = 0;
         while done < length {
-            let at = start + done;
-            let word = u64::from_le_bytes(self.octets[at..at + 8].try_into().expect("eight octets"));
+            let pos = start + done;
+            let word = u64::from_le_bytes(self.bytes[pos..pos + 8].try_into().expect("slice should be 8 bytes"));
             let size = (length - done).min(8);
-            let product = u128::from(hash ^ (word << (64 - 8 * size))) * u128::from(SPREAD);
-            hash = (product as u64) ^ ((product >> 64) as u64) ^ SPREAD.rotate_left(size as u32);
+            let product = u128::from(hash ^ (word << (64 - 8 * size))) * u128::from(HASH_MULTIPLIER);
+            hash = (product as u64) ^ ((product >> 64) as u64) ^ HASH_MULTIPLIER.rotate_left(size as u32);
             done += size;
         }
         hash
     }
 }
 
-/// Makes hashers for maps by name, as hard to foresee as the hashes above.
+/// A `BuildHasher` that uses the per-process random seed.
 #[derive(Clone, Copy, Default)]
-pub struct Seeded;
+pub struct SeededState;
 
-impl BuildHasher for Seeded {
-    type Hasher = Folding;
+impl BuildHasher for SeededState {
+    type Hasher = FoldHasher;
 
-    fn build_hasher(&self) -> Folding {
-        Folding(seed())
+    fn build_hasher(&self) -> FoldHasher {
+        FoldHasher(seed())
     }
 }
 
-/// Maps and sets by name.
-pub type NameMap<Value> = HashMap<Box<[u8]>, Value, Seeded>;
-pub type NameSet = HashSet<Box<[u8]>, Seeded>;
+pub type NameMap<Value> = HashMap<Box<[u8]>, Value, SeededState>;
+pub type NameSet = HashSet<Box<[u8]>, SeededState>;
 
-pub struct Folding(u64);
+pub struct FoldHasher(u64);
 
-impl Hasher for Folding {
-    fn write(&mut self, octets: &[u8]) {
-        for chunk in octets.chunks(8) {
+impl Hasher for FoldHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        for chunk in bytes.chunks(8) {
             let mut word = [0; 8];
             word[..chunk.len()].copy_from_slice(chunk);
             self.write_u64(u64::from_le_bytes(word));
@@ -117,8 +114,8 @@ impl Hasher for Folding {
     }
 
     fn write_u64(&mut self, word: u64) {
-        let product = u128::from(self.0 ^ word) * u128::from(SPREAD);
-        self.0 = (product as u64) ^ ((product >> 64) as u64) ^ SPREAD.rotate_left(8);
+        let product = u128::from(self.0 ^ word) * u128::from(HASH_MULTIPLIER);
+        self.0 = (product as u64) ^ ((product >> 64) as u64) ^ HASH_MULTIPLIER.rotate_left(8);
     }
 
     fn write_usize(&mut self, number: usize) {
@@ -130,7 +127,7 @@ impl Hasher for Folding {
     }
 }
 
-/// What hashes of this process begin with: others cannot know which names meet in a table.
+/// Returns the per-process random seed, which prevents attackers from predicting collisions.
 fn seed() -> u64 {
     static SEED: OnceLock<u64> = OnceLock::new();
     *SEED.get_or_init(|| RandomState::new().build_hasher().finish())
@@ -141,7 +138,7 @@ mod tests {
     use super::Name;
 
     #[test]
-    fn a_name_is_lowered_and_split() {
+    fn read_lowercases_and_splits_labels() {
         let mut name = Name::new();
         assert_eq!(name.read(b"\x03WwW\x04test\x00rest"), Some(10));
         assert_eq!(name.labels(), 2);
@@ -153,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_plain_name_is_none() {
+    fn read_rejects_malformed_or_compressed_names() {
         let mut name = Name::new();
         assert_eq!(name.read(b"\x03www"), None);
         assert_eq!(name.read(b"\xc0\x0c"), None);
@@ -161,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_name_is_read() {
+    fn read_accepts_at_most_255_bytes() {
         let mut longest: Vec<u8> = b"\x01a".repeat(127);
         longest.push(0);
         assert_eq!(Name::new().read(&longest), Some(255));

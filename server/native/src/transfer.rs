@@ -1,21 +1,21 @@
-//! The messages of a transfer that goes out (RFC 5936 section 2.2): as many records in each as fit well.
+//! Message encoding for outgoing zone transfers (RFC 5936 section 2.2).
 //!
-//! The same packing as `server/transfer/message_writer.py`, octet for octet: names are compressed only where the very same octets stand before.
-//! Never signs, and never knows what a zone is.
+//! Name compression preserves case. The output must be byte-identical to that of `server/transfer/message_writer.py`.
+//! TSIG signing happens in Python.
 #![forbid(unsafe_code)]
 
 use crate::name::Name;
 use crate::record::RecordWriter;
 
-const HEADER: usize = 12;
-/// Where a message is full: pointers reach no further (RFC 1035 section 4.1.4).
-const TARGET: usize = 16 * 1024;
-const REACH: usize = 0x3FFF;
+const HEADER_LEN: usize = 12;
+/// Compression pointers cannot address more than 16 KiB (RFC 1035 section 4.1.4).
+const TARGET_MESSAGE_LEN: usize = 16 * 1024;
+const MAX_POINTER_OFFSET: usize = 0x3FFF;
 const POINTER: u16 = 0xC000;
-/// Type, class, TTL and length of the data.
-const FIXED: usize = 10;
+/// Size of TYPE, CLASS, TTL and RDLENGTH.
+const RR_FIXED_LEN: usize = 10;
 
-/// One record; `owner` in lower case, `rdata` uncompressed.
+/// A record with a lowercase owner and uncompressed RDATA.
 #[derive(Clone, Copy)]
 pub struct Record<'a> {
     pub owner: &'a [u8],
@@ -24,83 +24,83 @@ pub struct Record<'a> {
     pub rdata: &'a [u8],
 }
 
-/// Takes records and gives messages; the question and `opt` stand in the first alone.
+/// An encoder that packs records into messages. Only the first message has the question and OPT record.
 pub struct Packer {
-    head: [u8; 4],
+    header: [u8; 4],
     opt: Vec<u8>,
     has_question: bool,
     body: Vec<u8>,
-    empty: usize,
+    empty_len: usize,
     count: u16,
-    places: Places,
+    compression: CompressionTable,
     name: Name,
-    /// Messages that are full.
+    /// Completed messages.
     ready: Vec<Vec<u8>>,
 }
 
 impl Packer {
-    /// `head` are ID and flags.
-    pub fn new(head: [u8; 4], question: &[u8], opt: &[u8]) -> Self {
+    /// Creates an encoder. `header` is the message ID and flags.
+    pub fn new(header: [u8; 4], question: &[u8], opt: &[u8]) -> Self {
         let mut packer = Packer {
-            head,
+            header,
             opt: opt.to_vec(),
             has_question: !question.is_empty(),
-            body: vec![0; HEADER],
-            empty: HEADER + question.len(),
+            body: vec![0; HEADER_LEN],
+            empty_len: HEADER_LEN + question.len(),
             count: 0,
-            places: Places::new(),
+            compression: CompressionTable::new(),
             name: Name::new(),
             ready: Vec::new(),
         };
         packer.body.extend_from_slice(question);
         if let Some(length) = question.len().checked_sub(4).filter(|_| packer.name.read(question).is_some()) {
-            packer.note(&question[..length]);
+            packer.index_qname(&question[..length]);
         }
         packer
     }
 
     pub fn add(&mut self, record: &Record<'_>) {
-        let longest = self.body.len() + record.owner.len() + record.rdata.len() + FIXED;
-        if self.body.len() > self.empty && longest > TARGET {
-            self.close();
+        let max_len = self.body.len() + record.owner.len() + record.rdata.len() + RR_FIXED_LEN;
+        if self.body.len() > self.empty_len && max_len > TARGET_MESSAGE_LEN {
+            self.flush();
         }
         self.count += 1;
         self.put_name(record.owner);
-        self.put_behind_owner(record.rdtype, record.ttl_s, record.rdata);
+        self.put_after_owner(record.rdtype, record.ttl_s, record.rdata);
     }
 
-    /// Octets of the messages that are full.
-    pub fn ready_octets(&self) -> usize {
+    /// Returns the total size of the completed messages.
+    pub fn ready_bytes(&self) -> usize {
         self.ready.iter().map(Vec::len).sum()
     }
 
-    /// Takes the messages that are full.
+    /// Removes and returns the completed messages.
     pub fn take(&mut self) -> Vec<Vec<u8>> {
         std::mem::take(&mut self.ready)
     }
 
-    /// Ends the message at hand and begins another one.
-    pub fn close(&mut self) {
-        let mut message = std::mem::replace(&mut self.body, Vec::with_capacity(TARGET));
-        message[..4].copy_from_slice(&self.head);
+    /// Completes the current message and starts the next.
+    pub fn flush(&mut self) {
+        let mut message = std::mem::replace(&mut self.body, Vec::with_capacity(TARGET_MESSAGE_LEN));
+        message[..4].copy_from_slice(&self.header);
         let additional = u16::from(!self.opt.is_empty());
-        for (place, number) in [u16::from(self.has_question), self.count, 0, additional].iter().enumerate() {
-            message[4 + 2 * place..6 + 2 * place].copy_from_slice(&number.to_be_bytes());
+        for (section, count) in [u16::from(self.has_question), self.count, 0, additional].iter().enumerate() {
+            message[4 + 2 * section..6 + 2 * section].copy_from_slice(&count.to_be_bytes());
         }
         message.append(&mut self.opt);
         self.ready.push(message);
-        self.body.resize(HEADER, 0);
-        (self.has_question, self.empty, self.count) = (false, HEADER, 0);
-        self.places.forget();
+        self.body.resize(HEADER_LEN, 0);
+        (self.has_question, self.empty_len, self.count) = (false, HEADER_LEN, 0);
+        self.compression.clear();
     }
 
-    /// Notes where the suffixes of the question's name stand.
-    fn note(&mut self, name: &[u8]) {
+    /// Registers the suffixes of the QNAME as compression targets.
+    fn index_qname(&mut self, name: &[u8]) {
         let labels = self.name.labels();
-        let mut at = 0;
+        let mut pos = 0;
         for skipped in 0..labels {
-            self.places.put(self.name.hash(skipped), HEADER + at);
-            at += usize::from(name[at]) + 1;
+            self.compression.put(self.name.hash(skipped), HEADER_LEN + pos);
+            pos += usize::from(name[pos]) + 1;
         }
     }
 }
@@ -110,101 +110,101 @@ impl RecordWriter for Packer {
         &mut self.body
     }
 
-    /// Writes a name, ending it in a pointer where a suffix of it stands in the message already, in the same case.
+    /// Writes a name, compressing it case-sensitively.
     fn put_name(&mut self, name: &[u8]) {
         if self.name.read(name).is_none() {
-            self.body.extend_from_slice(name); // what no table holds is no name to point to
+            self.body.extend_from_slice(name); // A malformed name is copied without compression.
             return;
         }
-        let mut at = 0;
+        let mut pos = 0;
         for skipped in 0..self.name.labels() {
-            let (suffix, hash) = (&name[at..], self.name.hash(skipped));
-            if let Some(place) = self.places.find(hash, |place| stands_at(&self.body, place, suffix)) {
-                self.body.extend_from_slice(&(POINTER + place as u16).to_be_bytes());
+            let (suffix, hash) = (&name[pos..], self.name.hash(skipped));
+            if let Some(offset) = self.compression.find(hash, |offset| name_equals_at(&self.body, offset, suffix)) {
+                self.body.extend_from_slice(&(POINTER + offset as u16).to_be_bytes());
                 return;
             }
-            let here = self.body.len();
-            if here <= REACH {
-                self.places.put(hash, here);
+            let position = self.body.len();
+            if position <= MAX_POINTER_OFFSET {
+                self.compression.put(hash, position);
             }
-            let label = usize::from(name[at]) + 1;
-            self.body.extend_from_slice(&name[at..at + label]);
-            at += label;
+            let label = usize::from(name[pos]) + 1;
+            self.body.extend_from_slice(&name[pos..pos + label]);
+            pos += label;
         }
         self.body.push(0);
     }
 }
 
-/// Says whether a name, in the very same octets, stands at a place of a message.
-fn stands_at(message: &[u8], mut at: usize, mut name: &[u8]) -> bool {
+/// Returns whether the possibly compressed name at `pos` equals `name`, including case.
+fn name_equals_at(message: &[u8], mut pos: usize, mut name: &[u8]) -> bool {
     loop {
-        let Some(&length) = message.get(at) else { return false };
+        let Some(&length) = message.get(pos) else { return false };
         if length >= 0xC0 {
-            let Some(&low) = message.get(at + 1) else { return false };
-            at = usize::from(length & 0x3F) << 8 | usize::from(low);
+            let Some(&low) = message.get(pos + 1) else { return false };
+            pos = usize::from(length & 0x3F) << 8 | usize::from(low);
             continue;
         }
         let size = usize::from(length) + 1;
-        if message.get(at..at + size) != name.get(..size) {
+        if message.get(pos..pos + size) != name.get(..size) {
             return false;
         }
         if length == 0 {
             return true;
         }
-        (at, name) = (at + size, &name[size..]);
+        (pos, name) = (pos + size, &name[size..]);
     }
 }
 
-/// Where in a message names begin, by some of their hash; one table for all messages, forgotten at the cost of one addition.
-struct Places {
+/// A map from name hash to message offset. Incrementing `generation` clears it in constant time.
+struct CompressionTable {
     slots: Box<[Slot]>,
-    round: u16,
+    generation: u16,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Slot {
     hash: u32,
-    place: u16,
-    /// The message that the slot was filled for.
-    round: u16,
+    offset: u16,
+    /// The slot is empty unless this matches the table's generation.
+    generation: u16,
 }
 
-/// More than any message has names: each takes two octets at least.
+/// More than the number of compression targets in a message, since each takes at least two bytes.
 const SLOTS: usize = 16 * 1024;
 
-impl Places {
+impl CompressionTable {
     fn new() -> Self {
-        Places { slots: vec![Slot::default(); SLOTS].into_boxed_slice(), round: 1 }
+        CompressionTable { slots: vec![Slot::default(); SLOTS].into_boxed_slice(), generation: 1 }
     }
 
-    fn forget(&mut self) {
-        self.round = self.round.wrapping_add(1);
-        if self.round == 0 {
+    fn clear(&mut self) {
+        self.generation = self.generation.wrapping_add(1);
+        if self.generation == 0 {
             self.slots.fill(Slot::default());
-            self.round = 1;
+            self.generation = 1;
         }
     }
 
-    fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
+    fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<usize> {
         let mut slot = hash as usize % SLOTS;
         loop {
-            let found = self.slots[slot];
-            if found.round != self.round {
+            let entry = self.slots[slot];
+            if entry.generation != self.generation {
                 return None;
             }
-            if found.hash == (hash >> 32) as u32 && is_it(usize::from(found.place)) {
-                return Some(usize::from(found.place));
+            if entry.hash == (hash >> 32) as u32 && is_match(usize::from(entry.offset)) {
+                return Some(usize::from(entry.offset));
             }
             slot = (slot + 1) % SLOTS;
         }
     }
 
-    fn put(&mut self, hash: u64, place: usize) {
+    fn put(&mut self, hash: u64, offset: usize) {
         let mut slot = hash as usize % SLOTS;
-        while self.slots[slot].round == self.round {
+        while self.slots[slot].generation == self.generation {
             slot = (slot + 1) % SLOTS;
         }
-        self.slots[slot] = Slot { hash: (hash >> 32) as u32, place: place as u16, round: self.round };
+        self.slots[slot] = Slot { hash: (hash >> 32) as u32, offset: offset as u16, generation: self.generation };
     }
 }
 
@@ -213,12 +213,12 @@ mod tests {
     use super::{Packer, Record};
 
     #[test]
-    fn names_end_in_pointers_to_the_same_octets_only() {
+    fn compression_is_case_sensitive() {
         let mut packer = Packer::new([0, 1, 0x84, 0], b"\x01a\x04test\0\0\xfc\0\x01", b"");
         let owner = b"\x01b\x04test\0";
         packer.add(&Record { owner, rdtype: 5, ttl_s: 1, rdata: b"\x01B\x04test\0" });
         packer.add(&Record { owner, rdtype: 15, ttl_s: 1, rdata: b"\0\x0a\x01B\x04test\0" });
-        packer.close();
+        packer.flush();
         let message = packer.take().remove(0);
         assert_eq!(message[..12], [0, 1, 0x84, 0, 0, 1, 0, 2, 0, 0, 0, 0]);
         let first = b"\x01b\xc0\x0e\0\x05\0\x01\0\0\0\x01\0\x04\x01B\xc0\x0e";
@@ -227,16 +227,16 @@ mod tests {
     }
 
     #[test]
-    fn messages_end_where_pointers_no_longer_reach() {
+    fn messages_are_split_at_16_kib() {
         let mut packer = Packer::new([0; 4], b"", b"");
         for number in 0..40_000u32 {
             let owner = [&[8], format!("{number:08}").as_bytes(), b"\x04test\0"].concat();
             packer.add(&Record { owner: &owner, rdtype: 1, ttl_s: 1, rdata: &[0; 4] });
         }
-        packer.close();
+        packer.flush();
         let messages = packer.take();
         assert!(messages.len() > 40 && messages.iter().all(|message| message.len() <= 16 * 1024));
-        let records: u32 = messages.iter().map(|each| u32::from(u16::from_be_bytes([each[6], each[7]]))).sum();
+        let records: u32 = messages.iter().map(|item| u32::from(u16::from_be_bytes([item[6], item[7]]))).sum();
         assert_eq!(records, 40_000);
     }
 }

@@ -1,16 +1,13 @@
-//! A persistent hash map by name: a changed version shares all segments with the one before but those that changed.
-//!
-//! Owns how entries are laid out and found. Never knows what they are.
-#![forbid(unsafe_code)]
+//! A copy-on-write hash map keyed by domain name. Versions share their unchanged segments.
 
 use std::sync::Arc;
 
 use crate::name::Name;
 
-/// Entries that a segment holds on average, at most: what a change has to copy.
+/// Target average number of entries per segment, which bounds the cost of an update.
 const SEGMENT_ENTRIES: usize = 32;
 
-/// What a map holds: something with a name of its own, in lower case.
+/// A value that contains its own key, a lowercase wire-format name.
 pub trait Named {
     fn name(&self) -> &[u8];
 }
@@ -20,7 +17,7 @@ struct Slot<T> {
     entry: Arc<T>,
 }
 
-/// A small table, open addressing, never more than half full.
+/// An open-addressing table that is at most half full.
 struct Segment<T> {
     slots: Box<[Option<Slot<T>>]>,
     used: usize,
@@ -38,54 +35,54 @@ impl<T> Clone for Map<T> {
 }
 
 impl<T: Named> Segment<T> {
-    fn with_room_for(entries: usize) -> Self {
+    fn with_capacity(entries: usize) -> Self {
         let size = (entries * 2).next_power_of_two().max(4);
         Segment { slots: (0..size).map(|_| None).collect(), used: 0 }
     }
 
-    /// The place of an entry, or the free place where it would be.
-    fn place(&self, hash: u64, name: &[u8]) -> usize {
+    /// Returns the index of the name's slot, or of the empty slot where it belongs.
+    fn probe(&self, hash: u64, name: &[u8]) -> usize {
         let mask = self.slots.len() - 1;
-        let mut place = hash as usize & mask;
-        while let Some(slot) = &self.slots[place] {
+        let mut index = hash as usize & mask;
+        while let Some(slot) = &self.slots[index] {
             if slot.hash == hash && slot.entry.name() == name {
                 break;
             }
-            place = (place + 1) & mask;
+            index = (index + 1) & mask;
         }
-        place
+        index
     }
 
-    /// Puts an entry in and says whether it is a new one.
+    /// Inserts or replaces an entry and returns whether it was new.
     fn put(&mut self, hash: u64, entry: Arc<T>) -> bool {
-        let place = self.place(hash, entry.name());
-        if self.slots[place].is_some() {
-            self.slots[place] = Some(Slot { hash, entry });
+        let index = self.probe(hash, entry.name());
+        if self.slots[index].is_some() {
+            self.slots[index] = Some(Slot { hash, entry });
             return false;
         }
         if (self.used + 1) * 2 > self.slots.len() {
             self.rebuild(self.used * 2);
             return self.put(hash, entry);
         }
-        self.slots[place] = Some(Slot { hash, entry });
+        self.slots[index] = Some(Slot { hash, entry });
         self.used += 1;
         true
     }
 
     fn remove(&mut self, hash: u64, name: &[u8]) -> bool {
-        let place = self.place(hash, name);
-        if self.slots[place].take().is_none() {
+        let index = self.probe(hash, name);
+        if self.slots[index].take().is_none() {
             return false;
         }
         self.rebuild(self.used - 1);
         true
     }
 
-    fn rebuild(&mut self, room: usize) {
-        let mut next = Segment::with_room_for(room);
+    fn rebuild(&mut self, capacity: usize) {
+        let mut next = Segment::with_capacity(capacity);
         for slot in self.slots.iter_mut().filter_map(Option::take) {
-            let place = next.place(slot.hash, slot.entry.name());
-            next.slots[place] = Some(slot);
+            let index = next.probe(slot.hash, slot.entry.name());
+            next.slots[index] = Some(slot);
             next.used += 1;
         }
         *self = next;
@@ -93,59 +90,56 @@ impl<T: Named> Segment<T> {
 }
 
 impl<T: Named> Map<T> {
-    /// An empty map with segments for so many entries.
-    pub fn with_room_for(entries: usize) -> Self {
+    pub fn with_capacity(entries: usize) -> Self {
         let segments = entries.div_ceil(SEGMENT_ENTRIES).next_power_of_two();
-        let each = entries.div_ceil(segments);
-        Map { segments: (0..segments).map(|_| Arc::new(Segment::with_room_for(each))).collect(), entries: 0 }
+        let per_segment = entries.div_ceil(segments);
+        Map { segments: (0..segments).map(|_| Arc::new(Segment::with_capacity(per_segment))).collect(), entries: 0 }
     }
 
     fn segment(&self, hash: u64) -> usize {
         (hash >> 32) as usize & (self.segments.len() - 1)
     }
 
-    /// Finds what has the name that `name` is without its first `skipped` labels.
+    /// Looks up `name` without its first `skipped` labels.
     pub fn get(&self, name: &Name, skipped: usize) -> Option<&Arc<T>> {
         let hash = name.hash(skipped);
         let segment = &self.segments[self.segment(hash)];
-        let place = segment.place(hash, name.suffix(skipped));
-        segment.slots[place].as_ref().map(|slot| &slot.entry)
+        let index = segment.probe(hash, name.suffix(skipped));
+        segment.slots[index].as_ref().map(|slot| &slot.entry)
     }
 
-    /// Puts an entry in, in place of one of the same name.
+    /// Inserts or replaces an entry.
     pub fn put(&mut self, entry: Arc<T>) {
         let Some(hash) = hash_of(entry.name()) else { return };
         if self.entries > self.segments.len() * SEGMENT_ENTRIES * 2 {
-            self.spread();
+            self.grow();
         }
         let segment = self.segment(hash);
-        self.entries += usize::from(unshared(&mut self.segments[segment]).put(hash, entry));
+        self.entries += usize::from(make_mut(&mut self.segments[segment]).put(hash, entry));
     }
 
-    /// Takes an entry out, if there is one.
     pub fn remove(&mut self, name: &[u8]) {
         let Some(hash) = hash_of(name) else { return };
         let segment = self.segment(hash);
-        self.entries -= usize::from(unshared(&mut self.segments[segment]).remove(hash, name));
+        self.entries -= usize::from(make_mut(&mut self.segments[segment]).remove(hash, name));
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Arc<T>> {
         self.segments.iter().flat_map(|segment| segment.slots.iter().flatten().map(|slot| &slot.entry))
     }
 
-    /// Goes over to more segments.
-    fn spread(&mut self) {
-        let mut next = Map::with_room_for(self.entries * 2);
+    fn grow(&mut self) {
+        let mut next = Map::with_capacity(self.entries * 2);
         for slot in self.segments.iter().flat_map(|segment| segment.slots.iter().flatten()) {
             let segment = next.segment(slot.hash);
-            next.entries += usize::from(unshared(&mut next.segments[segment]).put(slot.hash, Arc::clone(&slot.entry)));
+            next.entries += usize::from(make_mut(&mut next.segments[segment]).put(slot.hash, Arc::clone(&slot.entry)));
         }
         *self = next;
     }
 }
 
-/// The segment to change: itself where nobody else has it, else a copy.
-fn unshared<T>(segment: &mut Arc<Segment<T>>) -> &mut Segment<T> {
+/// Returns the segment for writing, copying it first if it is shared.
+fn make_mut<T>(segment: &mut Arc<Segment<T>>) -> &mut Segment<T> {
     if Arc::get_mut(segment).is_none() {
         let copy = Segment {
             slots: segment
@@ -157,7 +151,7 @@ fn unshared<T>(segment: &mut Arc<Segment<T>>) -> &mut Segment<T> {
         };
         *segment = Arc::new(copy);
     }
-    Arc::get_mut(segment).expect("nobody else has a segment that was made here")
+    Arc::get_mut(segment).expect("segment should be unshared after copying")
 }
 
 fn hash_of(name: &[u8]) -> Option<u64> {
@@ -182,10 +176,10 @@ mod tests {
 
     fn name(number: u32) -> Vec<u8> {
         let label = number.to_string();
-        let mut octets = vec![label.len() as u8];
-        octets.extend_from_slice(label.as_bytes());
-        octets.extend_from_slice(b"\x04test\x00");
-        octets
+        let mut bytes = vec![label.len() as u8];
+        bytes.extend_from_slice(label.as_bytes());
+        bytes.extend_from_slice(b"\x04test\x00");
+        bytes
     }
 
     fn find(map: &Map<Entry>, number: u32) -> Option<u32> {
@@ -195,8 +189,8 @@ mod tests {
     }
 
     #[test]
-    fn what_was_put_in_is_found_until_it_is_taken_out() {
-        let mut map = Map::with_room_for(10);
+    fn entries_are_found_until_removed() {
+        let mut map = Map::with_capacity(10);
         for number in 0..5000 {
             map.put(Arc::new(Entry(name(number), number)));
         }
@@ -210,8 +204,8 @@ mod tests {
     }
 
     #[test]
-    fn an_older_version_stays_as_it_was() {
-        let mut map = Map::with_room_for(100);
+    fn updates_do_not_affect_older_versions() {
+        let mut map = Map::with_capacity(100);
         for number in 0..100 {
             map.put(Arc::new(Entry(name(number), number)));
         }

@@ -1,0 +1,364 @@
+//! Python classes for serving queries: the zone tables, the rate limiter and UDP workers.
+
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyDict};
+
+use crate::ffi::bulk::Bulk;
+use crate::ffi::catch_panic;
+use crate::ffi::convert::{Converter, Edit};
+use crate::name::Name;
+use crate::query::cookie::{Client, Cookies, SECRET_LEN};
+use crate::query::matcher::{ErrorResponse, Matcher, Policy, QtypeIndex, CAPACITY};
+use crate::query::rrl::{self, Network, RrlAction};
+use crate::query::worker;
+use crate::table::nodes::Nodes;
+use crate::table::rcu::{lock, CatalogReader, SharedCatalog};
+use crate::table::{Catalog, QueryCounters, ThreadCounters, Zone};
+
+/// Query counts by QTYPE: (out of zone, per apex).
+type QueryCounts<'py> = (Vec<u64>, Vec<(Bound<'py, PyBytes>, Vec<u64>)>);
+
+/// The matcher for calls from Python. It uses the counters of thread 0.
+struct LocalMatcher {
+    matcher: Matcher,
+    view: CatalogReader,
+    buffer: Box<[u8]>,
+}
+
+/// The names of a zone in native form, ready to publish.
+#[pyclass(frozen)]
+pub struct Content(Nodes);
+
+/// The published zones and a matcher that answers from them.
+#[pyclass(frozen)]
+pub struct Tables {
+    shared: Arc<SharedCatalog>,
+    local: Mutex<LocalMatcher>,
+    computed: Py<PyAny>,
+    threads: usize,
+}
+
+#[pymethods]
+impl Tables {
+    #[new]
+    fn new(
+        payload_bytes: usize,
+        computed_types: Vec<u16>,
+        counted_types: Vec<u16>,
+        not_authoritative: (u16, Vec<u8>),
+        not_ready: (u16, Vec<u8>),
+        threads: usize,
+        computed: Py<PyAny>,
+    ) -> PyResult<Self> {
+        catch_panic(|| {
+            let threads = threads + 1;
+            let error_response = |(flags, option): (u16, Vec<u8>)| ErrorResponse { flags, option: option.into() };
+            let policy = Policy {
+                payload: payload_bytes,
+                computed: computed_types.into(),
+                out_of_zone: new_counters(threads, counted_types.len() + 1),
+                qtypes: QtypeIndex::new(&counted_types),
+                not_authoritative: error_response(not_authoritative),
+                not_ready: error_response(not_ready),
+            };
+            let shared = Arc::new(SharedCatalog::new(policy, Catalog::new()));
+            let local = LocalMatcher {
+                matcher: Matcher::new(0),
+                view: CatalogReader::new(Arc::clone(&shared)),
+                buffer: vec![0; CAPACITY].into_boxed_slice(),
+            };
+            Ok(Tables { shared, local: Mutex::new(local), computed, threads })
+        })
+    }
+
+    /// Returns the response, or `None` if Python must handle the query.
+    fn answer<'py>(
+        &self,
+        py: Python<'py>,
+        packet: &[u8],
+        client_ip: &str,
+        stream: bool,
+    ) -> PyResult<Option<Bound<'py, PyBytes>>> {
+        catch_panic(|| {
+            let now_s = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs() as u32);
+            let address = client_ip.split('%').next().and_then(|host| host.parse().ok());
+            let client = address.map(|address| Client { address, now_s });
+            let mut local = lock(&self.local);
+            let LocalMatcher { matcher, view, buffer } = &mut *local;
+            let Some(query) = buffer.get_mut(..packet.len()) else { return Ok(None) };
+            query.copy_from_slice(packet);
+            let response = matcher.answer(view.catalog(), &self.shared.policy, buffer, packet.len(), client, stream);
+            Ok(response.map(|response| PyBytes::new(py, &buffer[..response.length])))
+        })
+        .or(Ok(None)) // After a panic, fall back to the Python matcher.
+    }
+
+    /// Converts a zone compiled in Python. Releases the GIL periodically, so other methods may run concurrently.
+    fn prepare(
+        &self,
+        py: Python<'_>,
+        answers: Vec<Bound<'_, PyDict>>,
+        nodes: Vec<Bound<'_, PyDict>>,
+    ) -> PyResult<Content> {
+        catch_panic(|| Ok(Content(Converter::new(self.computed.clone_ref(py)).nodes(&answers, &nodes)?)))
+    }
+
+    /// Combines a bulk-loaded zone with the names compiled in Python.
+    fn complete(&self, py: Python<'_>, bulk: &Bulk, edits: Vec<Edit<'_>>) -> PyResult<Content> {
+        catch_panic(|| Ok(Content(Converter::new(self.computed.clone_ref(py)).edit(&bulk.0.nodes, &edits)?)))
+    }
+
+    /// Publishes a zone version.
+    fn put(
+        &self,
+        py: Python<'_>,
+        apex: &[u8],
+        version: u64,
+        content: &Content,
+        soa: &Bound<'_, PyAny>,
+        signed: bool,
+    ) -> PyResult<()> {
+        catch_panic(|| {
+            let (nodes, soa) = (content.0.clone(), Arc::new(Converter::new(self.computed.clone_ref(py)).answer(soa)?));
+            let counters = self.zone(apex).map_or_else(
+                || new_counters(self.threads, self.shared.policy.qtypes.count()),
+                |zone| Arc::clone(&zone.counters),
+            );
+            let zone = Zone { apex: apex.into(), version, nodes, soa, signed, counters };
+            self.publish(py, |catalog| catalog.put(zone))
+        })
+    }
+
+    /// Publishes an incremental update. Returns false and changes nothing unless `base_version` is being served.
+    #[allow(clippy::too_many_arguments)]
+    fn patch(
+        &self,
+        py: Python<'_>,
+        apex: &[u8],
+        base_version: u64,
+        version: u64,
+        edits: Vec<Edit<'_>>,
+        soa: &Bound<'_, PyAny>,
+        signed: bool,
+    ) -> PyResult<bool> {
+        catch_panic(|| {
+            let Some(base) = self.zone(apex).filter(|zone| zone.version == base_version) else { return Ok(false) };
+            let mut converter = Converter::new(self.computed.clone_ref(py));
+            let (nodes, soa) = (converter.edit(&base.nodes, &edits)?, Arc::new(converter.answer(soa)?));
+            let zone = Zone { nodes, soa, signed, version, ..(*base).clone() };
+            self.publish(py, |catalog| catalog.put(zone)).map(|()| true)
+        })
+    }
+
+    fn remove(&self, py: Python<'_>, apex: &[u8]) -> PyResult<()> {
+        self.publish(py, |catalog| catalog.zones.remove(apex))
+    }
+
+    fn set_complete(&self, py: Python<'_>, complete: bool) -> PyResult<()> {
+        self.publish(py, |catalog| catalog.complete = complete)
+    }
+
+    /// Replaces the cookie secrets. The first signs new cookies; all are accepted.
+    fn set_cookie_secrets(&self, py: Python<'_>, secrets: Vec<[u8; SECRET_LEN]>) -> PyResult<()> {
+        self.publish(py, |catalog| catalog.cookies = Cookies { secrets })
+    }
+
+    /// Returns the query counts since the last call, omitting zones without queries.
+    fn take_asked<'py>(&self, py: Python<'py>) -> PyResult<QueryCounts<'py>> {
+        catch_panic(|| {
+            let zones = self
+                .shared
+                .catalog()
+                .zones
+                .iter()
+                .filter_map(|zone| {
+                    let counts = sum(&zone.counters);
+                    counts.iter().any(|count| *count > 0).then(|| (PyBytes::new(py, &zone.apex), counts))
+                })
+                .collect();
+            Ok((sum(&self.shared.policy.out_of_zone), zones))
+        })
+    }
+
+    /// Frees unused catalog versions and returns the number of old versions still in use.
+    fn collect(&self, py: Python<'_>) -> PyResult<usize> {
+        catch_panic(|| Ok(py.detach(|| self.shared.collect())))
+    }
+
+    /// Starts a worker thread on a bound socket. `worker_id` selects its counters and starts at 1.
+    fn start_worker(
+        &self,
+        socket: i32,
+        worker_id: usize,
+        pktinfo: bool,
+        limiter: Option<&Limiter>,
+    ) -> PyResult<Worker> {
+        catch_panic(|| {
+            let limiter = limiter.map(|limiter| Arc::clone(&limiter.inner));
+            let worker_id = worker_id.clamp(1, self.threads - 1);
+            let worker = worker::Worker::start(Arc::clone(&self.shared), limiter, socket, worker_id, pktinfo)?;
+            Ok(Worker { state: Arc::clone(&worker.state), inner: Mutex::new(worker) })
+        })
+    }
+}
+
+impl Tables {
+    fn zone(&self, apex: &[u8]) -> Option<Arc<Zone>> {
+        let mut name = Name::new();
+        name.read(apex)?;
+        self.shared.catalog().zones.get(&name, 0).cloned()
+    }
+
+    fn publish(&self, py: Python<'_>, change: impl FnOnce(&mut Catalog)) -> PyResult<()> {
+        catch_panic(|| {
+            let mut next = (*self.shared.catalog()).clone();
+            change(&mut next);
+            py.detach(move || self.shared.publish(next));
+            Ok(())
+        })
+    }
+}
+
+/// The response rate limiter shared by Python and the worker threads.
+#[pyclass(frozen)]
+pub struct Limiter {
+    inner: Arc<rrl::Limiter>,
+}
+
+#[pymethods]
+impl Limiter {
+    #[new]
+    fn new(
+        per_second: u64,
+        slip: u32,
+        stride: u64,
+        ipv4_bytes: usize,
+        ipv6_bytes: usize,
+        exempt: Vec<(Vec<u8>, u32)>,
+    ) -> PyResult<Self> {
+        catch_panic(|| {
+            let exempt = exempt.into_iter().map(|(address, bits)| Network(address.into(), bits)).collect();
+            let seed = RandomState::new().build_hasher().finish();
+            let inner = rrl::Limiter::new(per_second, slip, stride.max(1), (ipv4_bytes, ipv6_bytes), exempt, seed);
+            Ok(Limiter { inner: Arc::new(inner) })
+        })
+    }
+
+    /// Starts the next one-second window.
+    fn tick(&self) -> PyResult<()> {
+        catch_panic(|| {
+            self.inner.tick();
+            Ok(())
+        })
+    }
+
+    /// Counts a sampled response.
+    fn count(&self, address: IpAddr, reply: &[u8]) -> PyResult<()> {
+        catch_panic(|| {
+            self.inner.count(address, reply);
+            Ok(())
+        })
+    }
+
+    /// Returns whether the client's network has exceeded the limit for this kind of response.
+    fn is_over(&self, address: IpAddr, reply: &[u8]) -> PyResult<bool> {
+        catch_panic(|| Ok(self.inner.is_limited(address, reply)))
+    }
+
+    /// Counts a rate-limited response. Returns true to send a slip response, or false to drop it.
+    fn holds_back(&self) -> PyResult<bool> {
+        catch_panic(|| Ok(matches!(self.inner.next_action(), RrlAction::Slip)))
+    }
+
+    /// Returns 1 if any network is currently limited, otherwise 0.
+    fn __len__(&self) -> PyResult<usize> {
+        catch_panic(|| Ok(usize::from(!self.inner.is_idle())))
+    }
+
+    /// Returns the total numbers of dropped and slipped responses.
+    fn counts(&self) -> PyResult<(u64, u64)> {
+        catch_panic(|| Ok((self.inner.dropped.load(Ordering::Relaxed), self.inner.slipped.load(Ordering::Relaxed))))
+    }
+}
+
+/// A query for Python: (packet, host, port, flow info, scope ID, packet info).
+type Miss<'py> = (Bound<'py, PyBytes>, String, u16, u32, u32, Option<(i32, i32, Bound<'py, PyBytes>)>);
+
+/// Responses by RCODE, duration buckets, busy nanoseconds, and the dropped, error and shed counts.
+type WorkerCounts = (Vec<u64>, Vec<u64>, u64, u64, u64, u64);
+
+/// A handle to a UDP worker thread.
+#[pyclass(frozen)]
+pub struct Worker {
+    state: Arc<worker::WorkerShared>,
+    inner: Mutex<worker::Worker>,
+}
+
+#[pymethods]
+impl Worker {
+    /// Returns a descriptor that is readable while queries are queued for Python.
+    fn fileno(&self) -> PyResult<i32> {
+        catch_panic(|| Ok(self.state.ready.fd()))
+    }
+
+    /// Dequeues up to `limit` queries.
+    fn take<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Vec<Miss<'py>>> {
+        catch_panic(|| {
+            let miss = |miss: worker::Miss| {
+                let (flow, scope) = match miss.peer {
+                    SocketAddr::V4(_) => (0, 0),
+                    SocketAddr::V6(peer) => (peer.flowinfo(), peer.scope_id()),
+                };
+                let pktinfo = miss.pktinfo.map(|(level, kind, data)| (level, kind, PyBytes::new(py, &data)));
+                (PyBytes::new(py, &miss.packet), miss.peer.ip().to_string(), miss.peer.port(), flow, scope, pktinfo)
+            };
+            Ok(self.state.take(limit).into_iter().map(miss).collect())
+        })
+    }
+
+    /// Returns and resets the counters.
+    fn take_counts(&self) -> PyResult<WorkerCounts> {
+        catch_panic(|| {
+            let counts = &self.state.counts;
+            Ok((
+                counts.by_rcode.iter().map(take).collect(),
+                counts.durations.iter().map(take).collect(),
+                take(&counts.busy_ns),
+                take(&counts.dropped),
+                take(&counts.errors),
+                take(&counts.shed),
+            ))
+        })
+    }
+
+    /// Drains the socket and joins the thread.
+    fn stop(&self, py: Python<'_>) -> PyResult<()> {
+        catch_panic(|| {
+            py.detach(|| lock(&self.inner).stop());
+            Ok(())
+        })
+    }
+}
+
+fn take(count: &AtomicU64) -> u64 {
+    count.swap(0, Ordering::Relaxed)
+}
+
+fn new_counters(threads: usize, slots: usize) -> ThreadCounters {
+    (0..threads).map(|_| QueryCounters::new(slots)).collect()
+}
+
+fn sum(counters: &ThreadCounters) -> Vec<u64> {
+    let mut sums = Vec::new();
+    for counts in counters.iter().map(QueryCounters::take) {
+        sums.resize(counts.len(), 0);
+        sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
+    }
+    sums
+}

@@ -1,0 +1,319 @@
+//! The query fast path: parse a query, look up its precompiled answer and write the response in place.
+//!
+//! Does not allocate or lock. Responses must be byte-identical to those of `server/answer/matcher.py`, which also
+//! handles all unusual queries.
+#![forbid(unsafe_code)]
+
+use crate::name::Name;
+use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
+use crate::table::entry::Answer;
+use crate::table::{Catalog, QueryCounters, ThreadCounters, Zone};
+
+const HEADER_LEN: usize = 12;
+const OPT_LEN: usize = 11;
+const OPTION_HEADER_LEN: usize = 4;
+const UDP_DEFAULT_LIMIT: usize = 512;
+const TCP_LIMIT: usize = 65535;
+const TRUNCATED: u16 = 0x0200;
+const RESPONSE: u16 = 0x8000;
+const TYPE_OPT: u16 = 41;
+const TYPE_DS: u16 = 43;
+
+/// EDNS option codes that affect the response. Only COOKIE is answered natively.
+const NSID: u16 = 3;
+const COOKIE: u16 = 10;
+const KEEPALIVE: u16 = 11;
+const PADDING: u16 = 12;
+
+/// The header and OPT parts of the extended RCODE BADCOOKIE (RFC 7873 section 8).
+const BADCOOKIE_FLAGS: u16 = 7;
+const BADCOOKIE_UPPER: u8 = 1;
+
+/// Buffer size that fits any DNS message.
+pub const CAPACITY: usize = 65536;
+
+/// The response to a query outside all zones.
+pub struct ErrorResponse {
+    pub flags: u16,
+    /// The encoded Extended DNS Error option.
+    pub option: Box<[u8]>,
+}
+
+/// Server-wide response settings and counters.
+pub struct Policy {
+    /// Maximum UDP response size in bytes.
+    pub payload: usize,
+    /// QTYPEs that are never precompiled.
+    pub computed: Box<[u16]>,
+    pub qtypes: QtypeIndex,
+    pub not_authoritative: ErrorResponse,
+    pub not_ready: ErrorResponse,
+    /// Counters for queries outside all zones.
+    pub out_of_zone: ThreadCounters,
+}
+
+/// A mapping from QTYPE to counter index. Unlisted types share index 0.
+pub struct QtypeIndex {
+    low: [u8; 256],
+    count: usize,
+}
+
+impl QtypeIndex {
+    /// Numbers the types from 1.
+    pub fn new(types: &[u16]) -> Self {
+        let mut low = [0; 256];
+        for (position, qtype) in types.iter().enumerate() {
+            if let Some(index) = low.get_mut(usize::from(*qtype)) {
+                *index = position as u8 + 1;
+            }
+        }
+        QtypeIndex { low, count: types.len() + 1 }
+    }
+
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    fn add(&self, counters: &QueryCounters, qtype: u16) {
+        counters.add(self.low.get(usize::from(qtype)).map_or(0, |index| usize::from(*index)));
+    }
+}
+
+/// A written response, with the query details needed to replace it with a slip response.
+pub struct Response {
+    pub length: usize,
+    query: Query,
+}
+
+/// The properties of a query that shape its response.
+struct Query {
+    /// Offset of the end of the question.
+    end: usize,
+    recursion_desired: bool,
+    edns: bool,
+    dnssec_ok: bool,
+    limit: usize,
+    /// Whether the response carries a cookie.
+    cookie: bool,
+}
+
+impl Query {
+    /// Returns the bytes available for records; negative if even the OPT record does not fit.
+    fn remaining(&self, extra: usize) -> isize {
+        let cookie = if self.cookie { OPTION_HEADER_LEN + COOKIE_LEN } else { 0 };
+        let opt = if self.edns { OPT_LEN + cookie + extra } else { 0 };
+        self.limit as isize - (self.end + opt) as isize
+    }
+}
+
+/// Per-thread state for answering queries.
+pub struct Matcher {
+    name: Name,
+    thread: usize,
+    /// The last query's cookie, or zeros if its length is not `COOKIE_LEN`.
+    query_cookie: [u8; COOKIE_LEN],
+    cookie: [u8; COOKIE_LEN],
+}
+
+impl Matcher {
+    pub fn new(thread: usize) -> Self {
+        Matcher { name: Name::new(), thread, query_cookie: [0; COOKIE_LEN], cookie: [0; COOKIE_LEN] }
+    }
+
+    /// Overwrites the query in `buffer[..length]` with its response. The buffer must fit any response.
+    ///
+    /// Returns `None` and leaves the query intact if Python must handle it.
+    pub fn answer(
+        &mut self,
+        catalog: &Catalog,
+        policy: &Policy,
+        buffer: &mut [u8],
+        length: usize,
+        client: Option<Client>,
+        stream: bool,
+    ) -> Option<Response> {
+        let (mut query, qtype) = self.parse_query(policy, &buffer[..length], stream)?;
+        if length > query.end + OPT_LEN {
+            query.cookie =
+                self.parse_options(&catalog.cookies, &buffer[query.end + OPT_LEN..length], client?, stream)?;
+        }
+        let Some((zone, skipped)) = catalog.find_zone(&self.name) else {
+            let error = if catalog.complete { &policy.not_authoritative } else { &policy.not_ready };
+            policy.qtypes.add(&policy.out_of_zone[self.thread], qtype);
+            let length = self.put_error(buffer, &query, error, policy);
+            return Some(Response { length, query });
+        };
+        if (qtype == TYPE_DS && skipped == 0) || (query.dnssec_ok && zone.signed) {
+            return None;
+        }
+        let answer = find(&self.name, zone, qtype)?;
+        if answer.computed {
+            return None;
+        }
+        policy.qtypes.add(&zone.counters[self.thread], qtype);
+        let length = self.put_response(buffer, &query, &answer, zone, policy);
+        Some(Response { length, query })
+    }
+
+    /// Parses the header, the question and the fixed part of OPT (RFC 1035 section 4.1, RFC 6891 section 6.1).
+    fn parse_query(&mut self, policy: &Policy, packet: &[u8], stream: bool) -> Option<(Query, u16)> {
+        let header: &[u8; HEADER_LEN] = packet.get(..HEADER_LEN)?.try_into().ok()?;
+        if header[2] > 7 || header[4..11] != [0, 1, 0, 0, 0, 0, 0] || header[11] > 1 {
+            return None;
+        }
+        let end = HEADER_LEN + self.name.read(&packet[HEADER_LEN..])? + 4;
+        if packet[HEADER_LEN..end - 5].contains(&0) {
+            return None; // A zero byte in a label is legal, but takes the slow path.
+        }
+        let question = packet.get(end - 4..end)?;
+        let qtype = u16::from_be_bytes([question[0], question[1]]);
+        if question[2..] != [0, 1] || policy.computed.contains(&qtype) {
+            return None;
+        }
+        let limit = if stream { TCP_LIMIT } else { UDP_DEFAULT_LIMIT };
+        let (recursion_desired, edns) = (header[2] & 1 == 1, header[11] == 1);
+        let mut query = Query { end, recursion_desired, edns, dnssec_ok: false, limit, cookie: false };
+        if !edns {
+            return (packet.len() == end).then_some((query, qtype));
+        }
+        let opt: &[u8; OPT_LEN] = packet.get(end..end + OPT_LEN)?.try_into().ok()?;
+        let size = usize::from(u16::from_be_bytes([opt[9], opt[10]]));
+        if opt[..3] != [0, 0, TYPE_OPT as u8] || opt[5..7] != [0, 0] || packet.len() != end + OPT_LEN + size {
+            return None;
+        }
+        query.dnssec_ok = opt[7] > 127;
+        if !stream {
+            let advertised = u16::from_be_bytes([opt[3], opt[4]]) as usize;
+            query.limit =
+                if advertised > UDP_DEFAULT_LIMIT { advertised.min(policy.payload) } else { UDP_DEFAULT_LIMIT };
+        }
+        Some((query, qtype))
+    }
+
+    /// Parses EDNS options (RFC 6891 section 6.1.2). Returns whether there is a cookie, or `None` if an option needs
+    /// Python.
+    fn parse_options(&mut self, cookies: &Cookies, mut options: &[u8], client: Client, stream: bool) -> Option<bool> {
+        let mut found = false;
+        while !options.is_empty() {
+            let (header, rest) = options.split_first_chunk::<OPTION_HEADER_LEN>()?;
+            let size = usize::from(u16::from_be_bytes([header[2], header[3]]));
+            let data = rest.get(..size)?;
+            options = &rest[size..];
+            match u16::from_be_bytes([header[0], header[1]]) {
+                COOKIE if !found => {
+                    self.cookie = cookies.response_cookie(data, client)?;
+                    self.query_cookie = data.try_into().unwrap_or([0; COOKIE_LEN]);
+                    found = true;
+                }
+                NSID => return None,
+                KEEPALIVE | PADDING if stream => return None,
+                _ => (),
+            }
+        }
+        Some(found)
+    }
+
+    /// Returns whether the last query had a valid server cookie, which proves that its address is not spoofed.
+    pub fn has_valid_cookie(&self, response: &Response, catalog: &Catalog, client: Client) -> bool {
+        response.query.cookie && catalog.cookies.verify(&self.query_cookie, client)
+    }
+
+    /// Replaces the last response with BADCOOKIE or TC, so that a real client can retry with a cookie or over TCP.
+    pub fn slip(&self, buffer: &mut [u8], response: &Response, policy: &Policy) -> usize {
+        let flags = if response.query.cookie { BADCOOKIE_FLAGS } else { TRUNCATED };
+        put_header(buffer, &response.query, flags, &[0; 3]);
+        let end = self.put_opt(buffer, response.query.end, &response.query, &[], policy);
+        if response.query.cookie {
+            buffer[response.query.end + 5] = BADCOOKIE_UPPER;
+        }
+        end
+    }
+
+    fn put_error(&self, buffer: &mut [u8], query: &Query, error: &ErrorResponse, policy: &Policy) -> usize {
+        let truncated = if query.remaining(error.option.len()) < 0 { TRUNCATED } else { 0 };
+        put_header(buffer, query, error.flags | truncated, &[0; 3]);
+        self.put_opt(buffer, query.end, query, &error.option, policy)
+    }
+
+    fn put_response(
+        &self,
+        buffer: &mut [u8],
+        query: &Query,
+        answer: &Answer<'_>,
+        zone: &Zone,
+        policy: &Policy,
+    ) -> usize {
+        let remaining = query.remaining(0);
+        let soa = if answer.soa { zone.soa.answer() } else { Answer::default() };
+        let mut end = query.end;
+        if (answer.body.len() + soa.body.len()) as isize <= remaining {
+            put_header(buffer, query, answer.flags, &answer.counts);
+            end = put_body(buffer, end, query, answer, answer.body.len());
+            if answer.soa {
+                end = put_body(buffer, end, query, &soa, soa.body.len());
+            }
+        } else if let Some(trim) = answer.trims().find(|trim| trim.size as isize <= remaining) {
+            put_header(buffer, query, answer.flags, &trim.counts);
+            end = put_body(buffer, end, query, answer, trim.size);
+        } else {
+            put_header(buffer, query, answer.flags | TRUNCATED, &[0; 3]);
+        }
+        self.put_opt(buffer, end, query, &[], policy)
+    }
+
+    /// Appends an OPT record if the query had one.
+    fn put_opt(&self, buffer: &mut [u8], pos: usize, query: &Query, option: &[u8], policy: &Policy) -> usize {
+        if !query.edns {
+            return pos;
+        }
+        let cookie = if query.cookie { OPTION_HEADER_LEN + COOKIE_LEN } else { 0 };
+        let payload = (policy.payload as u16).to_be_bytes();
+        let flags = if query.dnssec_ok { 0x80 } else { 0 };
+        let data = ((cookie + option.len()) as u16).to_be_bytes();
+        let record = [0, 0, TYPE_OPT as u8, payload[0], payload[1], 0, 0, flags, 0, data[0], data[1]];
+        buffer[pos..pos + OPT_LEN].copy_from_slice(&record);
+        let mut end = pos + OPT_LEN;
+        if query.cookie {
+            buffer[end..end + OPTION_HEADER_LEN].copy_from_slice(&[0, COOKIE as u8, 0, COOKIE_LEN as u8]);
+            buffer[end + OPTION_HEADER_LEN..end + OPTION_HEADER_LEN + COOKIE_LEN].copy_from_slice(&self.cookie);
+            end += OPTION_HEADER_LEN + COOKIE_LEN;
+        }
+        buffer[end..end + option.len()].copy_from_slice(option);
+        end + option.len()
+    }
+}
+
+/// Looks up the answer (RFC 1034 section 4.3.2). Returns `None` if the table lacks a required entry.
+fn find<'a>(name: &Name, zone: &'a Zone, qtype: u16) -> Option<Answer<'a>> {
+    if let Some(entry) = zone.nodes.find(name, 0) {
+        return Some(entry.answer(qtype).unwrap_or_else(|| entry.default()));
+    }
+    let encloser = (1..=name.labels()).find_map(|skipped| zone.nodes.find(name, skipped))?;
+    let below = encloser.below();
+    if below.wildcard.is_empty() {
+        return Some(below.default);
+    }
+    let wildcard = zone.nodes.get(below.hash, below.wildcard)?;
+    Some(wildcard.answer(qtype).unwrap_or(below.default))
+}
+
+/// Writes the flags and section counts, preserving the ID and QDCOUNT.
+fn put_header(buffer: &mut [u8], query: &Query, flags: u16, counts: &[u16; 3]) {
+    let first = RESPONSE | flags | if query.recursion_desired { 0x0100 } else { 0 };
+    buffer[2..4].copy_from_slice(&first.to_be_bytes());
+    buffer[6..8].copy_from_slice(&counts[0].to_be_bytes());
+    buffer[8..10].copy_from_slice(&counts[1].to_be_bytes());
+    buffer[10..12].copy_from_slice(&(counts[2] + u16::from(query.edns)).to_be_bytes());
+}
+
+/// Copies the first `size` bytes of the body and adds the QNAME length to its relocatable pointers.
+fn put_body(buffer: &mut [u8], pos: usize, query: &Query, answer: &Answer<'_>, size: usize) -> usize {
+    let body = &mut buffer[pos..pos + size];
+    body.copy_from_slice(&answer.body[..size]);
+    let length = (query.end - HEADER_LEN - 4) as u16;
+    for offset in answer.relocations().take_while(|offset| offset + 1 < size) {
+        let pointer = u16::from_be_bytes([body[offset], body[offset + 1]]).wrapping_add(length);
+        body[offset..offset + 2].copy_from_slice(&pointer.to_be_bytes());
+    }
+    pos + size
+}
