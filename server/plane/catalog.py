@@ -1,10 +1,7 @@
-"""A zone that native code has read or gathered and, for the most part, finished: Python has no object for each of its names.
+"""The native zone catalog and bulk zone loading.
 
-Owns how such a zone looks to the rest of the server: as any other. What native code does not finish is decided where it always is.
-
-A catalog whose zones are answered by native code too.
-
-Owns how compiled zones get there. Never compiles, and never decides what an answer contains.
+A bulk-loaded zone stays in native memory. Mapping views expose it as an ordinary `Zone`, with the names compiled
+in Python as an overlay.
 """
 
 from __future__ import annotations
@@ -48,11 +45,11 @@ Value = TypeVar("Value")
 log = structlog.get_logger(__name__)
 
 _BATCH_SIZE: Final = 10_000
-"""Records that are handed over before other threads get their turn."""
+"""Records per native call, which bounds how long the GIL is held."""
 
 
 def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
-    """Return a zone; None for a file, or a zone, that has to be read in the ordinary way."""
+    """Load a zone file natively, or return None if the Python parser is needed."""
     try:
         apex = None if origin is None else parse_origin(origin, Location(str(path), 1)).to_digestable()
     except ZoneFileError:
@@ -64,9 +61,9 @@ def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
 def bulk_load_snapshot(
     origin: WireName, synthesized: Iterable[RRset], pages: Iterable[bytes], read: Callable[[bytes], RRset]
 ) -> Zone | None:
-    """Return the zone of a snapshot: of the sets that are `made`, and those of canonical lines, which `read` understands all.
+    """Load a HostedZone snapshot natively, or return None if the Python compiler is needed.
 
-    None for a zone that has to be compiled in the ordinary way. Raises ValueError as `read` does.
+    `read` parses the JSON lines that the native parser does not support, and may raise ValueError.
     """
     builder = BulkDraft(origin)
     for rrset in synthesized:
@@ -79,7 +76,7 @@ def bulk_load_snapshot(
 
 
 def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-    """Return the zone of records in any order; None for a zone that has to be compiled in the ordinary way."""
+    """Compile unordered records natively, or return None if the Python compiler is needed."""
     builder = BulkDraft(origin)
     for start in range(0, len(records), _BATCH_SIZE):
         if not builder.add_records(records[start : start + _BATCH_SIZE]):
@@ -92,14 +89,14 @@ def _try_build_zone(bulk: Bulk) -> Zone | None:
     try:
         return _build_zone(bulk)
     except InvalidZoneError:
-        return None  # what is said about it names its source, which is not known here
-    except RuntimeError as error:  # a fault of native code
-        log.error("native code failed on a zone, Python compiles it", reason=str(error))
+        return None  # The Python loader reports the error with its source location.
+    except RuntimeError as error:  # A Rust panic.
+        log.error("Native zone compilation failed; falling back to Python.", reason=str(error))
         return None
 
 
 def _parse_rdata(rdtype: int, text: str, origin: bytes) -> bytes | None:
-    """Return record data that are more than plain words; None where there is more to say about them than their octets."""
+    """Parse complex RDATA for the native parser. Return None if it is invalid or cannot be sorted natively."""
     kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rdtype))
     name = dns.name.from_wire(origin, 0)[0]
     try:
@@ -111,7 +108,7 @@ def _parse_rdata(rdtype: int, text: str, origin: bytes) -> bytes | None:
 
 
 _TYPES_WITH_NAMES = frozenset({2, 5, 6, 12, 15, 33})
-"""Types whose data native code compares as RFC 4034 section 6.2 has them."""
+"""NS, CNAME, SOA, PTR, MX and SRV: the types that native code can canonicalize (RFC 4034 section 6.2)."""
 
 
 def _build_zone(bulk: Bulk) -> Zone:
@@ -142,12 +139,12 @@ def _dependents(bulk: Bulk, name: WireName, exact: bool) -> Iterator[WireName]:
 
 
 def get_bulk(mapping: Mapping[Key, Value]) -> Bulk | None:
-    """Return what native code holds of a zone, by one of the zone's maps; None for a zone that does not rest on it."""
+    """Return the bulk-loaded zone that backs a zone's mapping, if any."""
     return mapping.base.bulk if isinstance(mapping, OverlayMap) and isinstance(mapping.base, _BulkView) else None
 
 
 class _BulkView(Mapping[Key, Value]):
-    """A map over the names of one kind."""
+    """A read-only view of a bulk-loaded zone. `kind` is the index of a Rust `NameKind`."""
 
     kind: ClassVar[int]
 
@@ -155,14 +152,14 @@ class _BulkView(Mapping[Key, Value]):
         self.bulk = bulk
 
     def names(self) -> Iterator[WireName]:
-        number = 0
-        while (names := self.bulk.names(self.kind, number)) is not None:
+        page = 0
+        while (names := self.bulk.names(self.kind, page)) is not None:
             yield from map(WireName, names)
-            number += 1
+            page += 1
 
 
 class _NodeView(_BulkView[bytes, Node]):
-    """The nodes of names that are finished."""
+    """Compiled nodes by name."""
 
     kind = 0
 
@@ -186,7 +183,7 @@ class _NodeView(_BulkView[bytes, Node]):
 
 
 class _AnswerView(_BulkView[bytes, Answer]):
-    """Their answers by name and type, joined."""
+    """Precompiled answers, keyed by the name followed by the two-byte QTYPE."""
 
     kind = 0
 
@@ -205,7 +202,7 @@ class _AnswerView(_BulkView[bytes, Answer]):
 
 
 class _RRsetView(_BulkView[WireName, RRsetsByType]):
-    """The sets of names by type."""
+    """RRsets by owner name."""
 
     kind = 1
 
@@ -223,7 +220,7 @@ class _RRsetView(_BulkView[WireName, RRsetsByType]):
 
 
 class _ChildCountView(_BulkView[WireName, int]):
-    """How many names exist directly below those that exist."""
+    """The number of direct children of each name."""
 
     kind = 2
 
@@ -241,7 +238,7 @@ class _ChildCountView(_BulkView[WireName, int]):
 
 
 class _BarrierView(_BulkView[WireName, None]):
-    """The names that hide what lies below them."""
+    """The set of zone cuts."""
 
     kind = 3
 
@@ -268,27 +265,27 @@ def _decode_answer(parts: AnswerParts) -> Answer:
     if parts == _COMPUTED_PARTS:
         return COMPUTED
     flags, counts, soa, body, relocations, trims = parts
-    last = len(body)
-    step = sum(1 << 8 * (last - offset - 2) for offset in relocations)
+    body_len = len(body)
+    step = sum(1 << 8 * (body_len - offset - 2) for offset in relocations)
     shorter = tuple(Trim(size, encode_headers(flags, *each)) for size, each in trims)
     return Answer(encode_headers(flags, *counts), body, step, soa, shorter)
 
 
 _MAX_PREPARED: Final = 4
-"""Zones that were prepared and not served yet; one that is never served must not stay."""
+"""Limit on prepared zone versions, so that those which are never published do not leak."""
 
 _MAX_INLINE_NAMES: Final = 300
-"""Names that are handed over on the event loop."""
+"""Largest patch, in names, to apply to a bulk-loaded zone on the event loop."""
 
 
 class NativePanicError(InvalidZoneError):
-    """Native code failed on a version of a zone, which is not served; the one before is, as it was."""
+    """A Rust panic during a zone update. The previous version is still served."""
 
 
 class NativeCatalog(Catalog):
-    """`native` follows every change before it returns. So many `threads` answer beside the event loop.
+    """A catalog that synchronously mirrors every change to native tables, for `threads` UDP workers.
 
-    `replace`, `withhold`, `remove` and `prepare` raise NativeFaultError, and change nothing, when native code fails.
+    If native code panics, an update raises NativePanicError and has no effect.
     """
 
     def __init__(self, payload_bytes: int, threads: int) -> None:
@@ -345,13 +342,13 @@ class NativeCatalog(Catalog):
         return self._prepare_bulk(bulk_load_records(origin, records))
 
     def _prepare_bulk(self, zone: Zone | None) -> Zone | None:
-        """Have what native code read be complete before it is served; None for what is left to Python."""
+        """Prepare a bulk-loaded zone for publishing, or return None to fall back to Python."""
         if zone is None:
             return None
         try:
             self._cache_prepared(zone, self._build_content(zone.table))
         except NativePanicError as error:
-            log.error("native code failed on a zone, Python compiles it", reason=str(error))
+            log.error("Native zone compilation failed; falling back to Python.", reason=str(error))
             return None
         return zone
 
@@ -361,7 +358,7 @@ class NativeCatalog(Catalog):
             self._cache_prepared(zone, self._build_content(table))
 
     def _can_patch_inline(self, table: ZoneTable) -> bool:
-        """Say whether `replace` has little to hand over, or no more than there would be to do ahead."""
+        """Return whether `replace` should patch the served version instead of using prepared content."""
         patch, served = table.patch, self.tables.get(table.apex)
         if patch is None or served is None or served.version != patch.base_version:
             return False
@@ -369,12 +366,12 @@ class NativeCatalog(Catalog):
 
     def _cache_prepared(self, zone: Zone, content: Content) -> None:
         self._prepared[zone.table.version] = content
-        for version in list(self._prepared)[:-_MAX_PREPARED]:  # other threads do so, too
+        for version in list(self._prepared)[:-_MAX_PREPARED]:  # Other threads may evict concurrently.
             self._prepared.pop(version, None)
 
     def _put(self, table: ZoneTable) -> None:
         with _translate_errors(table.apex):
-            # What was prepared lacks a patch of the same version, which leaves aliases to the responder.
+            # A same-version patch moves CNAME answers to the slow path. Prepared content does not include it.
             lacks_patch = table.patch is not None and table.patch.base_version == table.version
             content = None if lacks_patch else self._prepared.pop(table.version, None)
             if content is not None or not self._patch(table):
@@ -394,7 +391,7 @@ class NativeCatalog(Catalog):
             return self.native.prepare(answers.pages, nodes.pages)
 
     def _patch(self, table: ZoneTable) -> bool:
-        """Hand over what differs from the version that is served, if that is what the table was made from."""
+        """Apply the table's patch. Return False if it has none or its base version is not being served."""
         if table.patch is None:
             return False
         edits = [(name, _node_entry(table, name, types)) for name, types in table.patch.names.items()]
@@ -406,7 +403,7 @@ def _translate_errors(apex: WireName) -> Iterator[None]:
     try:
         yield
     except RuntimeError as error:
-        raise NativePanicError(f"native code failed on the zone {format_name(apex)}: {error}") from error
+        raise NativePanicError(f"native data plane failed to update zone {format_name(apex)}: {error}") from error
 
 
 def _node_entry(table: ZoneTable, name: bytes, types: tuple[int, ...]) -> tuple[Node, list[tuple[int, Answer]]] | None:
@@ -417,7 +414,7 @@ def _node_entry(table: ZoneTable, name: bytes, types: tuple[int, ...]) -> tuple[
 
 
 def _overlay_edits(answers: OverlayMap[bytes, Answer], nodes: OverlayMap[bytes, Node]) -> list[Edit]:
-    """Return the names that are not as the base has them; one that was compiled has all its answers beside its node."""
+    """Return the overlay's changes to the bulk-loaded zone. A recompiled name has all its answers in the overlay."""
     answers_by_name: defaultdict[bytes, list[tuple[int, Answer]]] = defaultdict(list)
     for key, answer in answers.overlay_items():
         answers_by_name[key[:-2]].append((int.from_bytes(key[-2:], "big"), answer))

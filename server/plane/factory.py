@@ -1,7 +1,4 @@
-"""Which data plane a server uses: the native one where it is built and not turned off.
-
-Owns that choice and the log line about it. Never answers anything.
-"""
+"""Selection of the native or Python data plane."""
 
 from __future__ import annotations
 
@@ -15,26 +12,26 @@ from server.config import ServerConfig
 from server.plane.python import PythonPlane
 
 PURE_PYTHON_ENV: Final = "DNS_API_PURE_PYTHON"
-"""The environment variable that, set to 1, keeps the extension out of use."""
+"""Set this environment variable to 1 to disable the native extension."""
 
 log = structlog.get_logger(__name__)
 
 
 def make_plane(config: ServerConfig) -> PythonPlane:
-    """Return the parts for one server."""
+    """Create the native data plane if it is available and enabled, otherwise the Python one."""
     if os.environ.get(PURE_PYTHON_ENV) == "1" or not has_native():
         return PythonPlane()
-    from server.plane.native import NativePlane  # importing it needs the extension
+    from server.plane.native import NativePlane  # Requires the extension.
 
     return NativePlane(config)
 
 
 @cache
 def has_native() -> bool:
-    """Say whether the extension is built; the log says so once when it is not."""
+    """Return whether the native extension can be imported, and warn once if not."""
     try:
         import server._native  # noqa: F401
     except ImportError as error:
-        log.warning("the native data plane is not built, Python answers alone", reason=str(error))
+        log.warning("Using the slower Python data plane because the native data plane is not built.", reason=str(error))
         return False
     return True

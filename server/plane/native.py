@@ -1,23 +1,4 @@
-"""The rate limiter whose counts native threads and the event loop share.
-
-Owns nothing but the way there.
-
-The matcher that asks native code first.
-
-Owns that order. What the native matcher leaves, the Python one answers.
-
-Transfers that go out, packed by native code: the same messages as `server.transfer.message_writer` makes, in a fraction of the time.
-
-Owns how the content of a zone gets there. Never decides what is sent.
-
-DNS over UDP by a native thread for each socket; the event loop answers what the thread leaves.
-
-Owns that hand-over. Never composes a reply.
-
-The native data plane's parts, made for one server.
-
-Owns what the native side of them shares. Importing it needs the extension.
-"""
+"""The native rate limiter, matcher, transfer encoder and UDP listener. Requires `server._native`."""
 
 from __future__ import annotations
 
@@ -51,7 +32,7 @@ from zonemodel.name import WireName
 
 
 class NativeRateLimiter(ResponseRateLimiter):
-    """As RateLimiter; of the networks that one second sees, it forgets the quietest when they are more than it has places for."""
+    """A rate limiter shared with the worker threads. When full, it evicts the least active networks."""
 
     def __init__(self, config: RateLimitConfig) -> None:
         super().__init__(config)
@@ -87,9 +68,9 @@ class NativeRateLimiter(ResponseRateLimiter):
 
 
 class NativeMatcher(Matcher):
-    """Answers from the tables of a native catalog, whose payload limit is the policy's.
+    """A matcher that tries native code first. The catalog and policy must have the same payload limit.
 
-    `answer_datagram` is Python's alone: what comes over UDP has been through the native matcher before.
+    `answer_datagram` goes straight to Python, because the UDP worker has already tried the native matcher.
     """
 
     __slots__ = ("_native",)
@@ -97,7 +78,7 @@ class NativeMatcher(Matcher):
     def __init__(self, catalog: NativeCatalog, policy: AnswerPolicy | None = None) -> None:
         policy = policy or AnswerPolicy()
         super().__init__(catalog, policy)
-        self.answer_datagram = super().answer  # type: ignore[assignment]  # every reply is one message at once
+        self.answer_datagram = super().answer  # type: ignore[assignment]  # A UDP reply is a single message.
         self._native = catalog.native.answer
         policy.options.cookies.subscribe(catalog.native.set_cookie_secrets)
 
@@ -107,13 +88,13 @@ class NativeMatcher(Matcher):
 
 
 _PACK_BATCH_SIZE: Final = 500
-"""Sets that are handed over at once."""
+"""Records or owner names per native call."""
 
 _FLUSH_BYTES: Final = 64 * 1024
 
 
 class NativeTransferEncoder(TransferEncoder):
-    """Packs records, or a whole zone, of which the plain names never come to Python."""
+    """A transfer encoder that reads bulk-loaded records without creating Python objects."""
 
     def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
         packer = Packer(header, question, opt, ())
@@ -141,7 +122,7 @@ class NativeTransferEncoder(TransferEncoder):
 
 
 def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByType]], Bulk | None, list[bytes]]:
-    """Return the sets by owner that Python has, the plain names of the zone, and which of those have other sets now."""
+    """Return the RRsets stored in Python, the bulk-loaded base if any, and the owners overridden in that base."""
     bulk = get_bulk(index.sets)
     if bulk is None or not isinstance(index.sets, OverlayMap):
         return iter(index.sets.items()), None, []
@@ -150,11 +131,14 @@ def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByTy
 
 _NS_PER_S: Final = 1e9
 _MISS_BATCH_SIZE: Final = 4
-"""Queries taken from the thread at once, which have to be answered whatever the time is."""
+"""Slow-path queries to answer between deadline checks."""
 
 
 class NativeUdpListener(WildcardUdpListener):
-    """Answers on one bound socket from the start of its thread on; `place` is that of the thread's counts, from 1."""
+    """A UDP listener with a native worker thread. The event loop answers only slow-path queries.
+
+    `worker_id` selects the thread's counters and starts at 1.
+    """
 
     def __init__(
         self,
@@ -232,7 +216,7 @@ class NativeUdpListener(WildcardUdpListener):
 
 
 class NativePlane(PythonPlane):
-    """Every UDP socket gets a thread, unless somebody has to be told of every query or proxies stand before the server."""
+    """A data plane with one thread per UDP socket. Query observers and the PROXY protocol need Python listeners."""
 
     def __init__(self, config: ServerConfig) -> None:
         self._native_catalog = NativeCatalog(config.limits.udp_payload_bytes, len(config.listen) * config.udp_sockets)

@@ -1,7 +1,4 @@
-"""The data plane in Python: what answers, counts and listens where there is no native one.
-
-Owns how its parts are made for one server. `native` has the other one.
-"""
+"""The pure Python data plane."""
 
 from __future__ import annotations
 
@@ -18,22 +15,21 @@ from server.zone.catalog import Catalog
 
 
 class PythonPlane:
-    """The parts of one server; `catalog` and `packing` are made with it."""
+    """A factory for one server's query-handling components."""
 
     def __init__(self) -> None:
         self.catalog = Catalog()
         self.transfer_encoder = TransferEncoder()
 
     def run_maintenance(self) -> None:
-        """Do what has to be done now and then."""
+        """Run periodic cleanup. The Python data plane needs none."""
 
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
-        """Return what answers from the catalog."""
         return Matcher(self.catalog, policy)
 
     def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
         return ResponseRateLimiter(config)
 
     def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
-        """Return the listener for a socket that `listen` opened on the address."""
+        """Create a listener for a socket that is already bound to `address`."""
         return create_udp_listener(sock, address, context)

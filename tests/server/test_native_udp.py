@@ -1,4 +1,4 @@
-"""Native UDP threads: versions never mix, what is left to Python is bounded, and the server without the extension says so once."""
+"""Native UDP workers: atomic zone updates, load shedding and fallback to Python."""
 
 from __future__ import annotations
 
@@ -51,15 +51,15 @@ def address(number: int) -> RRset:
     return RRset(TARGET, 1, 60 + number, (bytes((10, 0, 0, number)),) * 1)
 
 
-def test_a_reply_never_mixes_versions() -> None:
-    """Alias, SOA serial and address change together, while clients ask."""
+def test_response_never_mixes_zone_versions() -> None:
+    """The TTL and the address both encode the version, so they must agree in every response."""
     with run_in_thread(config(zone_files=())) as server:
         zone = compile_zone(ZoneIndex.from_zone(version(1)))
         server.read(lambda: server.server.catalog.replace(zone))
         ended = threading.Event()
         seen: list[set[str]] = []
 
-        def ask() -> None:
+        def run_client() -> None:
             found: set[str] = set()
             while not ended.is_set():
                 reply = server.target.query("alias.z.test.", "A")
@@ -67,13 +67,13 @@ def test_a_reply_never_mixes_versions() -> None:
                 found.add(f"{reply.answer[1].ttl - 60}={str(record).rpartition('.')[2]}")
             seen.append(found)
 
-        clients = [threading.Thread(target=ask) for _ in range(2)]
+        clients = [threading.Thread(target=run_client) for _ in range(2)]
         for client in clients:
             client.start()
         for number in range(2, 200):
             changes = ZoneChanges((soa(number), address(number)))
             zone = recompile(zone, zone.index.with_changes(changes), changes)
-            server.read(lambda zone=zone: server.server.catalog.replace(zone))  # type: ignore[misc]  # bound now
+            server.read(lambda zone=zone: server.server.catalog.replace(zone))  # type: ignore[misc]  # The default binds `zone`.
         ended.set()
         for client in clients:
             client.join(20)
@@ -83,50 +83,49 @@ def test_a_reply_never_mixes_versions() -> None:
     assert all(left == right for left, right in (pair.split("=") for pair in pairs))
 
 
-def test_queries_that_python_has_no_time_for_are_shed_and_the_others_answered() -> None:
+def test_blocked_event_loop_sheds_slow_path_queries_but_fast_path_still_answers() -> None:
     with run_in_thread(config()) as server:
-        held, go_on = threading.Event(), threading.Event()
+        blocked, resume = threading.Event(), threading.Event()
 
-        def hold() -> None:
-            held.set()
-            go_on.wait(20)
+        def block_loop() -> None:
+            blocked.set()
+            resume.wait(20)
 
-        server.loop.call_soon_threadsafe(hold)
-        assert held.wait(20)
+        server.loop.call_soon_threadsafe(block_loop)
+        assert blocked.wait(20)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.connect((server.target.host, server.target.port))
             for _ in range(3000):
                 client.send(MISS)
             answered = server.target.exchange(HIT)
-        go_on.set()
+        resume.set()
         assert answered is not None
         server.wait_until(lambda: server.server.counters.udp_shed > 0, "queries shed")
-        server.wait_until(lambda: server.target.host, "the loop going on")
+        server.wait_until(lambda: server.target.host, "the event loop to resume")
         assert server.target.query("short.ent.test.", "ANY").rcode() == dns.rcode.NOERROR
 
 
-def test_slow_answers_leave_the_event_loop_its_turn() -> None:
-    """A flood of queries that only Python answers is taken a few at a time, and each turn goes on with it."""
+def test_slow_path_batch_stops_at_time_limit() -> None:
     with run_in_thread(config()) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
         listener = next(listeners(server))
         client.connect((server.target.host, server.target.port))
 
-        def take() -> list[int]:
+        def process_batches() -> list[int]:
             for _ in range(100):
                 client.send(MISS)
-            assert server.target.exchange(HIT) is not None  # the thread has left the others behind by then
+            assert server.target.exchange(HIT) is not None  # The worker has now queued all earlier queries.
             before, answered = sum(server.server.counters.udp), []
             for limit_s in (0.0, 0.0, 60.0):
                 listener._process_batch(BATCH_SIZE, limit_s)
                 answered.append(sum(server.server.counters.udp) - before)
             return answered
 
-        first, second, all_of_them = server.read(take)
+        first, second, total = server.read(process_batches)
         assert 0 < first < second < 20
-        assert all_of_them >= BATCH_SIZE
+        assert total >= BATCH_SIZE
 
 
-def test_sockets_are_pythons_where_every_query_has_to_be_told() -> None:
+def test_python_listener_is_used_with_query_log_or_proxy_protocol() -> None:
     with run_in_thread(config()) as server:
         assert all(isinstance(each, NativeUdpListener) for each in listeners(server))
     for options in ({"observability": ObservabilityConfig(log_one_in=1000)}, {"proxies": LOOPBACK}):
@@ -134,14 +133,14 @@ def test_sockets_are_pythons_where_every_query_has_to_be_told() -> None:
             assert not any(isinstance(each, NativeUdpListener) for each in listeners(server))
 
 
-def test_python_alone_is_chosen_by_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_environment_variable_disables_native_listener(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(PURE_PYTHON_ENV, "1")
     with run_in_thread(config()) as server:
         assert not any(isinstance(each, NativeUdpListener) for each in listeners(server))
         assert server.target.exchange(HIT) is not None
 
 
-def test_a_server_without_the_extension_says_so_once_and_answers() -> None:
+def test_missing_extension_falls_back_to_python_and_warns_once() -> None:
     program = (
         "import sys; sys.modules['server._native'] = None\n"
         "from server.config import ServerConfig\n"
