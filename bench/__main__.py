@@ -1,6 +1,6 @@
-"""`python -m bench [NAME…]`: run benchmarks, print figures as they come, write them to docs/benchmarks.md.
+"""Run benchmarks and update docs/benchmarks.md: `python -m bench [NAME...]`.
 
-It ends with 1 when a figure misses its bar.
+Exits with status 1 if a target is missed.
 """
 
 from __future__ import annotations
@@ -53,10 +53,10 @@ BENCHMARKS: Final[dict[str, Callable[[], Iterator[Measurement]]]] = {
 
 
 def main(names: list[str]) -> int:
-    """Run the benchmarks named, all when none is."""
+    """Run the named benchmarks, or all of them if `names` is empty."""
     unknown = [name for name in names if name not in BENCHMARKS]
     if unknown:
-        print(f"error: found {unknown[0]!r}, allowed are {', '.join(BENCHMARKS)}", file=sys.stderr)
+        print(f"error: unknown benchmark {unknown[0]!r}; choose from {', '.join(BENCHMARKS)}", file=sys.stderr)
         return 2
     print(f"machine: {describe_machine()}", flush=True)
     missed = 0
@@ -66,7 +66,7 @@ def main(names: list[str]) -> int:
         for measurement in BENCHMARKS[name]():
             print(f"  {measurement.format_line()}", flush=True)
             measurements.append(measurement)
-        report.write(name, (_MODULES[name].__doc__ or "").partition("\n\npython -m")[0].strip(), measurements)
+        report.write(name, (_MODULES[name].__doc__ or "").strip(), measurements)
         missed += sum(not measurement.passed for measurement in measurements)
     return 1 if missed else 0
 

@@ -1,9 +1,4 @@
-"""`dns-api manager` as a process of its own, beside a running product, serving admission over TLS.
-
-How long an API server waits for the admission of a RecordSet, under a Provider with many rules, over TLS.
-
-python -m bench admission
-"""
+"""Admission webhook latency over TLS, for RecordSets whose Provider has many validation rules."""
 
 from __future__ import annotations
 
@@ -35,7 +30,7 @@ from tools.certificates import write_certificate
 
 @dataclass(frozen=True, slots=True)
 class Webhook:
-    """Where a manager serves admission, and how it is trusted."""
+    """A webhook's port and a TLS context that trusts its certificate."""
 
     port: int
     ssl_context: ssl.SSLContext
@@ -43,7 +38,7 @@ class Webhook:
 
 @contextmanager
 def run_webhook(standalone: StandaloneProcess) -> Iterator[Webhook]:
-    """Run a manager on the product's API; the product's own goes on leading."""
+    """Run a second manager that serves the webhook. The manager in `dns-api up` remains the leader."""
     directory = standalone.directory / "webhook"
     directory.mkdir()
     ssl_context = write_certificate(directory)
@@ -69,7 +64,7 @@ def _read_port(stream: IO[str]) -> int:
             return int(json.loads(line)["port"])
         seen.append(line)
     print("".join(seen), end="", file=sys.stderr)
-    raise RuntimeError("dns-api manager ended before it served admission; its errors stand above")
+    raise RuntimeError("dns-api manager exited before its webhook was ready; see the errors above")
 
 
 def _drain(stream: IO[str]) -> None:
@@ -89,23 +84,20 @@ _PATH: Final = f"/validate/{RECORD_SETS.group}/{RECORD_SETS.version}/{RECORD_SET
 
 @dataclass(slots=True)
 class ReviewResults:
-    """What the callers saw."""
-
     latencies_s: list[float] = field(default_factory=list)
     denied: int = 0
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the latencies of reviews, eight at a time."""
     with run_standalone() as standalone, run_webhook(standalone) as webhook:
         results, duration_s = uvloop.run(_load(standalone, webhook))
     if not 0 < results.denied < REVIEWS:
-        raise RuntimeError(f"{results.denied} of {REVIEWS} reviews were refused; what was measured is not admission")
-    title = f"admission of a RecordSet, {IN_FLIGHT} in flight over TLS"
+        raise RuntimeError(f"expected both allowed and denied reviews, but {results.denied} of {REVIEWS} were denied")
+    title = f"RecordSet admission, {IN_FLIGHT} concurrent requests over TLS"
     yield Measurement(f"{title}: p50", 1000 * median(results.latencies_s), "ms")
     yield Measurement(f"{title}: p99", 1000 * percentile(results.latencies_s, 0.99), "ms", P99_MS)
-    yield Measurement(f"{title}: slowest", 1000 * max(results.latencies_s), "ms")
-    yield Measurement(f"{title}: reviews in a second", REVIEWS / duration_s, "/s")
+    yield Measurement(f"{title}: max", 1000 * max(results.latencies_s), "ms")
+    yield Measurement(f"{title}: throughput", REVIEWS / duration_s, "/s")
 
 
 async def _load(standalone: StandaloneProcess, webhook: Webhook) -> tuple[ReviewResults, float]:
@@ -128,7 +120,7 @@ async def _prepare(client: Client) -> None:
 
 
 async def _wait_for_cache(session: aiohttp.ClientSession) -> None:
-    """The manager follows the API a little behind; what it has not seen yet it looks up each time."""
+    """Let the informer cache catch up, since each cache miss costs an API request."""
     await asyncio.sleep(1.0)
     await _send_review(session, _build_review(0), ReviewResults())
 

@@ -1,10 +1,7 @@
-"""How long 10,000 RecordSets in 100 zones take on a real kube-apiserver and etcd, with manager and name server as processes of their own.
+"""Time and manager memory needed to program 10,000 RecordSets in 100 zones on a real kube-apiserver and etcd.
 
-From the first request until the last RecordSet is Programmed, and the memory that the manager takes for it. Admission by webhook is not
-installed: what is measured is the way from the claim to the name server and back. The programs of the control plane are those that
-`make test-kube` builds; without them nothing is measured.
-
-python -m bench cluster
+Time runs from the first request until the last RecordSet is Programmed. The manager and name server are separate
+processes, and admission webhooks are not installed. Requires the control plane binaries from `make tools`.
 """
 
 from __future__ import annotations
@@ -34,9 +31,9 @@ TARGET_S: Final = 300.0
 MEMORY_MB: Final = 600.0
 STOP_TIMEOUT_S: Final = 30.0
 POD_ADDRESS: Final = "192.0.2.53"
-"""What the name server's endpoint says: kube-apiserver takes no loopback address there, and nobody asks at it."""
+"""A placeholder endpoint address that is never queried. kube-apiserver rejects loopback addresses."""
 POLL_S: Final = 2.0
-"""A listing of everything costs the API server a second, which is not to be measured."""
+"""Listing all RecordSets takes about a second, so frequent polling would distort the result."""
 BIN_DIR: Final = Path(os.environ.get("DNS_API_KUBE_PROGRAMS", Path(sys.prefix) / "bin"))
 MANAGER_ARGS: Final = (
     "manager",
@@ -48,9 +45,8 @@ CLI_COMMAND: Final = (sys.executable, "-m", "cli.main")
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the figures; none where the programs are not there."""
     if not (BIN_DIR / "kube-apiserver").exists():
-        print(f"  nothing is measured: there is no {BIN_DIR / 'kube-apiserver'}; run `make tools`", flush=True)
+        print(f"  skipped: {BIN_DIR / 'kube-apiserver'} not found; run `make tools`", flush=True)
         return
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name, run_control_plane(BIN_DIR, Path(name)):
         yield from _measure_cluster(Path(name))
@@ -66,7 +62,7 @@ def _measure_cluster(directory: Path) -> Iterator[Measurement]:
         title = f"{ZONES * RECORDS_PER_ZONE:,} RecordSets in {ZONES} zones, kube-apiserver"
         yield Measurement(f"{title}: created", created, "s")
         yield Measurement(f"{title}: all Programmed", programmed, "s", TARGET_S)
-        yield Measurement(f"{title}: peak memory of the manager", _peak_memory_mb(manager), "MB", MEMORY_MB)
+        yield Measurement(f"{title}: manager peak memory", _peak_memory_mb(manager), "MB", MEMORY_MB)
 
 
 async def _install(kubeconfig: Path, port: int) -> None:
@@ -76,7 +72,7 @@ async def _install(kubeconfig: Path, port: int) -> None:
 
 
 async def _load(kubeconfig: Path) -> tuple[float, float]:
-    """Return the seconds until everything was created, and until all of it was Programmed."""
+    """Return the seconds until all RecordSets are created, and until all are Programmed."""
     async with connect(kubeconfig, field_manager="bench") as client:
         started = time.monotonic()
         await apply_zones(client, ZONES, RECORDS_PER_ZONE)
@@ -107,7 +103,7 @@ def _open_log(directory: Path, name: str) -> IO[bytes]:
 
 
 def _peak_memory_mb(process: subprocess.Popen[bytes]) -> float:
-    """Return the largest resident size that a process had (VmHWM)."""
+    """Return the peak resident set size (VmHWM)."""
     status = Path(f"/proc/{process.pid}/status").read_text(encoding="ascii")
     line = next(line for line in status.splitlines() if line.startswith("VmHWM:"))
     return int(line.split()[1]) / 1024

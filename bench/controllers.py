@@ -1,7 +1,4 @@
-"""How long many claims take from the first request until the last is Programmed, and what memory that takes.
-
-python -m bench controllers
-"""
+"""Time and memory that `dns-api up` needs to program thousands of RecordSets, measured from the first request."""
 
 from __future__ import annotations
 
@@ -21,18 +18,16 @@ MAX_SCALING_RATIO: Final = 1.5
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the figures for a quarter of the load and for all of it."""
+    """Measure at quarter load and at full load."""
     few = _run(RECORDS_PER_ZONE // SCALE_FACTOR)
     many = _run(RECORDS_PER_ZONE)
     for records, (created, programmed, memory) in ((RECORDS_PER_ZONE // SCALE_FACTOR, few), (RECORDS_PER_ZONE, many)):
         title = f"{ZONES * records} RecordSets in {ZONES} zones"
         yield Measurement(f"{title}: created", created, "s")
         yield Measurement(f"{title}: all Programmed", programmed, "s", TARGET_S)
-        yield Measurement(f"{title}: peak memory of the whole product", memory, "MB", MEMORY_MB)
+        yield Measurement(f"{title}: peak memory of dns-api up", memory, "MB", MEMORY_MB)
     per_few, per_many = few[1] / (RECORDS_PER_ZONE // SCALE_FACTOR), many[1] / RECORDS_PER_ZONE
-    yield Measurement(
-        f"time for one RecordSet, {SCALE_FACTOR} times as many : as many", per_many / per_few, "x", MAX_SCALING_RATIO
-    )
+    yield Measurement(f"time per RecordSet, {SCALE_FACTOR}x load / 1x load", per_many / per_few, "x", MAX_SCALING_RATIO)
 
 
 def _run(records_per_zone: int) -> tuple[float, float, float]:

@@ -1,6 +1,6 @@
-"""CoreDNS, which Debian does not have: built with Go from its own sources, with the plugins that answer from a master file.
+"""Build a minimal CoreDNS from source, because Debian does not package it.
 
-`python -m bench.coredns` builds it, which takes some minutes and some hundred megabytes of downloads.
+`python -m bench.coredns` takes a few minutes and downloads several hundred megabytes.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _MODULE: Final = "module bench/coredns\n\ngo 1.21\n"
 
 
 def build() -> None:
-    """Build the program; raises CalledProcessError, or FileNotFoundError without Go."""
+    """Build the binary. Raises FileNotFoundError if Go is missing, or CalledProcessError if the build fails."""
     BUILD_DIR.mkdir(parents=True, exist_ok=True)
     (BUILD_DIR / "main.go").write_text(_SOURCE)
     (BUILD_DIR / "go.mod").write_text(_MODULE)

@@ -1,6 +1,7 @@
-"""The zone and the queries that name servers are measured with.
+"""Zone files and queries for the name server benchmarks.
 
-10,000 names; of the queries 70 % find an address, 10 % a CNAME, 5 % a wildcard, 10 % no name and 5 % no data, all with EDNS.
+The default zone has 10,000 names. The default query mix is 70% A, 10% CNAME, 5% wildcard, 10% NXDOMAIN and 5%
+NODATA, all with EDNS.
 """
 
 from __future__ import annotations
@@ -27,7 +28,6 @@ _OPT: Final = bytes((0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0))
 
 
 def write_zone(path: Path) -> None:
-    """Write the master file."""
     lines = [
         f"$ORIGIN {ORIGIN}.",
         "$TTL 300",
@@ -42,16 +42,16 @@ def write_zone(path: Path) -> None:
 
 
 def write_large_zone(path: Path, records: int) -> None:
-    """Write the master file of a zone with so many A records: h0, h1 and so on."""
+    """Write a zone file with A records named h0, h1 and so on."""
     with path.open("w", encoding="ascii") as file:
         file.write(_ZONE_HEADER)
         file.writelines(f"h{number} A {address(number)}\n" for number in range(records))
 
 
 def write_delegations(path: Path, cuts: int) -> None:
-    """Write the master file of a zone like that of a top-level domain: d0, d1 and so on, each delegated to two name servers.
+    """Write a TLD-like zone file with delegations named d0, d1 and so on.
 
-    In turn these are its own, with glue, somebody else's, and those of another delegation.
+    Each has two name servers, which rotate between in-domain, out-of-zone and sibling names.
     """
     with path.open("w", encoding="ascii") as file:
         file.write(_ZONE_HEADER)
@@ -69,7 +69,7 @@ def write_delegations(path: Path, cuts: int) -> None:
 
 
 def write_mixed(path: Path, records: int) -> None:
-    """Write the master file of a zone with so many records of all common kinds, of which a tenth belong to h0, h1 and so on each."""
+    """Write a zone file with a mix of common record types, ten records for each of h0, h1 and so on."""
     with path.open("w", encoding="ascii") as file:
         file.write(_ZONE_HEADER)
         for number in range(records // 10):
@@ -82,18 +82,18 @@ def write_mixed(path: Path, records: int) -> None:
 
 
 def address(number: int) -> str:
-    """Return the address of a host by its number."""
+    """Return the IPv4 address of the numbered host."""
     return f"10.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}"
 
 
 def write_query_text(path: Path) -> None:
-    """Write queries for addresses as dnsperf reads them."""
+    """Write A queries in dnsperf's input format."""
     rng = random.Random(_SEED)
     path.write_text("".join(f"h{rng.randrange(ADDRESSES)}.{ORIGIN} A\n" for _ in range(QUERIES)), encoding="ascii")
 
 
 def write_queries(path: Path, kinds: str = "hhhhhhhhhhhhhhccwnnd") -> None:
-    """Write queries, each behind its length: h finds an address, c a CNAME, w a wildcard, n no name, d no data."""
+    """Write length-prefixed queries, cycling through `kinds`: h=A, c=CNAME, w=wildcard, n=NXDOMAIN, d=NODATA."""
     rng = random.Random(_SEED)
     with path.open("wb") as file:
         for number in range(QUERIES):

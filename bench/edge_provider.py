@@ -1,4 +1,4 @@
-"""A Provider with as much to say of a RecordSet as that of a large DNS service: options, adoption, a dozen rules, toggles."""
+"""A realistically complex Provider with option and adoption schemas, twelve CEL rules and validation toggles."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ _TAGS: Final = "self.spec.?options.?tags.orValue([])"
 _IDS: Final = "self.spec.?adoption.?recordIDs.orValue([])"
 
 RULES: Final = (
-    (f"!({_AUTO}) || !has(self.spec.ttl)", "An automatic ttl leaves spec.ttl out."),
-    ("!has(self.spec.ttl) || (self.spec.ttl >= 60 && self.spec.ttl <= 86400)", "A fixed ttl is 60 to 86400 seconds."),
+    (f"!({_AUTO}) || !has(self.spec.ttl)", "spec.ttl must be omitted when the TTL is Auto."),
+    ("!has(self.spec.ttl) || (self.spec.ttl >= 60 && self.spec.ttl <= 86400)", "spec.ttl must be 60 to 86400 seconds."),
     (f"!({_PROXIED}) || self.spec.type in ['A', 'AAAA', 'CNAME']", "Only A, AAAA and CNAME can be proxied."),
-    (f"!({_PROXIED}) || {_AUTO}", "A proxied record has an automatic ttl."),
+    (f"!({_PROXIED}) || {_AUTO}", "Proxied records must use the Auto TTL."),
     (
         "self.spec.type != 'MX' || !has(self.spec.mx) || !self.spec.mx.records.exists(each, each.exchange == '.')",
-        "A Null MX is not possible.",
+        "Null MX records are not supported.",
     ),
-    (f"{_TAGS}.all(tag, !tag.startsWith('cf-'))", "Names of tags do not begin with cf-."),
+    (f"{_TAGS}.all(tag, !tag.startsWith('cf-'))", "Tag names must not start with cf-."),
     (
         f"{_TAGS}.all(tag, {_TAGS}.exists_one(other, other.lowerAscii() == tag.lowerAscii()))",
-        "Tags are different whatever their case.",
+        "Tags must be unique, ignoring case.",
     ),
-    (f"{_TAGS}.all(tag, tag.matches('^[A-Za-z0-9_-]{{1,32}}:[^\\\\n]{{0,100}}$'))", "A tag is name:value."),
-    (f"{_IDS}.all(id, {_IDS}.exists_one(other, other == id))", "An adopted record is named once."),
+    (f"{_TAGS}.all(tag, tag.matches('^[A-Za-z0-9_-]{{1,32}}:[^\\\\n]{{0,100}}$'))", "Tags must be name:value."),
+    (f"{_IDS}.all(id, {_IDS}.exists_one(other, other == id))", "Adopted record IDs must be unique."),
     (
         f"self.spec.type != 'A' || !has(self.spec.a) || size({_IDS}) == 0 || size({_IDS}) == size(self.spec.a.addresses)",
-        "Adoption names as many records as there are addresses.",
+        "Adoption must list one record ID per address.",
     ),
-    ("self.spec.type != 'NS' || !has(self.spec.options)", "A delegation has no options."),
-    ("self.spec.?options.?comment.orValue('').size() <= 100", "A comment has at most 100 characters."),
+    ("self.spec.type != 'NS' || !has(self.spec.options)", "NS records must not have options."),
+    ("self.spec.?options.?comment.orValue('').size() <= 100", "Comments must be at most 100 characters."),
 )
 TOGGLES: Final = (
     ("require-ttl", _AUTO),
@@ -46,11 +46,10 @@ TOGGLES: Final = (
 
 
 def build_provider() -> dict[str, Any]:
-    """Return the Provider."""
     options = {
-        "ttl": {"type": "string", "enum": ["Auto"], "description": "Auto for the service's own choice."},
-        "proxied": {"type": "boolean", "description": "Whether the service stands before the address."},
-        "comment": {"type": "string", "maxLength": 100, "description": "Note for people."},
+        "ttl": {"type": "string", "enum": ["Auto"], "description": "Set to Auto to let the provider choose the TTL."},
+        "proxied": {"type": "boolean", "description": "Whether to proxy traffic through the provider."},
+        "comment": {"type": "string", "maxLength": 100, "description": "A free-form comment."},
         "tags": {
             "type": "array",
             "maxItems": 20,
@@ -61,7 +60,7 @@ def build_provider() -> dict[str, Any]:
     ids = {
         "type": "array",
         "maxItems": 64,
-        "description": "The records to take over.",
+        "description": "IDs of the records to adopt.",
         "items": {"type": "string", "pattern": "^[0-9a-f]{32}$", "maxLength": 32},
     }
     contract = {

@@ -1,7 +1,4 @@
-"""How long an edit takes from the return of `kubectl apply` until a DNS query shows it.
-
-python -m bench edit
-"""
+"""Latency from the return of `kubectl apply` until the change appears in DNS responses."""
 
 from __future__ import annotations
 
@@ -30,22 +27,21 @@ TIMEOUT_S: Final = 10.0
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the latencies of edits in a zone of a thousand record sets."""
     with run_standalone() as standalone:
         run_workload(standalone.kubeconfig, 1, RECORDS, 120.0)
         latencies = [_edit(standalone, number) for number in range(EDITS)]
-    title = f"edit in a zone of {RECORDS}, kubectl apply to answer"
+    title = f"kubectl apply to DNS response, {RECORDS} RecordSets"
     yield Measurement(f"{title}: median of {EDITS}", 1000 * median(latencies), "ms")
     yield Measurement(f"{title}: p95", 1000 * percentile(latencies, 0.95), "ms", P95_MS)
-    yield Measurement(f"{title}: slowest", 1000 * max(latencies), "ms")
+    yield Measurement(f"{title}: max", 1000 * max(latencies), "ms")
 
 
 def find_kubectl() -> str:
-    """Return the kubectl beside the interpreter, else the one on the path. Raises FileNotFoundError."""
-    own = Path(sys.executable).with_name("kubectl")
-    found = str(own) if own.exists() else shutil.which("kubectl")
+    """Return the path of kubectl, preferring the virtual environment over PATH."""
+    bundled = Path(sys.executable).with_name("kubectl")
+    found = str(bundled) if bundled.exists() else shutil.which("kubectl")
     if found is None:
-        raise FileNotFoundError("kubectl is neither beside the interpreter nor on the path; run `make setup`")
+        raise FileNotFoundError("kubectl not found in the virtual environment or on PATH; run `make setup`")
     return found
 
 
@@ -81,4 +77,4 @@ def _wait_for_answer(port: int, name: str, address: str) -> None:
             if any(rdata.to_text() == address for rrset in answer.answer for rdata in rrset):
                 return
             time.sleep(0.001)
-    raise TimeoutError(f"{name} did not become {address} within {TIMEOUT_S:g} s")
+    raise TimeoutError(f"{name} did not resolve to {address} within {TIMEOUT_S:g} s")

@@ -1,7 +1,4 @@
-"""How long many load-balanced Services take from the first request until all their hostnames are Programmed.
-
-python -m bench endpoint
-"""
+"""Time to program the hostnames of 1,000 LoadBalancer Services, initially and after every address changes."""
 
 from __future__ import annotations
 
@@ -24,13 +21,12 @@ TARGET_S: Final = 30.0
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the time of the first convergence, and that of a change of every address."""
     with run_standalone() as standalone:
         first_s, change_s = asyncio.run(_run(standalone.kubeconfig))
         memory_mb = standalone.peak_memory_mb()
     yield Measurement(f"{COUNT} Services in 1 zone: all Programmed", first_s, "s", TARGET_S)
-    yield Measurement(f"{COUNT} Services get other addresses: all Programmed", change_s, "s", TARGET_S)
-    yield Measurement(f"{COUNT} Services: peak memory of the whole product", memory_mb, "MB")
+    yield Measurement(f"{COUNT} Services after an address change: all Programmed", change_s, "s", TARGET_S)
+    yield Measurement(f"{COUNT} Services: peak memory of dns-api up", memory_mb, "MB")
 
 
 async def _run(kubeconfig: Path) -> tuple[float, float]:
@@ -50,13 +46,13 @@ async def _run(kubeconfig: Path) -> tuple[float, float]:
 async def _for_each_service(client: Client, operation: Any) -> None:
     semaphore = asyncio.Semaphore(CONCURRENCY)
 
-    async def one(number: int) -> None:
+    async def run_one(number: int) -> None:
         async with semaphore:
             await operation(client, number)
 
     async with asyncio.TaskGroup() as tasks:
         for number in range(COUNT):
-            tasks.create_task(one(number))
+            tasks.create_task(run_one(number))
 
 
 async def _publish(client: Client, number: int) -> None:

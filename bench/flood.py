@@ -1,9 +1,7 @@
-"""How many queries a second a core answers when all are of one kind: names that exist, that do not, and that a wildcard covers.
+"""Single-core throughput for each kind of response: positive answers, NXDOMAIN, wildcards and NODATA.
 
-Names are drawn from 100,000, as in an attack with random names. Other work on the machine shows in the queries a second; the bars are held
-to the processor time of a reply, which hardly depends on it.
-
-python -m bench flood
+NXDOMAIN and wildcard queries draw from 100,000 random labels, as in a random-subdomain attack. The targets use
+CPU time per response, which is less sensitive to background load than throughput.
 """
 
 from __future__ import annotations
@@ -21,13 +19,12 @@ from bench.report import Measurement, chart_point, median
 
 ROUNDS: Final = 5
 DURATION_S: Final = 0.7
-KINDS: Final = {"hits": "h", "NXDOMAIN": "n", "wildcards": "w", "no data": "d"}
+KINDS: Final = {"hits": "h", "NXDOMAIN": "n", "wildcards": "w", "NODATA": "d"}
 MAX_CPU_RATIO: Final = 1.05
-"""Up to where two durations count as equal."""
+"""Tolerance within which two CPU times count as equal."""
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through all servers and kinds in turn."""
     servers = [DNS_API, *(peer for peer in (NSD, KNOT) if peer.is_installed)]
     qps: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
     cpu_us: defaultdict[str, list[float]] = defaultdict(list)
@@ -49,12 +46,13 @@ def measure() -> Iterator[Measurement]:
     for server in servers:
         for kind in KINDS:
             yield chart_point(
-                "queries a second of one kind", f"{server.name}, {kind}", median(qps[server.name, kind]) / 1000, "k"
+                "queries per second by response kind",
+                f"{server.name}, {kind}",
+                median(qps[server.name, kind]) / 1000,
+                "k",
             )
     for kind in KINDS:
-        yield Measurement(f"processor time for a reply, {DNS_API.name}, {kind}", median(cpu_us[kind]), "us")
+        yield Measurement(f"CPU time per response, {DNS_API.name}, {kind}", median(cpu_us[kind]), "us")
     for kind in ("NXDOMAIN", "wildcards"):
         ratio = median(cpu_us[kind]) / median(cpu_us["hits"])
-        yield Measurement(
-            f"processor time for a reply, {kind} : hits, {DNS_API.name}", ratio, "x", at_most=MAX_CPU_RATIO
-        )
+        yield Measurement(f"CPU time per response, {kind} / hits, {DNS_API.name}", ratio, "x", at_most=MAX_CPU_RATIO)

@@ -1,7 +1,4 @@
-"""The batch load generator of `bench/generator`: dnsperf itself ends near 165,000 queries a second on a core, below what is measured.
-
-Owns how it is built and run.
-"""
+"""Build and run the Rust load generator. dnsperf is too slow, at about 165,000 queries per second per core."""
 
 from __future__ import annotations
 
@@ -21,21 +18,21 @@ CRATE_DIR = Path(__file__).resolve().parent / "generator"
 
 @cache
 def build_generator() -> str:
-    """Build the generator if need be and return its path; raises CalledProcessError or FileNotFoundError without cargo."""
+    """Build the generator with cargo and return the path of the binary."""
     subprocess.run(("cargo", "build", "--release", "--quiet"), cwd=CRATE_DIR, check=True)
-    found = subprocess.run(
+    metadata = subprocess.run(
         ("cargo", "metadata", "--no-deps", "--format-version", "1"), cwd=CRATE_DIR, check=True, capture_output=True
     )
-    return str(Path(json.loads(found.stdout)["target_directory"]) / "release" / "dns-load-generator")
+    return str(Path(json.loads(metadata.stdout)["target_directory"]) / "release" / "dns-load-generator")
 
 
 def flood(port: int, queries: Path, duration_s: float, outstanding: int, core: int = LOAD_CORE) -> dict[str, Any]:
-    """Return `qps`, `lost`, `replies` with those of the warm-up, `sent` and `rcodes` with so many queries under way."""
+    """Keep `outstanding` queries in flight. Return `qps`, `lost`, `sent`, `rcodes` and `replies` (with warm-up)."""
     return _run(port, queries, duration_s, str(outstanding), core)
 
 
 def run_at_rate(port: int, queries: Path, duration_s: float, rate: int) -> dict[str, Any]:
-    """Return `mean_us`, `p50_us`, `p99_us`, `received` and `sent` at so many queries a second."""
+    """Send `rate` queries per second. Return `mean_us`, `p50_us`, `p99_us`, `received` and `sent`."""
     return _run(port, queries, duration_s, f"rate:{rate}")
 
 
@@ -47,7 +44,7 @@ def _run(port: int, queries: Path, duration_s: float, mode: str, core: int = LOA
 
 @contextmanager
 def run_echo_server() -> Iterator[ServerProcess]:
-    """Run a server that sends back what comes: the limit of the machine."""
+    """Run a UDP echo server, which shows the machine's maximum throughput."""
     port = free_port()
     process = subprocess.Popen(("taskset", "-c", str(SERVER_CORE), build_generator(), "echo", str(port)))
     try:

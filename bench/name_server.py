@@ -1,7 +1,7 @@
-"""Name servers to measure side by side: ours, NSD, Knot, BIND and PowerDNS as Debian has them, and CoreDNS where it has been built.
+"""Configuration and startup of dns-api, NSD, Knot, BIND, PowerDNS and CoreDNS for comparison.
 
-Owns how each is configured and started: one thread for UDP on one core, no rate limit, minimal responses, no log. Each runs in a folder
-of its own on a free port of loopback.
+Each server listens on loopback with one UDP thread on one core, minimal responses, and no rate limit or query
+log.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ _POLL_INTERVAL_S: Final = 0.005
 ROOT: Final = Path(__file__).resolve().parents[1]
 
 Command = Callable[[Path, Path, int], Sequence[str]]
-"""From a folder, a master file and a port to what is to be run, after writing what that reads."""
+"""A function of (directory, zone file, port) that writes the configuration and returns the command line."""
 
 
 @dataclass(frozen=True, slots=True)
 class NameServer:
-    """`outstanding` is how many queries are kept under way: what a server bears without dropping any."""
+    """A server to benchmark. `outstanding` is the number of in-flight queries that it handles without loss."""
 
     name: str
     program: str
@@ -154,21 +154,20 @@ PEERS: Final = (NSD, KNOT, BIND, POWERDNS, POWERDNS_UNCACHED, COREDNS)
 
 @dataclass(frozen=True, slots=True)
 class ServerProcess:
-    """A process, with those that it has started, that answers on a port of loopback."""
+    """A running server, including its child processes."""
 
     port: int
     pid: int
 
     def cpu_s(self) -> float:
-        """Return the processor time that it has taken so far."""
+        """Return the total user and system CPU time."""
         return sum(user + system for user, system in self._ticks().values()) / os.sysconf("SC_CLK_TCK")
 
     def user_cpu_s(self) -> float:
-        """Return how much of that it has taken outside of the kernel."""
         return sum(user for user, _ in self._ticks().values()) / os.sysconf("SC_CLK_TCK")
 
     def memory_mb(self) -> float:
-        """Return the memory that it has, pages that its processes share counted once."""
+        """Return the proportional set size (PSS), which counts shared pages once."""
         total_kb = 0
         for pid in self._ticks():
             with suppress(OSError):
@@ -177,7 +176,7 @@ class ServerProcess:
         return total_kb / 1024
 
     def _ticks(self) -> dict[int, tuple[int, int]]:
-        """Return time outside of and in the kernel by process, for this one and those that it has started."""
+        """Return (user, system) clock ticks by PID for the process tree."""
         stats: dict[int, tuple[int, int, int]] = {}
         for path in Path("/proc").glob("[0-9]*/stat"):
             with suppress(OSError):
@@ -191,7 +190,7 @@ class ServerProcess:
 
 @contextmanager
 def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "") -> Iterator[ServerProcess]:
-    """Run a server on its core until it answers for the apex, or for the A record of `owner`; raises RuntimeError when it does not."""
+    """Start a server pinned to one core, and wait until it answers for `owner` (by default, the apex)."""
     directory.mkdir(parents=True, exist_ok=True)
     port = free_port()
     command = ("taskset", "-c", str(SERVER_CORE), *server.command(directory, zone, port))
@@ -210,7 +209,7 @@ def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "")
 
 
 def free_port() -> int:
-    """Return a port that nobody has, for TCP and UDP."""
+    """Return a port that is free for both TCP and UDP."""
     while True:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp, socket.socket() as tcp:
             udp.bind(("127.0.0.1", 0))
@@ -234,4 +233,4 @@ def _wait_until_ready(server: NameServer, port: int, process: subprocess.Popen[b
             except OSError:
                 pass
             time.sleep(_POLL_INTERVAL_S)
-    raise RuntimeError(f"{server.name} does not answer: {log.read_text(errors='replace')[-1000:]}")
+    raise RuntimeError(f"{server.name} did not become ready: {log.read_text(errors='replace')[-1000:]}")

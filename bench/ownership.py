@@ -1,7 +1,4 @@
-"""How long the greatest ownership snapshot takes to encode and to decode, and how few pages a change rewrites.
-
-python -m bench ownership
-"""
+"""Cost of encoding and decoding a maximum-size ownership snapshot, and the number of pages that a change rewrites."""
 
 from __future__ import annotations
 
@@ -40,29 +37,28 @@ T = TypeVar("T")
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield times, memory and pages for as many claims as one snapshot may hold."""
     entries = hosts(MAX_ENTRIES)
     snapshot = _encode(entries)
-    yield Measurement(f"{MAX_ENTRIES:,} claims: pages", len(snapshot.pages), "")
+    yield Measurement(f"{MAX_ENTRIES:,} entries: pages", len(snapshot.pages), "")
     yield Measurement(
-        f"{MAX_ENTRIES:,} claims: encode, median of {RUNS}", _measure_seconds(lambda: _encode(entries)), "s", LIMIT_S
+        f"{MAX_ENTRIES:,} entries: encode, median of {RUNS}", _measure_seconds(lambda: _encode(entries)), "s", LIMIT_S
     )
     yield Measurement(
-        f"{MAX_ENTRIES:,} claims: decode, median of {RUNS}", _measure_seconds(lambda: _decode(snapshot)), "s", LIMIT_S
+        f"{MAX_ENTRIES:,} entries: decode, median of {RUNS}", _measure_seconds(lambda: _decode(snapshot)), "s", LIMIT_S
     )
     yield Measurement(
-        f"{MAX_ENTRIES:,} claims: encode, memory", _measure_peak_mb(lambda: _encode(entries)), "MB", LIMIT_MB
+        f"{MAX_ENTRIES:,} entries: encode, memory", _measure_peak_mb(lambda: _encode(entries)), "MB", LIMIT_MB
     )
     yield Measurement(
-        f"{MAX_ENTRIES:,} claims: decode, memory", _measure_peak_mb(lambda: _decode(snapshot)), "MB", LIMIT_MB
+        f"{MAX_ENTRIES:,} entries: decode, memory", _measure_peak_mb(lambda: _decode(snapshot)), "MB", LIMIT_MB
     )
-    yield Measurement("zip bomb refused, memory", _measure_peak_mb(_decode_zip_bomb), "MB", 1.0)
+    yield Measurement("memory used to reject a zip bomb", _measure_peak_mb(_decode_zip_bomb), "MB", 1.0)
     yield from _measure_changes(snapshot)
-    yield Measurement("unlike A records that one snapshot holds", _max_random_entries(), "")
+    yield Measurement("snapshot capacity, random A records", _max_random_entries(), "")
 
 
 def _measure_changes(snapshot: Snapshot) -> Iterator[Measurement]:
-    """Yield the pages that single changes at random places rewrite, each after all changes before it."""
+    """Measure the pages rewritten by each of a series of random single-entry changes."""
     rng = random.Random(16)
     pages, times = [], []
     for number in range(CHANGES):
@@ -70,26 +66,26 @@ def _measure_changes(snapshot: Snapshot) -> Iterator[Measurement]:
         if number % 2:
             del entries[rng.randrange(len(entries))]
         else:
-            at = rng.randrange(len(entries))
-            entries[at] = build_entry(OWNER, entries[at].fqdn, Member(MemberType.A, f"192.0.2.{number}"))
+            index = rng.randrange(len(entries))
+            entries[index] = build_entry(OWNER, entries[index].fqdn, Member(MemberType.A, f"192.0.2.{number}"))
         started = time.perf_counter()
         successor = next_snapshot(snapshot, OWNER, entries, MAX_VALUE_BYTES)
         times.append(time.perf_counter() - started)
         pages.append(len({page.digest for page in successor.pages} - {page.digest for page in snapshot.pages}))
         snapshot = successor
-    yield Measurement(f"one claim changed, {CHANGES} times: pages changed, median", median(pages), "", 1)
-    yield Measurement(f"one claim changed, {CHANGES} times: pages changed, most", max(pages), "", 2)
-    yield Measurement(f"one claim changed, {CHANGES} times: encode, median", 1000 * median(times), "ms")
+    yield Measurement(f"{CHANGES} single-entry changes: pages changed, median", median(pages), "", 1)
+    yield Measurement(f"{CHANGES} single-entry changes: pages changed, max", max(pages), "", 2)
+    yield Measurement(f"{CHANGES} single-entry changes: encode, median", 1000 * median(times), "ms")
 
 
 def hosts(count: int) -> list[Entry]:
-    """Return claims to hosts that point to the same place, as those of one ingress do."""
+    """Return ownership entries for CNAMEs that share one ingress target."""
     member = Member(MemberType.CNAME, "ingress.example.net")
     return [build_entry(OWNER, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
 
 
 def _max_random_entries() -> int:
-    """Return how many claims with random names and addresses fit, to a hundred."""
+    """Return how many random entries fit in a snapshot, rounded down to a multiple of 100."""
     rng = random.Random(17)
     entries = [
         build_entry(OWNER, Fqdn(f"{rng.randbytes(5).hex()}.example.com"), Member(MemberType.A, str(_address(rng))))
@@ -129,7 +125,7 @@ def _decode_zip_bomb() -> None:
         decode_page(PAGE_PREFIX + text)
     except FormatError:
         return
-    raise RuntimeError("the bomb was not refused")
+    raise RuntimeError("decode_page accepted a zip bomb")
 
 
 def _measure_seconds(operation: Callable[[], object]) -> float:
@@ -142,7 +138,7 @@ def _measure_seconds(operation: Callable[[], object]) -> float:
 
 
 def _measure_peak_mb(operation: Callable[[], T]) -> float:
-    """Return the most memory that Python has for the work at any time, its result included."""
+    """Return the peak Python memory allocated by the operation, including its result."""
     tracemalloc.start()
     try:
         operation()

@@ -1,7 +1,4 @@
-"""How long a look at a zone of somebody else takes: 500 record sets at three servers, none of them asked faster than allowed.
-
-python -m bench probe
-"""
+"""Time to probe 500 record sets of an external zone on three name servers, within the per-server rate limit."""
 
 from __future__ import annotations
 
@@ -34,8 +31,8 @@ LIMIT_S: Final = 20.0
 MAX_QPS: Final = 50.0
 
 
-class TimedExchange:
-    """Notes when each message goes to a server, beside having it sent."""
+class RecordingDnsClient:
+    """A DNS client that records when each query is sent."""
 
     def __init__(self) -> None:
         self.times: dict[Hashable, list[float]] = defaultdict(list)
@@ -44,7 +41,6 @@ class TimedExchange:
     async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
-        """Ask as the product does."""
         return await self._network.query(server, question, timeout_s, recursion=recursion)
 
 
@@ -59,7 +55,6 @@ class _RecordingRateLimiter(KeyedRateLimiter):
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the time of a look and the pace at the server that was asked fastest."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-probe-")))
         directory.chmod(0o755)
@@ -70,35 +65,35 @@ def measure() -> Iterator[Measurement]:
         running_servers = [
             stack.enter_context(run_server(each, directory / f"{number}", zone)) for number, each in enumerate(chosen)
         ]
-        exchange = TimedExchange()
+        client = RecordingDnsClient()
         started = time.monotonic()
-        result = asyncio.run(_probe_zone(exchange, [Address("127.0.0.1", each.port) for each in running_servers]))
+        result = asyncio.run(_probe_zone(client, [Address("127.0.0.1", each.port) for each in running_servers]))
         elapsed_s = time.monotonic() - started
     _check(result)
-    title = f"a look at {RECORDS} record sets at {SERVERS} servers"
+    title = f"time to probe {RECORDS} record sets on {SERVERS} servers"
     yield Measurement(title, elapsed_s, "s", at_most=LIMIT_S)
-    yield Measurement("queries in the fastest second at one server", _peak_qps(exchange), "", at_most=MAX_QPS)
+    yield Measurement("peak queries per second to one server", _peak_qps(client), "", at_most=MAX_QPS)
 
 
-async def _probe_zone(exchange: TimedExchange, servers: list[Address]) -> ProbeRound:
+async def _probe_zone(client: RecordingDnsClient, servers: list[Address]) -> ProbeRound:
     keys = tuple(ProbeRecord(f"h{number}", dns.rdatatype.A) for number in range(RECORDS))
-    return await Prober(exchange, 53).probe(ProbePlan(Fqdn(ORIGIN), keys, name_servers=tuple(servers)))
+    return await Prober(client, 53).probe(ProbePlan(Fqdn(ORIGIN), keys, name_servers=tuple(servers)))
 
 
 def _check(result: ProbeRound) -> None:
-    """Raise AssertionError unless every server has answered every question with what the zone has."""
+    """Assert that every server answered every query correctly."""
     for number in range(RECORDS):
         answers = result.answers_for(build_question(f"h{number}", dns.rdatatype.A, Fqdn(ORIGIN), result.label))
         assert [answer.values for _, answer in answers] == [frozenset({address(number)})] * SERVERS, answers
 
 
-def _peak_qps(exchange: TimedExchange) -> float:
-    """Return how many messages went to one server within one second, at most."""
+def _peak_qps(client: RecordingDnsClient) -> float:
+    """Return the most queries sent to one server in any one-second window."""
     maximum = 0
-    for times in exchange.times.values():
+    for times in client.times.values():
         start = 0
-        for end, at in enumerate(times):
-            while at - times[start] > 1.0:
+        for end, sent_at in enumerate(times):
+            while sent_at - times[start] > 1.0:
                 start += 1
             maximum = max(maximum, end - start + 1)
     return float(maximum)

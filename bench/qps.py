@@ -1,11 +1,7 @@
-"""How many queries a second a core answers, beside other name servers, and how long replies take at 10,000 a second.
+"""Single-core UDP throughput, and latency at 10,000 queries per second, compared with other name servers.
 
-All queries pass the system's UDP, which takes most of the time of any server here: the bare echo shows how much.
-
-Other work on the machine takes its share of the two cores and shows in the queries a second; the processor time that a server takes for a
-reply hardly depends on it, so both are told.
-
-python -m bench qps
+The kernel's UDP stack dominates the cost of the fastest servers; the UDP echo baseline shows that cost alone. CPU
+time per response is also reported, because it is less sensitive to background load than throughput.
 """
 
 from __future__ import annotations
@@ -40,7 +36,7 @@ FLOOD_S: Final = 1.0
 LATENCY_DURATION_S: Final = 1.0
 LATENCY_QPS: Final = 10_000
 MIX: Final = "mix"
-ECHO: Final = "bare echo"
+ECHO: Final = "UDP echo"
 TARGETS: Final = (
     (NSD.name, 1.3),
     (KNOT.name, 1.3),
@@ -53,7 +49,7 @@ TARGETS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Samples:
-    """What was measured, by server, once a round."""
+    """Results by server name, with one sample per round."""
 
     qps: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
     cpu_us: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
@@ -72,22 +68,21 @@ class Samples:
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds, then the ratios; every round goes through all servers in turn."""
     servers = [DNS_API, DNS_API_PYTHON, *(peer for peer in PEERS if peer.is_installed)]
     samples = Samples()
     with tempfile.TemporaryDirectory(prefix="dns-api-qps-") as temp_dir:
         directory = Path(temp_dir)
-        directory.chmod(0o755)  # some servers give up their rights before they read the zone
+        directory.chmod(0o755)  # Some servers drop privileges before reading the zone.
         write_zone(directory / "zone")
         write_queries(directory / MIX)
         for number in range(ROUNDS):
             _run_round(samples, servers, directory, number)
     for name in (ECHO, *(server.name for server in servers)):
-        yield chart_point("queries a second", name, samples.rate(name) / 1000, "k")
-        yield chart_point("processor time for a reply", name, median(samples.cpu_us[name]), "us")
-        yield chart_point("processor time for a reply outside of the kernel", name, median(samples.user_us[name]), "us")
+        yield chart_point("queries per second", name, samples.rate(name) / 1000, "k")
+        yield chart_point("CPU time per response", name, median(samples.cpu_us[name]), "us")
+        yield chart_point("user CPU time per response", name, median(samples.user_us[name]), "us")
         if name != ECHO:
-            yield chart_point(f"99 % of replies at {LATENCY_QPS} a second", name, median(samples.p99_us[name]), "us")
+            yield chart_point(f"p99 latency at {LATENCY_QPS} qps", name, median(samples.p99_us[name]), "us")
     yield from _ratios(samples)
 
 
@@ -106,16 +101,14 @@ def _ratios(samples: Samples) -> Iterator[Measurement]:
     for name, target in TARGETS:
         if name in samples.qps:
             ratio = samples.rate(DNS_API.name) / samples.rate(name)
-            yield Measurement(f"queries a second, {DNS_API.name} : {name}", ratio, "x", at_least=target)
+            yield Measurement(f"queries per second, {DNS_API.name} / {name}", ratio, "x", at_least=target)
             cpu = median(samples.cpu_us[name]) / median(samples.cpu_us[DNS_API.name])
-            yield Measurement(f"replies for the same processor time, {DNS_API.name} : {name}", cpu, "x")
+            yield Measurement(f"responses per CPU second, {DNS_API.name} / {name}", cpu, "x")
     if POWERDNS_UNCACHED.name in samples.p99_us:
         ratio = samples.rate(DNS_API_PYTHON.name) / samples.rate(POWERDNS_UNCACHED.name)
         yield Measurement(
-            f"queries a second, {DNS_API_PYTHON.name} : {POWERDNS_UNCACHED.name}", ratio, "x", at_least=1.0
+            f"queries per second, {DNS_API_PYTHON.name} / {POWERDNS_UNCACHED.name}", ratio, "x", at_least=1.0
         )
     if NSD.name in samples.p99_us:
         ratio = median(samples.p99_us[DNS_API.name]) / median(samples.p99_us[NSD.name])
-        yield Measurement(
-            f"99 % of replies at {LATENCY_QPS} a second, {DNS_API.name} : {NSD.name}", ratio, "x", at_most=1.0
-        )
+        yield Measurement(f"p99 latency at {LATENCY_QPS} qps, {DNS_API.name} / {NSD.name}", ratio, "x", at_most=1.0)

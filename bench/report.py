@@ -1,9 +1,4 @@
-"""One measured figure, the bar it is held to, and how it is printed.
-
-docs/benchmarks.md and its plots, written from the figures of a run.
-
-Owns the form. A run replaces the part of what it measured; the other parts stay as their own runs left them.
-"""
+"""Benchmark results, and generation of docs/benchmarks.md and its charts."""
 
 from __future__ import annotations
 
@@ -21,7 +16,7 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """`at_most` or `at_least` is the bar; a figure without one is only told. Those of one `chart` are drawn side by side as `label`."""
+    """A result with an optional target. Results with the same `chart` are plotted together, named by `label`."""
 
     name: str
     value: float
@@ -39,7 +34,7 @@ class Measurement:
 
     @property
     def target(self) -> str:
-        """What the value is held to, in words; empty for what is only told."""
+        """The formatted target, or an empty string if there is none."""
         limits = ((self.at_most, "at most"), (self.at_least, "at least"))
         return " and ".join(f"{relation} {target:g} {self.unit}" for target, relation in limits if target is not None)
 
@@ -48,29 +43,26 @@ class Measurement:
         return ("PASS" if self.passed else "FAIL") if self.target else ""
 
     def format_line(self) -> str:
-        """Return the figure as one line of the report."""
         target = f"  {self.target}  {self.result}" if self.target else ""
         return f"{self.name:<72} {self.value:>10.2f} {self.unit:<4}{target}"
 
 
 def chart_point(chart: str, label: str, value: float, unit: str) -> Measurement:
-    """Return a figure without a bar, drawn beside others."""
+    """Create a measurement that is plotted and has no target."""
     return Measurement(f"{label}: {chart}", value, unit, chart=chart, label=label)
 
 
 def percentile(values: Sequence[float], fraction: float) -> float:
-    """Return the value that `share` (0 to 1) of the values do not pass."""
+    """Return the percentile for `fraction`, which ranges from 0 to 1."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, max(0, round(fraction * len(ordered)) - 1))]
 
 
 def median(values: Sequence[float]) -> float:
-    """Return the median."""
     return statistics.median(values)
 
 
 def describe_machine() -> str:
-    """Return what the figures were measured on."""
     system = f"{platform.system()} {platform.release()}, Python {platform.python_version()}"
     return f"{os.cpu_count()} cores of {_processor()}, {system}"
 
@@ -89,10 +81,13 @@ PLOTS: Final = PAGE.with_name("benchmarks")
 
 _PREAMBLE: Final = """# Benchmarks
 
-Every table and plot here was written by the run that measured it; `make bench-NAME` measures again and writes its part anew. Each part
-names its machine. Peers are those of the system's packages, pinned and configured as `bench/name_server.py` has it, and take turns with
-dns-api; figures are medians of all rounds. dnsperf ends near 165,000 queries a second on one core, so UDP is measured with the load
-generator of `bench/generator`.
+The benchmarks generate this page. To rerun one and update its section, use `make bench-NAME`.
+
+The other name servers are Debian's packages, except for CoreDNS, which is built from source. `bench/name_server.py`
+configures them and pins them to one core. Each round runs every server in turn, and the tables show the median of all
+rounds. UDP load comes from `bench/generator`, because dnsperf peaks at about 165,000 queries per second on one core.
+
+In the tables, `k` means thousands, `us` means microseconds, and `A / B` is the ratio of two results.
 """
 
 _WIDTH: Final = 720
@@ -102,7 +97,7 @@ _BAR: Final = 400
 
 
 def write(name: str, description: str, measurements: Sequence[Measurement], page: Path = PAGE) -> None:
-    """Put the figures of one benchmark into the page, with a plot of each chart; `what` says what was measured."""
+    """Replace one benchmark's section and charts, leaving the other sections unchanged."""
     charts = dict.fromkeys(measurement.chart for measurement in measurements if measurement.chart)
     plots = page.with_name(page.stem)
     plots.mkdir(exist_ok=True)
@@ -126,14 +121,14 @@ def _format_environment() -> str:
 
 
 def _replace_section(text: str, name: str, section: str) -> str:
-    """Return the parts of a page, in order of their names, with one of them replaced."""
+    """Return the page's sections sorted by name, with one replaced or added."""
     parts = {found[3:].partition("\n")[0]: found.strip() for found in re.split(r"(?m)^(?=## )", text)[1:]}
     parts[name] = section
     return "\n\n".join(parts[each] for each in sorted(parts)) + "\n"
 
 
 def _render_table(measurements: Iterable[Measurement]) -> str:
-    rows = ["| | value | bar | |", "|---|---:|---|---|"]
+    rows = ["| Measurement | Value | Target | Result |", "|---|---:|---|---|"]
     rows += (
         f"| {each.name} | {each.value:,.2f} {each.unit} | {each.target} | {each.result} |" for each in measurements
     )
@@ -141,7 +136,7 @@ def _render_table(measurements: Iterable[Measurement]) -> str:
 
 
 def _render_svg(chart: str, measurements: Sequence[Measurement]) -> str:
-    """Return horizontal bars, one for each figure."""
+    """Render a horizontal bar chart."""
     maximum = max(measurement.value for measurement in measurements) or 1.0
     height = _ROW * (len(measurements) + 1) + 14
     parts = [

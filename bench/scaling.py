@@ -1,10 +1,8 @@
-"""What a reply costs when threads on two cores answer at once, beside one thread.
+"""CPU time per response with two worker threads, compared with one.
 
-A machine of two cores has none left for the load, so the queries a second say little: load and server share both cores. The processor time
-of a reply says whether threads stand in each other's way: with locks or shared counts it would grow. At 1.11 times the time, two free
-cores give 1.8 times the replies.
-
-python -m bench scaling
+The server and load generators share two cores, so throughput is not representative. CPU time per response shows
+contention between the threads instead. The target ratio of 1.11 corresponds to 1.8 times the throughput on two
+dedicated cores.
 """
 
 from __future__ import annotations
@@ -32,7 +30,6 @@ MAX_CPU_RATIO: Final = 1.11
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through both numbers of threads in turn."""
     qps, cpu_us = defaultdict[int, list[float]](list), defaultdict[int, list[float]](list)
     with tempfile.TemporaryDirectory(prefix="dns-api-scaling-") as temp_dir:
         directory = Path(temp_dir)
@@ -49,12 +46,14 @@ def measure() -> Iterator[Measurement]:
                 cpu_us[sockets].append(elapsed_s / sum(each["replies"] for each in results) * 1e6)
     for sockets in SOCKETS:
         label = f"dns-api, {sockets} thread{'s' * (sockets > 1)}"
-        yield chart_point("queries a second, load on the same two cores", label, median(qps[sockets]) / 1000, "k")
         yield chart_point(
-            "processor time for a reply, load on the same two cores", label, median(cpu_us[sockets]), "us"
+            "queries per second, cores shared with load generator", label, median(qps[sockets]) / 1000, "k"
+        )
+        yield chart_point(
+            "CPU time per response, cores shared with load generator", label, median(cpu_us[sockets]), "us"
         )
     ratio = median(cpu_us[2]) / median(cpu_us[1])
-    yield Measurement("processor time for a reply, 2 threads : 1 thread", ratio, "x", at_most=MAX_CPU_RATIO)
+    yield Measurement("CPU time per response, 2 threads / 1 thread", ratio, "x", at_most=MAX_CPU_RATIO)
 
 
 def _command(sockets: int) -> Command:

@@ -1,4 +1,4 @@
-"""`dns-api up` as a process of its own, for the benchmarks to load from outside."""
+"""Run `dns-api up` as a subprocess for benchmarks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ START_TIMEOUT_S: Final = 60
 
 @dataclass(frozen=True, slots=True)
 class StandaloneProcess:
-    """A running product: where it listens and which process it is."""
+    """A running `dns-api up` process and its endpoints."""
 
     process: subprocess.Popen[str]
     kubeconfig: Path
@@ -26,11 +26,11 @@ class StandaloneProcess:
     directory: Path
 
     def peak_memory_mb(self) -> float:
-        """Return the largest resident size that the process had (VmHWM)."""
+        """Return the peak resident set size (VmHWM)."""
         return self._memory_mb("VmHWM")
 
     def memory_mb(self) -> float:
-        """Return the resident size of the process now."""
+        """Return the current resident set size."""
         return self._memory_mb("VmRSS")
 
     def _memory_mb(self, field: str) -> float:
@@ -41,7 +41,7 @@ class StandaloneProcess:
 
 @contextmanager
 def run_standalone(*manifests: Path) -> Iterator[StandaloneProcess]:
-    """Run the product on free ports and a data directory of its own."""
+    """Run `dns-api up` on free ports with a temporary data directory."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
         directory = Path(name)
         command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(directory / "data")]
@@ -74,7 +74,7 @@ def _read_addresses(stream: IO[str]) -> dict[str, str]:
             addresses[fields[0]] = fields[1]
         if line.startswith("Stop with"):
             return addresses
-    raise RuntimeError("dns-api up ended before it was ready; its errors stand above")
+    raise RuntimeError("dns-api up exited before it was ready; see the errors above")
 
 
 def _drain(stream: IO[str]) -> None:

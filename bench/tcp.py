@@ -1,7 +1,4 @@
-"""How many queries a second a core answers over TCP: 20 connections, 200 queries under way, as dnsperf sends them.
-
-python -m bench tcp
-"""
+"""Single-core TCP throughput, measured by dnsperf with 20 connections and 200 queries in flight."""
 
 from __future__ import annotations
 
@@ -24,7 +21,6 @@ _QPS: Final = re.compile(r"Queries per second:\s+([\d.]+)")
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through all servers in turn."""
     if shutil.which("dnsperf") is None:
         raise FileNotFoundError("dnsperf is not installed")
     servers = [DNS_API, *(peer for peer in (NSD, KNOT, BIND, POWERDNS) if peer.is_installed)]
@@ -39,11 +35,11 @@ def measure() -> Iterator[Measurement]:
                 with run_server(server, directory / f"{server.name}-{number}", directory / "zone") as process:
                     qps[server.name].append(run_dnsperf(process.port, directory / "queries"))
     for server in servers:
-        yield chart_point("queries a second over TCP", server.name, median(qps[server.name]) / 1000, "k")
+        yield chart_point("queries per second over TCP", server.name, median(qps[server.name]) / 1000, "k")
 
 
 def run_dnsperf(port: int, queries: Path, mode: str = "tcp") -> float:
-    """Return the queries a second that dnsperf tells; `mode` is tcp, or dot for TLS."""
+    """Run dnsperf and return the queries per second. `mode` is "tcp", or "dot" for TLS."""
     options = ("-m", mode, "-c", "20", "-q", "200", "-l", str(DURATION_S), "-e")
     command = (
         "taskset",
@@ -61,5 +57,5 @@ def run_dnsperf(port: int, queries: Path, mode: str = "tcp") -> float:
     done = subprocess.run(command, check=True, capture_output=True, text=True)
     match = _QPS.search(done.stdout)
     if match is None:
-        raise RuntimeError(f"dnsperf told no rate: {done.stdout[-500:]}")
+        raise RuntimeError(f"dnsperf output contains no query rate: {done.stdout[-500:]}")
     return float(match[1])

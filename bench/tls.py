@@ -1,8 +1,6 @@
-"""How many queries a second a core answers over TLS (RFC 7858): 20 connections, 200 queries under way, as dnsperf sends them.
+"""Single-core DNS over TLS (RFC 7858) throughput, measured by dnsperf with 20 connections and 200 queries in flight.
 
-Knot and PowerDNS of the system's packages answer no DNS over TLS.
-
-python -m bench tls
+The packaged versions of Knot and PowerDNS do not support DNS over TLS.
 """
 
 from __future__ import annotations
@@ -31,13 +29,13 @@ TlsFiles = tuple[Path, Path]
 
 @dataclass(frozen=True, slots=True)
 class TlsServer:
-    """A server, and what makes it answer over TLS on a further port: its command line is changed, or what it has written."""
+    """A name server and a function that enables TLS in its command line or configuration file."""
 
     base: NameServer
     enable_tls: Callable[[Sequence[str], Path, int, TlsFiles], Sequence[str]]
 
     def on_port(self, port: int, files: TlsFiles) -> NameServer:
-        """Return the server with TLS on that port."""
+        """Return a copy of the server that also accepts TLS on `port`."""
 
         def command(directory: Path, zone: Path, plain_port: int) -> Sequence[str]:
             return self.enable_tls(self.base.command(directory, zone, plain_port), directory, port, files)
@@ -70,7 +68,6 @@ _SERVERS: Final = (TlsServer(DNS_API, _dns_api), TlsServer(NSD, _nsd), TlsServer
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through all servers in turn."""
     servers = [server for server in _SERVERS if server.base.is_installed]
     qps = defaultdict[str, list[float]](list)
     with tempfile.TemporaryDirectory(prefix="dns-api-tls-") as temp_dir:
@@ -86,4 +83,4 @@ def measure() -> Iterator[Measurement]:
                 with run_server(server.on_port(port, files), directory / f"{name}-{number}", directory / "zone"):
                     qps[name].append(run_dnsperf(port, directory / "queries", "dot"))
     for server in servers:
-        yield chart_point("queries a second over TLS", server.base.name, median(qps[server.base.name]) / 1000, "k")
+        yield chart_point("queries per second over TLS", server.base.name, median(qps[server.base.name]) / 1000, "k")

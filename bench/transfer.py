@@ -1,7 +1,4 @@
-"""How long a whole zone of 100,000 records takes to be transferred (AXFR), by a client that only counts.
-
-python -m bench transfer
-"""
+"""Time for a full zone transfer (AXFR) of 100,000 records to a client that only counts them."""
 
 from __future__ import annotations
 
@@ -22,8 +19,8 @@ from zonemodel.name import to_wire
 
 RECORDS: Final = 100_000
 ROUNDS: Final = 3
-_EXTRA_RECORDS: Final = 5
-"""SOA at both ends, NS set, its address, and one to spare for servers that say nothing else."""
+_EXTRA_RECORDS: Final = 4
+"""The opening and closing SOA records, the NS record and its address."""
 _TIMEOUT_S: Final = 30.0
 
 
@@ -33,7 +30,6 @@ def _with_transfer(_directory: Path, zone: Path, port: int) -> Sequence[str]:
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through all servers in turn."""
     ours = replace(DNS_API, command=_with_transfer)
     servers = [ours, *(peer for peer in (NSD, KNOT, BIND) if peer.is_installed)]
     elapsed_s = defaultdict(list)
@@ -46,19 +42,17 @@ def measure() -> Iterator[Measurement]:
                 with run_server(server, directory / f"{server.name}-{number}", directory / "zone") as process:
                     elapsed_s[server.name].append(_transfer_s(process.port))
     for server in servers:
-        yield chart_point(
-            f"whole transfer, {RECORDS:,} records", server.name, median(elapsed_s[server.name]) * 1e3, "ms"
-        )
+        yield chart_point(f"AXFR time, {RECORDS:,} records", server.name, median(elapsed_s[server.name]) * 1e3, "ms")
 
 
 def _transfer_s(port: int) -> float:
-    """Transfer the zone and return how long that took; raises RuntimeError for a refusal, or for fewer records."""
+    """Return the duration of an AXFR. Raises RuntimeError if it fails or is incomplete."""
     query = b"\0\1\0\0\0\1\0\0\0\0\0\0" + to_wire(ORIGIN) + b"\0\xfc\0\1"
     started = time.perf_counter()
     records = 0
     with socket.create_connection(("127.0.0.1", port), _TIMEOUT_S) as sock, sock.makefile("rb") as stream:
         sock.sendall(len(query).to_bytes(2, "big") + query)
-        while records < RECORDS + _EXTRA_RECORDS - 1:
+        while records < RECORDS + _EXTRA_RECORDS:
             size = stream.read(2)
             message = stream.read(int.from_bytes(size, "big"))
             if len(message) < 12 or message[3] & 0xF:

@@ -1,10 +1,8 @@
-"""How long a changed record takes to show in replies, while others ask as fast as they can.
+"""Latency from a record change to the first response that contains it, under full query load.
 
-Hosted: from the page of a snapshot that a watch event brings, decoded, to the first reply with the new address, in a zone of 10,000 record
-sets. Large: from the change to that reply, in a zone of 1,000,000 records that came from a master file. One query in flight looks for the
-change; a load generator on the other core counts replies that never come.
-
-python -m bench update
+The hosted case starts from a decoded snapshot page of a zone with 10,000 record sets. The large case edits a zone
+of 1,000,000 records that was loaded from a zone file. One client polls for the change while a load generator on
+the other core counts lost responses.
 """
 
 from __future__ import annotations
@@ -45,7 +43,6 @@ _TIMEOUT_S: Final = 5.0
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the durations of edits in both zones, and the replies that never came."""
     with tempfile.TemporaryDirectory(prefix="dns-api-update-") as temp_dir:
         directory = Path(temp_dir)
         write_queries(directory / "queries", "hhn")
@@ -56,16 +53,16 @@ def measure() -> Iterator[Measurement]:
         ):
             with Harness() as harness:
                 elapsed_ms, lost = _measure_edits(harness, make(harness, directory), records, directory / "queries")
-            yield Measurement(f"changed record to reply, {name}: median", median(elapsed_ms), "ms", at_most=target_ms)
-            yield Measurement(f"changed record to reply, {name}: p99", percentile(elapsed_ms, 0.99), "ms")
-            yield Measurement(f"replies that never came, {name}", lost, "", at_most=0)
+            yield Measurement(f"update latency, {name}: median", median(elapsed_ms), "ms", at_most=target_ms)
+            yield Measurement(f"update latency, {name}: p99", percentile(elapsed_ms, 0.99), "ms")
+            yield Measurement(f"lost responses, {name}", lost, "", at_most=0)
 
 
 class Harness:
-    """A native data plane with one thread on a socket, and a client that looks for a change."""
+    """A native data plane with one UDP worker, and a client that polls it."""
 
     def __init__(self) -> None:
-        from server.plane.catalog import NativeCatalog  # where it is not built there is nothing to measure
+        from server.plane.catalog import NativeCatalog  # Requires the extension.
 
         self.catalog = NativeCatalog(1232, 1)
         self.catalog.complete = True
@@ -91,7 +88,7 @@ class Harness:
         self._client.close()
 
     def wait_for_answer(self, owner: str, data: bytes) -> None:
-        """Ask until the reply ends in these octets; raises TimeoutError."""
+        """Poll until the response ends with `data`, or raise TimeoutError."""
         query = b"\0\1\0\0\0\1\0\0\0\0\0\0" + to_wire(f"{owner}.{ORIGIN}") + b"\0\1\0\1"
         deadline = time.monotonic() + _TIMEOUT_S
         while time.monotonic() < deadline:
@@ -104,7 +101,7 @@ class Harness:
 def _measure_edits(
     harness: Harness, edit: Callable[[int, str], None], records: int, queries: Path
 ) -> tuple[list[float], float]:
-    """Return how long each edit took, and how many replies of a flood at that time never came."""
+    """Return the latency of each edit in milliseconds, and the number of responses lost meanwhile."""
     results: list[dict[str, Any]] = []
     load = threading.Thread(target=lambda: results.append(flood(harness.port, queries, FLOOD_S, 100)))
     load.start()
@@ -123,7 +120,7 @@ def _measure_edits(
 
 
 class _HostedZoneEditor:
-    """A snapshot in pages, of which an edit brings another one."""
+    """An editor that replaces one snapshot page per change."""
 
     def __init__(self, harness: Harness, _directory: Path) -> None:
         soa = SOA(mname=f"ns1.{ORIGIN}", rname=f"hostmaster.{ORIGIN}")
@@ -155,13 +152,13 @@ def _record_set(number: int, host: str) -> Mapping[str, Any]:
 
 
 class _LargeZoneEditor:
-    """A zone from a master file, in which an edit changes one set and the serial."""
+    """An editor that changes one RRset and the serial of a bulk-loaded zone."""
 
     def __init__(self, harness: Harness, directory: Path) -> None:
         write_large_zone(directory / "zone", LARGE)
         zone = harness.catalog.load_file(directory / "zone", None)
         if zone is None:
-            raise RuntimeError("the zone was not read natively")
+            raise RuntimeError("the native loader rejected the benchmark zone")
         self._catalog = harness.catalog
         self._zone: Zone = zone
         self._catalog.replace(zone)

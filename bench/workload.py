@@ -1,7 +1,4 @@
-"""The claims that the benchmarks apply.
-
-Applies many claims over the API and waits until all of them are served.
-"""
+"""Create the Zones and RecordSets for controller benchmarks and wait until they are Programmed."""
 
 from __future__ import annotations
 
@@ -21,25 +18,22 @@ PROVIDER: Final = {"name": HOSTED, "version": "v1alpha1"}
 
 
 def zone_class() -> dict[str, Any]:
-    """Return the class that every zone here uses."""
     parameters = {"nameServers": [{"name": "ns1.bench.test", "addresses": ["127.0.0.1"]}]}
     spec = {"provider": PROVIDER, "controllerName": f"{HOSTED}/controller", "parameters": parameters}
     return _manifest("ZoneClass", "bench", spec)
 
 
 def zone(number: int) -> dict[str, Any]:
-    """Return zone number `number`."""
     spec = {"domainName": domain(number), "zoneClassRef": {"name": "bench"}, "provider": PROVIDER}
     return _manifest("Zone", f"zone-{number}", spec)
 
 
 def domain(number: int) -> str:
-    """Return the apex of zone number `number`."""
     return f"zone-{number}.bench.test"
 
 
 def record_set(zone_number: int, number: int, address: str = "192.0.2.1") -> dict[str, Any]:
-    """Return an A record set, `host-<number>` in the zone."""
+    """Return the manifest of an A RecordSet named `host-<number>`."""
     spec = {
         "zoneRef": {"name": f"zone-{zone_number}"},
         "provider": PROVIDER,
@@ -65,7 +59,7 @@ POLL_S: Final = 0.25
 
 
 async def apply_zones(client: Client, zones: int, records_per_zone: int) -> None:
-    """Create the class, the zones and all their record sets, several requests at a time."""
+    """Create the ZoneClass, the Zones and their RecordSets."""
     await client.create(ZONE_CLASSES, zone_class())
     for number in range(zones):
         await client.create(ZONES, zone(number))
@@ -74,7 +68,7 @@ async def apply_zones(client: Client, zones: int, records_per_zone: int) -> None
 
 
 async def create_all(client: Client, claims: Sequence[dict[str, Any]]) -> None:
-    """Create RecordSets, several at a time."""
+    """Create RecordSets concurrently."""
     semaphore = asyncio.Semaphore(CONCURRENCY)
 
     async def create(claim: dict[str, Any]) -> None:
@@ -87,10 +81,7 @@ async def create_all(client: Client, claims: Sequence[dict[str, Any]]) -> None:
 
 
 async def wait_until_programmed(client: Client, count: int, timeout_s: float, poll_s: float = POLL_S) -> None:
-    """Wait until `count` RecordSets are Programmed for their newest generation, with a look every `poll_s`.
-
-    Raises TimeoutError after `limit_s`.
-    """
+    """Poll until `count` RecordSets are Programmed at their current generation, or raise TimeoutError."""
     async with asyncio.timeout(timeout_s):
         while True:
             claims = (await client.list(RECORD_SETS, namespace=NAMESPACE)).items
@@ -100,7 +91,7 @@ async def wait_until_programmed(client: Client, count: int, timeout_s: float, po
 
 
 def run_workload(kubeconfig: Path, zones: int, records_per_zone: int, timeout_s: float) -> tuple[float, float]:
-    """Return the seconds until everything was created, and until all of it was Programmed."""
+    """Return the seconds until all RecordSets are created, and until all are Programmed."""
 
     async def run() -> tuple[float, float]:
         async with connect(kubeconfig) as client:

@@ -1,9 +1,10 @@
-"""How long a server takes from its start until it answers from a large zone in a master file, and what memory it has then.
+"""Time from server startup to the first response from a large zone file, and memory use at that point.
 
-The zones have 1,000,000 A records; 1,000,000 records of all common kinds (addresses, MX, TXT, PTR, aliases within the zone and out of it,
-wildcards, delegations with glue); and 500,000 delegations as a top-level domain has them, with their glue 1,333,334 records.
+Three zones are measured:
 
-python -m bench load
+- 1,000,000 A records.
+- 1,000,000 mixed records: addresses, MX, TXT, PTR, CNAMEs, wildcards and delegations with glue.
+- 500,000 delegations, as in a top-level domain (1,333,334 records including glue).
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _WARM_UP_RECORDS: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class ZoneProfile:
-    """One kind of zone: how its file is written, with how many entries, and the owner that is asked for."""
+    """A benchmark zone: its generator, its size and the owner name to query for readiness."""
 
     name: str
     write: Callable[[Path, int], None]
@@ -41,13 +42,12 @@ class ZoneProfile:
 ADDRESSES: Final = ZoneProfile("1,000,000 A records", write_large_zone, RECORDS, f"h{RECORDS - 1}")
 PROFILES: Final = (
     ADDRESSES,
-    ZoneProfile("1,000,000 records of all kinds", write_mixed, RECORDS, f"h{RECORDS // 10 - 1}"),
+    ZoneProfile("1,000,000 mixed records", write_mixed, RECORDS, f"h{RECORDS // 10 - 1}"),
     ZoneProfile("500,000 delegations", write_delegations, RECORDS // 2, f"d{RECORDS // 2 - 1}"),
 )
 
 
 def measure() -> Iterator[Measurement]:
-    """Yield the medians of all rounds; every round goes through all servers in turn."""
     servers = [DNS_API, *(peer for peer in (NSD, KNOT, BIND) if peer.is_installed)]
     start_s, memory_mb = (
         defaultdict[tuple[str, str], list[float]](list),
@@ -55,9 +55,9 @@ def measure() -> Iterator[Measurement]:
     )
     with tempfile.TemporaryDirectory(prefix="dns-api-load-") as temp_dir:
         directory = Path(temp_dir)
-        directory.chmod(0o755)  # some servers give up their rights before they read the zone
+        directory.chmod(0o755)  # Some servers drop privileges before reading the zone.
         write_large_zone(directory / "small", _WARM_UP_RECORDS)
-        for server in servers:  # so that programs are in the page cache
+        for server in servers:  # Warm the page cache.
             _run(server, directory / f"{server.name}-small", directory / "small", f"h{_WARM_UP_RECORDS - 1}")
         for profile in PROFILES:
             profile.write(directory / "zone", profile.entries)
@@ -69,10 +69,10 @@ def measure() -> Iterator[Measurement]:
     for profile in PROFILES:
         for server in servers:
             key = profile.name, server.name
-            yield chart_point(f"start to answer, {profile.name}", server.name, median(start_s[key]), "s")
-            yield chart_point(f"memory then, {profile.name}", server.name, median(memory_mb[key]), "MB")
+            yield chart_point(f"startup time, {profile.name}", server.name, median(start_s[key]), "s")
+            yield chart_point(f"memory after loading, {profile.name}", server.name, median(memory_mb[key]), "MB")
     key = ADDRESSES.name, DNS_API.name
-    yield Measurement(f"start to answer, dns-api, {ADDRESSES.name}", median(start_s[key]), "s", at_most=START_S)
+    yield Measurement(f"startup time, dns-api, {ADDRESSES.name}", median(start_s[key]), "s", at_most=START_S)
     yield Measurement(f"memory, dns-api, {ADDRESSES.name}", median(memory_mb[key]), "MB", at_most=MEMORY_MB)
 
 
