@@ -106,16 +106,16 @@ def compose(packet: bytes, end: int, answer: Answer, soa: Answer, variant: int, 
     `soa` is the zone's negative SOA record, used when the answer asks for it; `opt` is empty without EDNS.
     """
     length = end - _FIXED_QUERY_BYTES
-    body = answer.body_for(length) if answer.step else answer.body
+    body = answer.body_for(length) if answer.relocation_mask else answer.body
     if answer.soa:
         body += soa.body_for(length)
     remaining = limit_bytes - end - len(opt)
     if len(body) <= remaining:
-        return packet[:2] + answer.heads[variant] + packet[_NAME_START:end] + body + opt
+        return packet[:2] + answer.headers[variant] + packet[_NAME_START:end] + body + opt
     for trim in answer.trims:
         if trim.size <= remaining:
-            return packet[:2] + trim.heads[variant] + packet[_NAME_START:end] + body[: trim.size] + opt
-    return packet[:2] + _truncated_headers(answer.heads)[variant] + packet[_NAME_START:end] + opt
+            return packet[:2] + trim.headers[variant] + packet[_NAME_START:end] + body[: trim.size] + opt
+    return packet[:2] + _truncated_headers(answer.headers)[variant] + packet[_NAME_START:end] + opt
 
 
 @cache

@@ -125,9 +125,9 @@ class Matcher:
             return self._respond(packet, client, transport)
         table.query_counts[_QTYPE_INDEX.get(qtype, _OTHER_QTYPE_INDEX)] += 1
         body = answer.body
-        if answer.step or answer.soa or len(body) > limit_bytes - end - len(opt):
+        if answer.relocation_mask or answer.soa or len(body) > limit_bytes - end - len(opt):
             return compose(packet, end, answer, table.soa, variant, opt, limit_bytes)
-        return packet[:2] + answer.heads[variant] + packet[_NAME_START:end] + body + opt
+        return packet[:2] + answer.headers[variant] + packet[_NAME_START:end] + body + opt
 
     def _encode_options(self, options: bytes, client: str, transport: Transport) -> bytes | None:
         """Return the reply's options with their length before them, None for what the responder does better."""
@@ -164,7 +164,7 @@ def _find_fallback_answer(table: ZoneTable, name: bytes, qtype: bytes) -> Answer
     nodes = table.nodes
     node = nodes.get(name)
     if node is not None:
-        return node.other
+        return node.default
     while node is None:
         length = name[0]
         if length > MAX_LABEL_OCTETS:
@@ -172,4 +172,4 @@ def _find_fallback_answer(table: ZoneTable, name: bytes, qtype: bytes) -> Answer
         name = name[length + 1 :]
         node = nodes.get(name)
     below = node.below
-    return (below.source and table.answers.get(below.source + qtype)) or below.other
+    return (below.wildcard and table.answers.get(below.wildcard + qtype)) or below.default

@@ -19,7 +19,7 @@ import dns.name
 import dns.rdatatype
 import structlog
 
-from server._native import Bulk, BulkDraft, Content, Tables
+from server._native import BulkZone, BulkZoneBuilder, PreparedZone, Tables
 from server.answer.compose import NOT_AUTHORITATIVE, NOT_READY, ErrorResponse
 from server.answer.responder import COMPUTED_TYPES
 from server.protocol.presentation import format_name
@@ -54,7 +54,7 @@ def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
         apex = None if origin is None else parse_origin(origin, Location(str(path), 1)).to_digestable()
     except ZoneFileError:
         return None
-    bulk = Bulk.read(path, apex, _parse_rdata)
+    bulk = BulkZone.read(path, apex, _parse_rdata)
     return None if bulk is None else _try_build_zone(bulk)
 
 
@@ -65,19 +65,19 @@ def bulk_load_snapshot(
 
     `read` parses the JSON lines that the native parser does not support, and may raise ValueError.
     """
-    builder = BulkDraft(origin)
+    builder = BulkZoneBuilder(origin)
     for rrset in synthesized:
-        builder.add_set(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
+        builder.add_rrset(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
     for page in pages:
         for rrset in map(read, builder.add_lines(page)):
-            builder.add_set(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
+            builder.add_rrset(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
     bulk = builder.finish()
     return None if bulk is None else _try_build_zone(bulk)
 
 
 def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
     """Compile unordered records natively, or return None if the Python compiler is needed."""
-    builder = BulkDraft(origin)
+    builder = BulkZoneBuilder(origin)
     for start in range(0, len(records), _BATCH_SIZE):
         if not builder.add_records(records[start : start + _BATCH_SIZE]):
             return None
@@ -85,7 +85,7 @@ def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, i
     return None if bulk is None else _try_build_zone(bulk)
 
 
-def _try_build_zone(bulk: Bulk) -> Zone | None:
+def _try_build_zone(bulk: BulkZone) -> Zone | None:
     try:
         return _build_zone(bulk)
     except InvalidZoneError:
@@ -111,13 +111,13 @@ _TYPES_WITH_NAMES = frozenset({2, 5, 6, 12, 15, 33})
 """NS, CNAME, SOA, PTR, MX and SRV: the types that native code can canonicalize (RFC 4034 section 6.2)."""
 
 
-def _build_zone(bulk: Bulk) -> Zone:
+def _build_zone(bulk: BulkZone) -> Zone:
     uncompiled: dict[WireName, dict[int, RRset]] = {}
-    for owner, type_code, ttl_s, rdatas in bulk.others():
+    for owner, type_code, ttl_s, rdatas in bulk.uncompiled_rrsets():
         uncompiled.setdefault(WireName(owner), {})[type_code] = RRset(WireName(owner), type_code, ttl_s, rdatas)
     origin = WireName(bulk.apex)
-    bare = [WireName(name) for name in bulk.bare()]
-    children = {name: bulk.children(name) or 0 for name in uncompiled}
+    empty_non_terminals = [WireName(name) for name in bulk.uncompiled_empty_non_terminals()]
+    children = {name: bulk.child_count(name) or 0 for name in uncompiled}
     barriers = {owner: None for owner, sets in uncompiled.items() if is_barrier(owner, sets, origin)}
     index = ZoneIndex(
         origin,
@@ -129,16 +129,16 @@ def _build_zone(bulk: Bulk) -> Zone:
     builder = TableBuilder(
         index, OverlayMap.over(_AnswerView(bulk), {}).edit(), OverlayMap.over(_NodeView(bulk), {}).edit()
     )
-    for name in (*uncompiled, *bare):
+    for name in (*uncompiled, *empty_non_terminals):
         builder.add_name(name)
     return builder.build(DependencyIndex(origin, partial(_dependents, bulk)))
 
 
-def _dependents(bulk: Bulk, name: WireName, exact: bool) -> Iterator[WireName]:
+def _dependents(bulk: BulkZone, name: WireName, exact: bool) -> Iterator[WireName]:
     return map(WireName, bulk.dependents(name, exact))
 
 
-def get_bulk(mapping: Mapping[Key, Value]) -> Bulk | None:
+def get_bulk(mapping: Mapping[Key, Value]) -> BulkZone | None:
     """Return the bulk-loaded zone that backs a zone's mapping, if any."""
     return mapping.base.bulk if isinstance(mapping, OverlayMap) and isinstance(mapping.base, _BulkView) else None
 
@@ -148,7 +148,7 @@ class _BulkView(Mapping[Key, Value]):
 
     kind: ClassVar[int]
 
-    def __init__(self, bulk: Bulk) -> None:
+    def __init__(self, bulk: BulkZone) -> None:
         self.bulk = bulk
 
     def names(self) -> Iterator[WireName]:
@@ -167,13 +167,13 @@ class _NodeView(_BulkView[bytes, Node]):
         value = self.bulk.node(name)
         if value is None:
             raise KeyError(name)
-        other, below, source = value
-        if not source and (other, below) == (_NODATA_PARTS, _NXDOMAIN_PARTS):
+        default, below, wildcard = value
+        if not wildcard and (default, below) == (_NODATA_PARTS, _NXDOMAIN_PARTS):
             return SIMPLE_NODE
-        return Node(_decode_answer(other), Cover(source, _decode_answer(below)))
+        return Node(_decode_answer(default), Cover(wildcard, _decode_answer(below)))
 
     def __contains__(self, name: object) -> bool:
-        return isinstance(name, bytes) and self.bulk.has(name)
+        return isinstance(name, bytes) and self.bulk.is_compiled(name)
 
     def __iter__(self) -> Iterator[bytes]:
         return self.names()
@@ -207,7 +207,7 @@ class _RRsetView(_BulkView[WireName, RRsetsByType]):
     kind = 1
 
     def __getitem__(self, name: WireName) -> RRsetsByType:
-        value = self.bulk.sets(name)
+        value = self.bulk.rrsets(name)
         if value is None:
             raise KeyError(name)
         return {rdtype: RRset(name, rdtype, ttl_s, rdatas) for rdtype, ttl_s, rdatas in value}
@@ -225,7 +225,7 @@ class _ChildCountView(_BulkView[WireName, int]):
     kind = 2
 
     def __getitem__(self, name: WireName) -> int:
-        value = self.bulk.children(name)
+        value = self.bulk.child_count(name)
         if value is None:
             raise KeyError(name)
         return value
@@ -266,9 +266,9 @@ def _decode_answer(parts: AnswerParts) -> Answer:
         return COMPUTED
     flags, counts, soa, body, relocations, trims = parts
     body_len = len(body)
-    step = sum(1 << 8 * (body_len - offset - 2) for offset in relocations)
+    relocation_mask = sum(1 << 8 * (body_len - offset - 2) for offset in relocations)
     shorter = tuple(Trim(size, encode_headers(flags, *each)) for size, each in trims)
-    return Answer(encode_headers(flags, *counts), body, step, soa, shorter)
+    return Answer(encode_headers(flags, *counts), body, relocation_mask, soa, shorter)
 
 
 _MAX_PREPARED: Final = 4
@@ -298,7 +298,7 @@ class NativeCatalog(Catalog):
             threads,
             COMPUTED,
         )
-        self._prepared: dict[int, Content] = {}
+        self._prepared: dict[int, PreparedZone] = {}
         self._complete = False
         super().__init__()
 
@@ -313,7 +313,7 @@ class NativeCatalog(Catalog):
             self._complete = complete
 
     def sync_counters(self) -> None:
-        out_of_zone, zones = self.native.take_asked()
+        out_of_zone, zones = self.native.take_query_counts()
         self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, out_of_zone)
         for apex, counts in zones:
             table = self.tables.get(apex)
@@ -364,7 +364,7 @@ class NativeCatalog(Catalog):
             return False
         return len(patch.names) <= _MAX_INLINE_NAMES or get_bulk(table.nodes) is None
 
-    def _cache_prepared(self, zone: Zone, content: Content) -> None:
+    def _cache_prepared(self, zone: Zone, content: PreparedZone) -> None:
         self._prepared[zone.table.version] = content
         for version in list(self._prepared)[:-_MAX_PREPARED]:  # Other threads may evict concurrently.
             self._prepared.pop(version, None)
@@ -379,7 +379,7 @@ class NativeCatalog(Catalog):
                 self.native.put(table.apex, table.version, content, table.soa, table.signed)
         super()._put(table)
 
-    def _build_content(self, table: ZoneTable) -> Content:
+    def _build_content(self, table: ZoneTable) -> PreparedZone:
         answers, nodes = table.answers, table.nodes
         with _translate_errors(table.apex):
             if (
@@ -387,7 +387,7 @@ class NativeCatalog(Catalog):
                 and isinstance(nodes, OverlayMap)
                 and (bulk := get_bulk(nodes)) is not None
             ):
-                return self.native.complete(bulk, _overlay_edits(answers, nodes))
+                return self.native.prepare_bulk(bulk, _overlay_edits(answers, nodes))
             return self.native.prepare(answers.pages, nodes.pages)
 
     def _patch(self, table: ZoneTable) -> bool:

@@ -11,7 +11,7 @@ from operator import add
 from time import perf_counter
 from typing import Final
 
-from server._native import Bulk, Limiter, Packer, Tables, Worker
+from server._native import BulkZone, Limiter, MessageWriter, Tables, Worker
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import ResponseRateLimiter, RrlAction
 from server.answer.responder import AnswerPolicy
@@ -61,10 +61,10 @@ class NativeRateLimiter(ResponseRateLimiter):
         self.native.count(client.partition("%")[0], reply)
 
     def is_limited(self, client: str, reply: bytes) -> bool:
-        return self.native.is_over(client.partition("%")[0], reply)
+        return self.native.is_limited(client.partition("%")[0], reply)
 
     def next_action(self) -> RrlAction:
-        return RrlAction.SLIP if self.native.holds_back() else RrlAction.DROP
+        return RrlAction.SLIP if self.native.should_slip() else RrlAction.DROP
 
 
 class NativeMatcher(Matcher):
@@ -97,31 +97,33 @@ class NativeTransferEncoder(TransferEncoder):
     """A transfer encoder that reads bulk-loaded records without creating Python objects."""
 
     def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
-        packer = Packer(header, question, opt, ())
+        writer = MessageWriter(header, question, opt, ())
         rest = iter(records)
         while batch := list(islice(rest, _PACK_BATCH_SIZE)):
-            yield from packer.add(batch)
-        yield from packer.finish()
+            yield from writer.add(batch)
+        yield from writer.finish()
 
     def encode_zone(self, index: ZoneIndex, header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
         overlay, bulk, skipped = _split_layers(index)
-        packer = Packer(header, question, opt, skipped)
+        writer = MessageWriter(header, question, opt, skipped)
         soa, apex = soa_record(index), index.origin
-        yield from packer.add([soa])
-        yield from packer.add([record for record in iter_records(index.rrsets_at(apex)) if record.rdtype != rdtype.SOA])
+        yield from writer.add([soa])
+        yield from writer.add([record for record in iter_records(index.rrsets_at(apex)) if record.rdtype != rdtype.SOA])
         rest = (sets for owner, sets in overlay if owner != apex)
         while batch := list(islice(rest, _PACK_BATCH_SIZE)):
-            yield from packer.add_sets([rrset for sets in batch if rdtype.RRSIG not in sets for rrset in sets.values()])
-            yield from packer.add([record for sets in batch if rdtype.RRSIG in sets for record in iter_records(sets)])
+            yield from writer.add_rrsets(
+                [rrset for sets in batch if rdtype.RRSIG not in sets for rrset in sets.values()]
+            )
+            yield from writer.add([record for sets in batch if rdtype.RRSIG in sets for record in iter_records(sets)])
         segment: int | None = 0
         while bulk is not None and segment is not None:
-            messages, segment = packer.add_plain(bulk, segment, _FLUSH_BYTES)
+            messages, segment = writer.add_bulk(bulk, segment, _FLUSH_BYTES)
             yield from messages
-        yield from packer.add([soa])
-        yield from packer.finish()
+        yield from writer.add([soa])
+        yield from writer.finish()
 
 
-def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByType]], Bulk | None, list[bytes]]:
+def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByType]], BulkZone | None, list[bytes]]:
     """Return the RRsets stored in Python, the bulk-loaded base if any, and the owners overridden in that base."""
     bulk = get_bulk(index.sets)
     if bulk is None or not isinstance(index.sets, OverlayMap):
@@ -189,7 +191,7 @@ class NativeUdpListener(WildcardUdpListener):
         for start in range(0, limit, _MISS_BATCH_SIZE):
             if start and perf_counter() > deadline_s:
                 return
-            if self._worker is None or not (misses := self._worker.take(_MISS_BATCH_SIZE)):
+            if self._worker is None or not (misses := self._worker.take_misses(_MISS_BATCH_SIZE)):
                 return
             for miss in misses:
                 self._handle_miss(*miss)

@@ -69,7 +69,7 @@ def defer_aliases(zone: Zone, owners: Collection[WireName], restored: Collection
                 answers[owner + type_.to_bytes(2, "big")] = COMPUTED
         nodes[owner] = Node(COMPUTED, node.below)
         if owner.startswith(WILDCARD_LABEL) and (covering := nodes.get(parent(owner))) is not None:
-            nodes[parent(owner)] = Node(covering.other, _COMPUTED_COVER)
+            nodes[parent(owner)] = Node(covering.default, _COMPUTED_COVER)
     touched = {name for owner in (*owners, *restored) for name in _affected_nodes(owner)}
     names = {name: tuple(answered_types(zone.index, name)) if name in nodes else () for name in touched}
     patch = TablePatch(zone.table.version, names)

@@ -104,7 +104,7 @@ class AnswerEncoder:
         return len(self.body) <= self.max_octets
 
     @property
-    def step(self) -> int:
+    def relocation_mask(self) -> int:
         """The addend that moves all moving offsets by one octet."""
         last = len(self.body)
         return sum(1 << 8 * (last - position - 2) for position in self.relocations)
@@ -168,7 +168,7 @@ def encode_reply(
         trims.append(Trim(len(encoder.body), encode_headers(flags, answers, authorities, additionals)))
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)
-    return Answer(headers, body, encoder.step, reply.denial, tuple(reversed(trims)))
+    return Answer(headers, body, encoder.relocation_mask, reply.denial, tuple(reversed(trims)))
 
 
 def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> Answer:
@@ -178,7 +178,7 @@ def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> An
     if rrset.rdtype in COMPRESSIBLE_LAYOUTS:
         encoder = AnswerEncoder(known_suffix, exact=exact)
         encoder.add(rrset, rrset.owner)
-        return Answer(headers, bytes(encoder.body), encoder.step)
+        return Answer(headers, bytes(encoder.body), encoder.relocation_mask)
     head = _OWNER_POINTER + rrset.rdtype.to_bytes(2, "big") + b"\x00\x01" + rrset.ttl_s.to_bytes(4, "big")
     return Answer(headers, b"".join([head + len(rdata).to_bytes(2, "big") + rdata for rdata in rrset.rdatas]))
 
@@ -187,7 +187,7 @@ def encode_soa(soa: RRset) -> Answer:
     """Return the record that denials carry, for any distance from the question."""
     encoder = AnswerEncoder(soa.owner, exact=False, adjacent=False)
     encoder.add(negative_soa(soa), b"")
-    return Answer(encode_headers(0, 0, 0, 0), bytes(encoder.body), encoder.step)
+    return Answer(encode_headers(0, 0, 0, 0), bytes(encoder.body), encoder.relocation_mask)
 
 
 def _name_end(rdata: bytes, position: int) -> int:

@@ -40,7 +40,7 @@ class Trim:
     """A shorter form of an answer: its first `size` octets, without the optional records after them."""
 
     size: int
-    heads: HeaderVariants
+    headers: HeaderVariants
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,17 +51,17 @@ class Answer:
     after the body; `heads` count it. `trims` are the shorter forms allowed where space is short, longest first.
     """
 
-    heads: HeaderVariants
+    headers: HeaderVariants
     body: bytes
-    step: int = 0
+    relocation_mask: int = 0
     soa: bool = False
     trims: tuple[Trim, ...] = ()
 
     def body_for(self, length: int) -> bytes:
         """Return the body for a question name of `length` octets."""
-        if not self.step:
+        if not self.relocation_mask:
             return self.body
-        return (int.from_bytes(self.body, "big") + length * self.step).to_bytes(len(self.body), "big")
+        return (int.from_bytes(self.body, "big") + length * self.relocation_mask).to_bytes(len(self.body), "big")
 
 
 COMPUTED: Final = Answer(encode_headers(0, 0, 0, 0), b"")
@@ -75,15 +75,15 @@ class Cover:
     `source` is the wildcard owner whose answers they get, empty where there is none; `other` is said to all other types.
     """
 
-    source: bytes
-    other: Answer
+    wildcard: bytes
+    default: Answer
 
 
 @dataclass(frozen=True, slots=True)
 class Node:
     """What an existing name says to types that it lacks, and what holds below it."""
 
-    other: Answer
+    default: Answer
     below: Cover
 
 

@@ -68,7 +68,7 @@ def natively(data: ZoneData) -> Zone:
     records = [(each.owner, each.rdtype, each.ttl_s, rdata) for each in data.rrsets for rdata in each.rdatas]
     zone = bulk_load_records(APEX, records) or pytest.fail("it is left to Python")
     bulk = get_bulk(zone.table.nodes) or pytest.fail("it rests on no native zone")
-    assert {owner for owner, *_ in bulk.others()} == {APEX}
+    assert {owner for owner, *_ in bulk.uncompiled_rrsets()} == {APEX}
     return zone
 
 
@@ -83,7 +83,7 @@ COMPILERS = pytest.mark.parametrize("compiled", [in_python, NATIVE])
 def octets_of(zone: Zone) -> int:
     """Return what the finished answers of a zone take."""
     nodes = zone.table.nodes.values()
-    answers = (*zone.table.answers.values(), *(each for node in nodes for each in (node.other, node.below.other)))
+    answers = (*zone.table.answers.values(), *(each for node in nodes for each in (node.default, node.below.default)))
     return sum(len(answer.body) for answer in answers)
 
 
@@ -102,15 +102,15 @@ def referral(zone: Zone, limit: int) -> dns.message.Message:
     """Return what a client of a name below the cut gets within so many octets."""
     name = from_labels([b"www", b"cut", *APEX_LABELS])
     question = name + bytes((0, 1, 0, 1))
-    assert zone.table.nodes[CUT].below.other is COMPUTED
+    assert zone.table.nodes[CUT].below.default is COMPUTED
     answer = encode_reply(resolve(zone.index, name, A), name, name, exact=True)
     room = limit - 12 - len(question)
-    body, heads = answer.body_for(len(name)), answer.heads
+    body, heads = answer.body_for(len(name)), answer.headers
     if len(body) > room:
         trim = next((trim for trim in answer.trims if trim.size <= room), None)
         if trim is None:
             return dns.message.from_wire(b"\0\1" + b"\x82\0\0\1\0\0\0\0\0\0" + question)
-        body, heads = body[: trim.size], trim.heads
+        body, heads = body[: trim.size], trim.headers
     return dns.message.from_wire(b"\0\1" + heads[0] + question + body)
 
 
@@ -182,7 +182,7 @@ def test_referrals_and_aliases_are_finished_up_to_a_bound() -> None:
     assert not {zone.table.answers[owner + bytes((0, A))] for owner in ALIASES} & {COMPUTED}
     longer = compile_zone(validate_zone(shared(257)))
     assert {longer.table.answers[owner + bytes((0, A))] for owner in ALIASES} == {COMPUTED}
-    assert {longer.table.nodes[owner].other for owner in CUTS} == {COMPUTED}
+    assert {longer.table.nodes[owner].default for owner in CUTS} == {COMPUTED}
 
 
 @COMPILERS

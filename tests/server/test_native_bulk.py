@@ -453,8 +453,8 @@ def test_bulk_load_leaves_only_apex_of_typical_zone_to_python(tmp_path: Path) ->
     assert check_bulk_load(path)
     zone = bulk_load_file(path, None) or pytest.fail("the zone file was not loaded natively")
     bulk = get_bulk(zone.table.nodes) or pytest.fail("the zone is not backed by native tables")
-    assert {owner for owner, *_ in bulk.others()} == {zone.index.origin}
-    assert not bulk.bare()
+    assert {owner for owner, *_ in bulk.uncompiled_rrsets()} == {zone.index.origin}
+    assert not bulk.uncompiled_empty_non_terminals()
 
 
 @settings(deadline=None, max_examples=effort(50, full=200))

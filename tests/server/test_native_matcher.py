@@ -32,7 +32,7 @@ from zonemodel.zonefile.codec import read_zone_file
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
-from server._native import Limiter, Packer
+from server._native import Limiter, MessageWriter
 from server.plane.catalog import NativeCatalog, NativePanicError
 from server.plane.native import NativeMatcher
 
@@ -389,7 +389,7 @@ def test_panic_aborts_zone_removal_and_bulk_load(monkeypatch: pytest.MonkeyPatch
         raise RuntimeError("injected failure")
 
     native = pair.native.native
-    monkeypatch.setattr(pair.native, "native", SimpleNamespace(take_asked=native.take_asked, remove=fail))
+    monkeypatch.setattr(pair.native, "native", SimpleNamespace(take_query_counts=native.take_query_counts, remove=fail))
     with pytest.raises(NativePanicError, match=r"zone z\.test\.: injected failure"):
         pair.native.remove(zone_strategy.APEX)
     monkeypatch.undo()
@@ -405,7 +405,7 @@ def test_panic_aborts_zone_removal_and_bulk_load(monkeypatch: pytest.MonkeyPatch
 def test_every_native_method_catches_panics() -> None:
     """PanicException bypasses `except Exception`, so it could stop the event loop."""
     with pytest.raises(RuntimeError):
-        Packer(bytes(4), b"\0\0\1\0\1", b"", []).add([(b"\0", 15, 60, b"")])
+        MessageWriter(bytes(4), b"\0\0\1\0\1", b"", []).add([(b"\0", 15, 60, b"")])
     with pytest.raises(RuntimeError):
         Limiter(1, 1, 1, 99, 99, []).count("192.0.2.1", bytes(12))
     for path in (NATIVE_SOURCES / "ffi").iterdir():

@@ -15,9 +15,9 @@ mod zonefile;
 #[pyo3::pymodule]
 mod _native {
     #[pymodule_export]
-    use crate::ffi::bulk::{Bulk, BulkDraft};
+    use crate::ffi::bulk::{BulkZone, BulkZoneBuilder};
     #[pymodule_export]
-    use crate::ffi::serve::{Content, Limiter, Tables, Worker};
+    use crate::ffi::serve::{Limiter, PreparedZone, Tables, Worker};
     #[pymodule_export]
-    use crate::ffi::transfer::Packer;
+    use crate::ffi::transfer::MessageWriter;
 }

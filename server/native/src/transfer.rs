@@ -25,7 +25,7 @@ pub struct Record<'a> {
 }
 
 /// An encoder that packs records into messages. Only the first message has the question and OPT record.
-pub struct Packer {
+pub struct MessageWriter {
     header: [u8; 4],
     opt: Vec<u8>,
     has_question: bool,
@@ -38,10 +38,10 @@ pub struct Packer {
     ready: Vec<Vec<u8>>,
 }
 
-impl Packer {
+impl MessageWriter {
     /// Creates an encoder. `header` is the message ID and flags.
     pub fn new(header: [u8; 4], question: &[u8], opt: &[u8]) -> Self {
-        let mut packer = Packer {
+        let mut writer = MessageWriter {
             header,
             opt: opt.to_vec(),
             has_question: !question.is_empty(),
@@ -52,11 +52,11 @@ impl Packer {
             name: Name::new(),
             ready: Vec::new(),
         };
-        packer.body.extend_from_slice(question);
-        if let Some(length) = question.len().checked_sub(4).filter(|_| packer.name.read(question).is_some()) {
-            packer.index_qname(&question[..length]);
+        writer.body.extend_from_slice(question);
+        if let Some(length) = question.len().checked_sub(4).filter(|_| writer.name.read(question).is_some()) {
+            writer.index_qname(&question[..length]);
         }
-        packer
+        writer
     }
 
     pub fn add(&mut self, record: &Record<'_>) {
@@ -105,7 +105,7 @@ impl Packer {
     }
 }
 
-impl RecordWriter for Packer {
+impl RecordWriter for MessageWriter {
     fn body(&mut self) -> &mut Vec<u8> {
         &mut self.body
     }
@@ -210,16 +210,16 @@ impl CompressionTable {
 
 #[cfg(test)]
 mod tests {
-    use super::{Packer, Record};
+    use super::{MessageWriter, Record};
 
     #[test]
     fn compression_is_case_sensitive() {
-        let mut packer = Packer::new([0, 1, 0x84, 0], b"\x01a\x04test\0\0\xfc\0\x01", b"");
+        let mut writer = MessageWriter::new([0, 1, 0x84, 0], b"\x01a\x04test\0\0\xfc\0\x01", b"");
         let owner = b"\x01b\x04test\0";
-        packer.add(&Record { owner, rdtype: 5, ttl_s: 1, rdata: b"\x01B\x04test\0" });
-        packer.add(&Record { owner, rdtype: 15, ttl_s: 1, rdata: b"\0\x0a\x01B\x04test\0" });
-        packer.flush();
-        let message = packer.take().remove(0);
+        writer.add(&Record { owner, rdtype: 5, ttl_s: 1, rdata: b"\x01B\x04test\0" });
+        writer.add(&Record { owner, rdtype: 15, ttl_s: 1, rdata: b"\0\x0a\x01B\x04test\0" });
+        writer.flush();
+        let message = writer.take().remove(0);
         assert_eq!(message[..12], [0, 1, 0x84, 0, 0, 1, 0, 2, 0, 0, 0, 0]);
         let first = b"\x01b\xc0\x0e\0\x05\0\x01\0\0\0\x01\0\x04\x01B\xc0\x0e";
         assert_eq!(message[24..42], first[..]);
@@ -228,13 +228,13 @@ mod tests {
 
     #[test]
     fn messages_are_split_at_16_kib() {
-        let mut packer = Packer::new([0; 4], b"", b"");
+        let mut writer = MessageWriter::new([0; 4], b"", b"");
         for number in 0..40_000u32 {
             let owner = [&[8], format!("{number:08}").as_bytes(), b"\x04test\0"].concat();
-            packer.add(&Record { owner: &owner, rdtype: 1, ttl_s: 1, rdata: &[0; 4] });
+            writer.add(&Record { owner: &owner, rdtype: 1, ttl_s: 1, rdata: &[0; 4] });
         }
-        packer.flush();
-        let messages = packer.take();
+        writer.flush();
+        let messages = writer.take();
         assert!(messages.len() > 40 && messages.iter().all(|message| message.len() <= 16 * 1024));
         let records: u32 = messages.iter().map(|item| u32::from(u16::from_be_bytes([item[6], item[7]]))).sum();
         assert_eq!(records, 40_000);

@@ -20,7 +20,7 @@ use std::path::Path;
 
 use crate::compile::first_pass::{put_item, FirstPass, Segments, PARTITIONS};
 use crate::compile::link::WILDCARD_LABEL;
-use crate::compile::zone::Bulk;
+use crate::compile::zone::BulkZone;
 use crate::name::{Name, NameSet};
 use crate::table::nodes::{build_segment, Nodes};
 use crate::zonefile::{RdataParser, Reader, Record, NS, SOA};
@@ -30,7 +30,7 @@ const CHUNK_LEN: usize = 1 << 20;
 const MAX_ENTRY_LEN: usize = 1 << 24;
 
 /// Compiles a zone file. Returns `None` if it is unreadable, invalid or uses unsupported syntax.
-pub fn read(path: &Path, origin: Option<Vec<u8>>, parse_rdata: &mut RdataParser<'_>) -> Option<Bulk> {
+pub fn read(path: &Path, origin: Option<Vec<u8>>, parse_rdata: &mut RdataParser<'_>) -> Option<BulkZone> {
     let mut builder = ZoneBuilder::new();
     let mut reader = Reader::new(origin.clone(), parse_rdata);
     let mut file = File::open(path).ok()?;
@@ -115,7 +115,7 @@ impl ZoneBuilder {
     }
 
     /// Compiles the zone, or returns `None` if Python must. If given, `origin` must match the SOA owner.
-    pub fn finish(self, origin: Option<Vec<u8>>) -> Option<Bulk> {
+    pub fn finish(self, origin: Option<Vec<u8>>) -> Option<BulkZone> {
         let mut apexes = self.apexes.iter();
         let apex = apexes.next()?.to_vec();
         if self.needs_python || apexes.next().is_some() || origin.is_some_and(|origin| origin != apex) {
@@ -131,13 +131,13 @@ impl ZoneBuilder {
             (simple, raw) = (simple + added_simple, raw + added_raw);
         }
         let FirstPass { rrsets, children, complex_wildcard_parents, .. } = pass;
-        let mut bulk = Bulk {
+        let mut bulk = BulkZone {
             nodes: Nodes::from_segments(output.simple, simple),
             raw: Nodes::from_segments(output.raw, raw),
             rrsets,
             children,
             apex,
-            ..Bulk::default()
+            ..BulkZone::default()
         };
         bulk.second_pass(&self.wildcard_parents, &complex_wildcard_parents)?;
         Some(bulk)

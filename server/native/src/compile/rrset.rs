@@ -15,7 +15,7 @@ pub struct RRsetRef<'a> {
 }
 
 impl<'a> RRsetRef<'a> {
-    /// Borrows an RRset that is stored uncompressed: any in `Bulk::raw`, or an A or AAAA RRset.
+    /// Borrows an RRset that is stored uncompressed: any in `BulkZone::raw`, or an A or AAAA RRset.
     pub fn from_entry(entry: &Entry<'a>, rdtype: u16) -> Self {
         let mut rrset = RRsetRef { owner: entry.name, rdtype, ttl_s: 0, rdatas: Vec::new() };
         if let Some(answer) = entry.answer(rdtype) {

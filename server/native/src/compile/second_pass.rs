@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::compile::dependencies::DependencyIndex;
 use crate::compile::first_pass::SegmentBuilder;
 use crate::compile::link::{parent, Linker, ZoneView};
-use crate::compile::zone::{decode_rrset, Bulk, RRset};
+use crate::compile::zone::{decode_rrset, BulkZone, RRset};
 use crate::name::{Name, NameSet, SeededState};
 use crate::table::entry::Entry;
 use crate::table::nodes::{Change, Nodes};
@@ -32,7 +32,7 @@ struct Linked<'a> {
     dependents: DependencyIndex,
 }
 
-impl Bulk {
+impl BulkZone {
     /// Compiles the names deferred by the first pass, leaving unsupported cases for Python.
     pub fn second_pass(&mut self, wildcard_parents: &NameSet, complex_wildcard_parents: &NameSet) -> Option<()> {
         let ents = self.collect_ents()?;

@@ -25,7 +25,7 @@ pub struct RRset {
 pub type NodeRRsets = Vec<(u16, u32, Vec<Vec<u8>>)>;
 
 /// A bulk-loaded zone: precompiled answers, plus the names left for Python.
-pub struct Bulk {
+pub struct BulkZone {
     pub apex: Vec<u8>,
     /// Compiled names.
     pub nodes: Nodes,
@@ -55,7 +55,7 @@ pub enum NameKind {
     Barriers,
 }
 
-impl Bulk {
+impl BulkZone {
     /// Computes the totals after compilation. `occluded` is the number of empty non-terminals below zone cuts.
     pub fn update_counts(&mut self, occluded: usize) {
         let uncompiled: HashSet<&[u8], SeededState> = self.rrsets.iter().map(|rrset| &*rrset.owner).collect();
@@ -137,9 +137,9 @@ impl Bulk {
     }
 }
 
-impl Default for Bulk {
+impl Default for BulkZone {
     fn default() -> Self {
-        Bulk {
+        BulkZone {
             apex: Vec::new(),
             nodes: Nodes::empty(0),
             answers: 0,

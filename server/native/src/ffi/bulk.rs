@@ -16,7 +16,7 @@ use crate::zonefile::{is_supported_type, Record};
 
 /// A bulk-loaded zone: precompiled answers, plus the names left for Python.
 #[pyclass(frozen)]
-pub struct Bulk(pub zone::Bulk);
+pub struct BulkZone(pub zone::BulkZone);
 
 /// The RRsets of one name, as (type, TTL, RDATA tuple).
 type NodeRRsets<'py> = Vec<(u16, u32, Bound<'py, PyTuple>)>;
@@ -37,7 +37,7 @@ type NodeTuple<'py> = (AnswerTuple<'py>, AnswerTuple<'py>, Bound<'py, PyBytes>);
 type Counts = (u16, u16, u16);
 
 #[pymethods]
-impl Bulk {
+impl BulkZone {
     /// Loads a zone file, or returns `None` if Python must parse it.
     ///
     /// `parse_rdata(type, text, origin)` handles complex RDATA and can return `None` to abort.
@@ -51,7 +51,7 @@ impl Bulk {
         };
         // After a panic, fall back to the Python parser.
         let read = || py.detach(|| compile::read(&path, origin, &mut callback));
-        panic::catch_unwind(AssertUnwindSafe(read)).ok().flatten().map(Bulk)
+        panic::catch_unwind(AssertUnwindSafe(read)).ok().flatten().map(BulkZone)
     }
 
     #[getter]
@@ -67,7 +67,7 @@ impl Bulk {
     }
 
     /// Returns whether the name was compiled natively.
-    fn has(&self, name: &[u8]) -> PyResult<bool> {
+    fn is_compiled(&self, name: &[u8]) -> PyResult<bool> {
         catch_panic(|| Ok(self.0.nodes.get_by_name(name).is_some()))
     }
 
@@ -77,12 +77,12 @@ impl Bulk {
     }
 
     /// Returns the number of direct children, or `None` if the name does not exist.
-    fn children(&self, name: &[u8]) -> PyResult<Option<u32>> {
+    fn child_count(&self, name: &[u8]) -> PyResult<Option<u32>> {
         catch_panic(|| Ok(self.0.child_count(name)))
     }
 
     /// Returns the name's RRsets, or `None` if none are stored natively.
-    fn sets<'py>(&self, py: Python<'py>, name: &[u8]) -> PyResult<Option<NodeRRsets<'py>>> {
+    fn rrsets<'py>(&self, py: Python<'py>, name: &[u8]) -> PyResult<Option<NodeRRsets<'py>>> {
         catch_panic(|| {
             let Some(rrsets) = self.0.rrsets_at(name) else { return Ok(None) };
             let rrset = |(rdtype, ttl_s, rdatas): (u16, u32, Vec<Vec<u8>>)| {
@@ -132,7 +132,7 @@ impl Bulk {
     }
 
     /// Returns the RRsets left for Python to compile.
-    fn others<'py>(&self, py: Python<'py>) -> PyResult<Vec<RRsetTuple<'py>>> {
+    fn uncompiled_rrsets<'py>(&self, py: Python<'py>) -> PyResult<Vec<RRsetTuple<'py>>> {
         let rrset = |rrset: &zone::RRset| {
             let rdatas = PyTuple::new(py, rrset.rdatas.iter().map(|rdata| PyBytes::new(py, rdata)))?;
             Ok((PyBytes::new(py, &rrset.owner), rrset.rdtype, rrset.ttl_s, rdatas))
@@ -141,7 +141,7 @@ impl Bulk {
     }
 
     /// Returns the empty non-terminals left for Python to compile.
-    fn bare<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
+    fn uncompiled_empty_non_terminals<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
         catch_panic(|| Ok(self.0.ents.iter().map(|name| PyBytes::new(py, name)).collect()))
     }
 
@@ -176,16 +176,16 @@ fn relocated(answer: &Answer<'_>, length: usize) -> Vec<u8> {
 
 /// A collector for the records or RRsets of one zone.
 #[pyclass(frozen)]
-pub struct BulkDraft {
+pub struct BulkZoneBuilder {
     origin: Vec<u8>,
     builder: Mutex<Option<(compile::ZoneBuilder, u32)>>,
 }
 
 #[pymethods]
-impl BulkDraft {
+impl BulkZoneBuilder {
     #[new]
     fn new(origin: Vec<u8>) -> PyResult<Self> {
-        catch_panic(|| Ok(BulkDraft { origin, builder: Mutex::new(Some((compile::ZoneBuilder::new(), 0))) }))
+        catch_panic(|| Ok(BulkZoneBuilder { origin, builder: Mutex::new(Some((compile::ZoneBuilder::new(), 0))) }))
     }
 
     /// Adds RRsets from snapshot JSON lines. Returns the lines that Python must parse.
@@ -217,19 +217,19 @@ impl BulkDraft {
         })
     }
 
-    fn add_set(&self, owner: &[u8], rdtype: u16, ttl_s: u32, rdatas: Vec<Bound<'_, PyBytes>>) {
+    fn add_rrset(&self, owner: &[u8], rdtype: u16, ttl_s: u32, rdatas: Vec<Bound<'_, PyBytes>>) {
         self.catch_panic(|| self.add(owner, rdtype, ttl_s, rdatas.iter().map(|rdata| rdata.as_bytes())));
     }
 
     /// Compiles the zone, or returns `None` if Python must.
-    fn finish(&self, py: Python<'_>) -> Option<Bulk> {
+    fn finish(&self, py: Python<'_>) -> Option<BulkZone> {
         let (builder, _) = lock(&self.builder).take()?;
         let origin = self.origin.clone();
-        self.catch_panic(|| py.detach(|| builder.finish(Some(origin)))).map(Bulk)
+        self.catch_panic(|| py.detach(|| builder.finish(Some(origin)))).map(BulkZone)
     }
 }
 
-impl BulkDraft {
+impl BulkZoneBuilder {
     /// Runs `call`. A panic discards the builder, so that `finish` returns `None`.
     fn catch_panic<T: Default>(&self, call: impl FnOnce() -> T) -> T {
         panic::catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|_| {

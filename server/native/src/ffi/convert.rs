@@ -86,10 +86,10 @@ impl Converter {
         let mut entry = Vec::new();
         let start = begin_entry(&mut entry, name);
         let below = node.getattr(intern!(py, "below"))?;
-        let wildcard = below.getattr(intern!(py, "source"))?;
+        let wildcard = below.getattr(intern!(py, "wildcard"))?;
         let wildcard = wildcard.downcast::<PyBytes>()?.as_bytes();
-        let default = self.cached(&node.getattr(intern!(py, "other"))?)?;
-        let covering = self.cached(&below.getattr(intern!(py, "other"))?)?;
+        let default = self.cached(&node.getattr(intern!(py, "default"))?)?;
+        let covering = self.cached(&below.getattr(intern!(py, "default"))?)?;
         let wildcard_hash = if wildcard.is_empty() { 0 } else { hash_of(wildcard)? };
         put_node(&mut entry, start, |bytes| default.put(bytes), |bytes| covering.put(bytes), wildcard, wildcard_hash);
         for (qtype, answer) in answers {
@@ -123,8 +123,8 @@ impl Converter {
             return Ok(());
         }
         let body = value.getattr(intern!(py, "body"))?.downcast_into::<PyBytes>()?;
-        let (flags, counts) = parse_header(&value.getattr(intern!(py, "heads"))?)?;
-        let mask = value.getattr(intern!(py, "step"))?;
+        let (flags, counts) = parse_header(&value.getattr(intern!(py, "headers"))?)?;
+        let mask = value.getattr(intern!(py, "relocation_mask"))?;
         let relocations = if mask.is_truthy()? { relocations(&mask, body.as_bytes().len())? } else { Vec::new() };
         let trims = value.getattr(intern!(py, "trims"))?.downcast_into::<PyTuple>()?;
         let trims = trims.iter().map(|item| trim(&item)).collect::<PyResult<Vec<_>>>()?;
@@ -149,7 +149,7 @@ pub fn hash_of(name: &[u8]) -> PyResult<u64> {
 
 fn trim(value: &Bound<'_, PyAny>) -> PyResult<Trim> {
     let py = value.py();
-    let (_, counts) = parse_header(&value.getattr(intern!(py, "heads"))?)?;
+    let (_, counts) = parse_header(&value.getattr(intern!(py, "headers"))?)?;
     Ok(Trim { size: value.getattr(intern!(py, "size"))?.extract()?, counts })
 }
 

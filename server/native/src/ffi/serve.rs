@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
 
-use crate::ffi::bulk::Bulk;
+use crate::ffi::bulk::BulkZone;
 use crate::ffi::catch_panic;
 use crate::ffi::convert::{Converter, Edit};
 use crate::name::Name;
@@ -33,7 +33,7 @@ struct LocalMatcher {
 
 /// The names of a zone in native form, ready to publish.
 #[pyclass(frozen)]
-pub struct Content(Nodes);
+pub struct PreparedZone(Nodes);
 
 /// The published zones and a matcher that answers from them.
 #[pyclass(frozen)]
@@ -105,13 +105,13 @@ impl Tables {
         py: Python<'_>,
         answers: Vec<Bound<'_, PyDict>>,
         nodes: Vec<Bound<'_, PyDict>>,
-    ) -> PyResult<Content> {
-        catch_panic(|| Ok(Content(Converter::new(self.computed.clone_ref(py)).nodes(&answers, &nodes)?)))
+    ) -> PyResult<PreparedZone> {
+        catch_panic(|| Ok(PreparedZone(Converter::new(self.computed.clone_ref(py)).nodes(&answers, &nodes)?)))
     }
 
     /// Combines a bulk-loaded zone with the names compiled in Python.
-    fn complete(&self, py: Python<'_>, bulk: &Bulk, edits: Vec<Edit<'_>>) -> PyResult<Content> {
-        catch_panic(|| Ok(Content(Converter::new(self.computed.clone_ref(py)).edit(&bulk.0.nodes, &edits)?)))
+    fn prepare_bulk(&self, py: Python<'_>, bulk: &BulkZone, edits: Vec<Edit<'_>>) -> PyResult<PreparedZone> {
+        catch_panic(|| Ok(PreparedZone(Converter::new(self.computed.clone_ref(py)).edit(&bulk.0.nodes, &edits)?)))
     }
 
     /// Publishes a zone version.
@@ -120,7 +120,7 @@ impl Tables {
         py: Python<'_>,
         apex: &[u8],
         version: u64,
-        content: &Content,
+        content: &PreparedZone,
         soa: &Bound<'_, PyAny>,
         signed: bool,
     ) -> PyResult<()> {
@@ -170,7 +170,7 @@ impl Tables {
     }
 
     /// Returns the query counts since the last call, omitting zones without queries.
-    fn take_asked<'py>(&self, py: Python<'py>) -> PyResult<QueryCounts<'py>> {
+    fn take_query_counts<'py>(&self, py: Python<'py>) -> PyResult<QueryCounts<'py>> {
         catch_panic(|| {
             let zones = self
                 .shared
@@ -267,12 +267,12 @@ impl Limiter {
     }
 
     /// Returns whether the client's network has exceeded the limit for this kind of response.
-    fn is_over(&self, address: IpAddr, reply: &[u8]) -> PyResult<bool> {
+    fn is_limited(&self, address: IpAddr, reply: &[u8]) -> PyResult<bool> {
         catch_panic(|| Ok(self.inner.is_limited(address, reply)))
     }
 
     /// Counts a rate-limited response. Returns true to send a slip response, or false to drop it.
-    fn holds_back(&self) -> PyResult<bool> {
+    fn should_slip(&self) -> PyResult<bool> {
         catch_panic(|| Ok(matches!(self.inner.next_action(), RrlAction::Slip)))
     }
 
@@ -308,7 +308,7 @@ impl Worker {
     }
 
     /// Dequeues up to `limit` queries.
-    fn take<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Vec<Miss<'py>>> {
+    fn take_misses<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Vec<Miss<'py>>> {
         catch_panic(|| {
             let miss = |miss: worker::Miss| {
                 let (flow, scope) = match miss.peer {
