@@ -56,15 +56,15 @@ def test_all_readers_are_watched() -> None:
 
 @pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
 def test_native_and_python_answer_the_corpus_alike() -> None:
-    from tests.server.test_native_matcher import Both, suite_zones
+    from tests.server.test_native_matcher import MatcherPair, fixture_zones
 
-    both = Both()
-    for zone in suite_zones():
+    both = MatcherPair()
+    for zone in fixture_zones():
         both.replace(zone)
     both.complete()
     for packet in CORPUS:
-        both.hold(packet)
-    assert both.answered
+        both.assert_same_response(packet)
+    assert both.native_responses
 
 
 @pytest.mark.slow
@@ -74,11 +74,11 @@ def test_fuzz_along_new_ways(matcher: Matcher) -> None:
     assert tried > len(CORPUS), "no mutated packet was tried"
     if not has_native():
         return
-    from tests.server.test_native_matcher import Both, suite_zones
+    from tests.server.test_native_matcher import MatcherPair, fixture_zones
 
-    both = Both()
-    for zone in suite_zones():
+    both = MatcherPair()
+    for zone in fixture_zones():
         both.replace(zone)
     both.complete()
     for packet in found:
-        both.hold(packet)
+        both.assert_same_response(packet)
