@@ -5,7 +5,6 @@ The packaged versions of Knot and PowerDNS do not support DNS over TLS.
 
 from __future__ import annotations
 
-import sys
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -20,8 +19,6 @@ from bench.tcp import run_dnsperf
 from tools.certificates import write_certificate
 
 ROUNDS: Final = 3
-_OPTIONS_INDEX: Final = 3
-"""Where options begin in the command line of our server alone, which knows none of TLS."""
 
 TlsFiles = tuple[Path, Path]
 """Certificate and key."""
@@ -44,9 +41,8 @@ class TlsServer:
 
 
 def _dns_api(command: Sequence[str], _directory: Path, port: int, files: TlsFiles) -> Sequence[str]:
-    program = str(Path(sys.executable).with_name("dns-api"))
     tls = ("--tls-listen", f"127.0.0.1:{port}", "--tls-certificate", str(files[0]), "--tls-key", str(files[1]))
-    return (program, "server", *command[_OPTIONS_INDEX:], *tls)
+    return (*command, *tls)
 
 
 def _nsd(command: Sequence[str], directory: Path, port: int, files: TlsFiles) -> Sequence[str]:
