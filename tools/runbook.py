@@ -25,7 +25,7 @@ _HEAD: Final = """\
 
 What to do about a condition, by its reason, and about an alert. Reasons never change their meaning; the message beside them names the
 object, the field or the server. This page is generated from the tables that admission checks conditions against
-(`python -m tools.generate`); [conditions.md](conditions.md) tells who gives which reason when.
+(`python -m tools.generate`); [conditions.md](reference/conditions.md) tells who gives which reason when.
 
 First of all:
 

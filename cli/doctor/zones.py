@@ -167,4 +167,6 @@ def _name(obj: Object) -> str:
 def _remedy(plural: str, obj: Object) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
-    return f"dns-api describe {scope}{plural} {metadata['name']}; docs/conditions.md says what each reason means"
+    return (
+        f"dns-api describe {scope}{plural} {metadata['name']}; docs/reference/conditions.md says what each reason means"
+    )

@@ -53,7 +53,7 @@ def test_what_waits_is_told_with_its_reason_and_what_to_do(
         assert "failed" not in {
             result for result, _ in found(report, "servers").values()
         }  # nobody said that it is served
-        assert f"dns-api describe -n {namespace} zones zone; docs/conditions.md" in reply.stdout
+        assert f"dns-api describe -n {namespace} zones zone; docs/reference/conditions.md" in reply.stdout
     finally:
         cli.ok("delete", "zone/zone")
 

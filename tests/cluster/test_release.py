@@ -1,4 +1,4 @@
-"""The life of a release by `helm`, as docs/backup-and-upgrade.md has it, while zones are served.
+"""The life of a release by `helm`, as docs/guides/backup-and-upgrade.md has it, while zones are served.
 
 Manager and name server run beside the papers that helm changes; tests play cert-manager and, when the release is gone, the kubelet.
 """
@@ -150,7 +150,7 @@ def test_zones_live_through_upgrade_rollback_removal_and_another_install(
 
 
 def upgrade(release: Release) -> None:
-    """Follow docs/backup-and-upgrade.md."""
+    """Follow docs/guides/backup-and-upgrade.md."""
     crds = helm("show", "crds", str(release.chart)).stdout
     release.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
     words = ("--reset-then-reuse-values", "--set=manager.replicas=3", "--timeout=25s")

@@ -67,9 +67,9 @@ def test_external_adds_its_conversion_and_no_other_right() -> None:
 
 
 def test_an_overlay_of_ones_own_sets_images_and_chooses_components(tmp_path: Path) -> None:
-    """As docs/kubernetes.md has it; kubectl takes no absolute paths, so the installation is copied beside it."""
+    """As docs/guides/kubernetes.md has it; kubectl takes no absolute paths, so the installation is copied beside it."""
     shutil.copytree(KUSTOMIZE, tmp_path / "config")
-    page = (ROOT / "docs" / "kubernetes.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guides/kubernetes.md").read_text(encoding="utf-8")
     (overlay,) = re.findall(r"```yaml\n(apiVersion: kustomize\.config\.k8s\.io.*?)```", page, re.DOTALL)
     (tmp_path / "own").mkdir()
     (tmp_path / "own" / "kustomization.yaml").write_text(overlay, encoding="utf-8")

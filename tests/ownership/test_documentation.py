@@ -15,7 +15,7 @@ from ownership.errors import FormatError
 from tests.cli.command import Cli
 from tests.ownership import golden
 
-PAGE = (Path(__file__).parents[2] / "docs" / "ownership.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[2] / "docs/reference/ownership-format.md").read_text(encoding="utf-8")
 
 
 def blocks(kind: str) -> list[str]:

@@ -2,7 +2,7 @@
 
 A Zone holds its domain from the moment its ZoneUnit exists. The ZoneUnit records the enclosing Zones of that moment, and only those
 can revoke consent. The outcome therefore survives restarts and restores, and neither a later parent nor an old Zone that becomes valid
-can displace a holder. See "Who owns a domain" in docs/concepts.md.
+can displace a holder. See docs/concepts/multi-tenancy.md.
 """
 
 from __future__ import annotations

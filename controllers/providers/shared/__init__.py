@@ -1,7 +1,7 @@
 """Helpers that compute reconcile keys, conditions and patches for the providers' controllers.
 
 This package registers no watches and sends no requests; each provider's `zoneunit`, `zoneclass` and `identity` package does.
-See docs/writing-a-provider.md.
+See docs/development/writing-a-provider.md.
 
 Core writes `ZoneUnit.spec` and the provider writes `ZoneUnit.status`, under these rules:
 

@@ -8,7 +8,7 @@ import pytest
 
 from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
 
-PAGE = (Path(__file__).parents[3] / "docs" / "conditions.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs/reference/conditions.md").read_text(encoding="utf-8")
 SECTIONS = {
     title: section for title, _, section in (part.partition("\n") for part in PAGE.replace("\n## ", "\0").split("\0"))
 }

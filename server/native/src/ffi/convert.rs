@@ -1,4 +1,4 @@
-//! Conversion of zones compiled in Python to native tables. See docs/compiled-zone.md.
+//! Conversion of zones compiled in Python to native tables. See docs/development/compiled-zone.md.
 
 use std::collections::HashMap;
 use std::rc::Rc;

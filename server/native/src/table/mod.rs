@@ -1,4 +1,4 @@
-//! Compiled zone tables, immutable once published except for their counters. See docs/compiled-zone.md.
+//! Compiled zone tables, immutable once published except for their counters. See docs/development/compiled-zone.md.
 #![forbid(unsafe_code)]
 
 pub mod entry;
