@@ -1,12 +1,6 @@
-"""Conditions as the Kubernetes API conventions define them, and how a list of them changes.
+"""Status conditions and the reasons that each core kind may report.
 
-Owns `lastTransitionTime`: it moves only when the status does.
-
-Every condition reason of the core kinds, and which status each may stand with.
-
-The tables are the contract that status admission and the documentation check against.
-
-What composition says of one claim.
+The admission webhook validates status writes against the reason tables in this module.
 """
 
 from __future__ import annotations
@@ -25,7 +19,7 @@ MAX_MESSAGE_CHARS = 2048
 
 
 class ConditionStatus(StrEnum):
-    """The three truth values of a condition."""
+    """The status of a condition."""
 
     TRUE = "True"
     FALSE = "False"
@@ -33,49 +27,47 @@ class ConditionStatus(StrEnum):
 
 
 class ConditionType(StrEnum):
-    """What the product's conditions speak of."""
+    """The condition types of the core kinds."""
 
     ACCEPTED = "Accepted"
     PROGRAMMED = "Programmed"
 
 
 class Condition(Model):
-    """One `metav1.Condition`."""
+    """One aspect of the current state of an object, in the format of `metav1.Condition`."""
 
-    type: Annotated[str, Field(description="What the condition speaks of, in CamelCase.")]
-    status: Annotated[ConditionStatus, Field(description="True, False or Unknown.")]
+    type: Annotated[str, Field(description="Type of the condition, in CamelCase.")]
+    status: Annotated[ConditionStatus, Field(description="Status of the condition: True, False or Unknown.")]
     observed_generation: Annotated[
-        int | None, Field(ge=0, description="Generation of the object that the condition was decided for.")
+        int | None, Field(ge=0, description="The metadata.generation that the condition is based on.")
     ] = None
     last_transition_time: Annotated[
-        str, Field(description="When the status last changed (RFC 3339).", json_schema_extra={"format": "date-time"})
+        str, Field(description="Time of the last status change (RFC 3339).", json_schema_extra={"format": "date-time"})
     ] = ""
-    reason: Annotated[str, Field(description="Why, as one CamelCase word for programs.")]
-    message: Annotated[str, Field(max_length=32768, description="Why, as a sentence for people.")] = ""
+    reason: Annotated[str, Field(description="Machine-readable reason for the status, in CamelCase.")]
+    message: Annotated[str, Field(max_length=32768, description="Human-readable explanation of the status.")] = ""
 
     def equals_ignoring_time(self, other: Condition) -> bool:
-        """True when both differ in nothing but the transition time."""
         return self.model_copy(update={"last_transition_time": other.last_transition_time}) == other
 
 
 Conditions = Annotated[
     tuple[Condition, ...],
     Field(
-        description="What is so, one entry for each condition type.",
+        description="Current conditions, one per type.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]},
     ),
 ]
 
 
 def find_condition(conditions: Iterable[Condition], condition_type: ConditionType | str) -> Condition | None:
-    """Return the condition of a type, or None."""
     return next((condition for condition in conditions if condition.type == condition_type), None)
 
 
 def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition], now: str) -> tuple[Condition, ...]:
-    """Return `current` with `wanted` in place of its types, sorted by type.
+    """Merge `desired` into `current` by type and return the result sorted by type.
 
-    `now` (RFC 3339) becomes the transition time of each condition whose status changed; one that says the same stays as it is.
+    `lastTransitionTime` is set to `now` (RFC 3339) only for conditions whose status changed.
     """
     merged = {condition.type: condition for condition in current}
     for condition in desired:
@@ -87,7 +79,6 @@ def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition],
 
 
 def _strip_transition_times(document: Any) -> Any:
-    """Return a status as JSON without the times of its conditions: what it says, whenever it was said."""
     if isinstance(document, Mapping):
         return {name: _strip_transition_times(item) for name, item in document.items() if name != "lastTransitionTime"}
     if isinstance(document, list | tuple):
@@ -96,16 +87,16 @@ def _strip_transition_times(document: Any) -> Any:
 
 
 def status_cache_key(meta: ObjectMeta, provider: ObjectMeta | None, *statuses: Model) -> object:
-    """Return what a status write and its refusal depend on, as a value that can be compared.
+    """Return a value that is equal for two status writes that admission would treat the same.
 
-    The object, the Provider that tells what may stand there, and what the statuses say, whenever it was said.
+    The key covers the object's generation, the Provider's generation and the statuses without their timestamps.
     """
     provider_revision = (provider.uid, provider.generation) if provider is not None else None
     return (
         meta.uid,
         meta.generation,
         provider_revision,
-        *(_strip_transition_times(statuse.dump()) for statuse in statuses),
+        *(_strip_transition_times(status.dump()) for status in statuses),
     )
 
 
@@ -121,12 +112,12 @@ def changed_conditions(old: Iterable[Condition], new: Iterable[Condition]) -> li
 
 
 def summarize_condition(condition: Condition) -> str:
-    """Return the condition's message, or what it says in one short sentence when it has none."""
+    """Return the condition's message, or its type and status if the message is empty."""
     return condition.message or f"{condition.type} is {condition.status}."
 
 
 class Reason(StrEnum):
-    """A condition reason; the name is the word that stands in the condition."""
+    """The condition reasons of ZoneClasses, Zones and RecordSets."""
 
     ACCEPTED = "Accepted"
     PROGRAMMED = "Programmed"
@@ -263,9 +254,9 @@ RECORD_SET_REASONS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class ConditionResult:
-    """Status, reason and message of a claim's Accepted condition as far as core alone can tell.
+    """The status, reason and message of a condition, without its type or timestamp.
 
-    True hands the question on to the provider's own judgement.
+    A claim that the core controller accepts must still be accepted by its provider.
     """
 
     status: ConditionStatus
@@ -281,15 +272,13 @@ ACCEPTED: Final = ConditionResult(ConditionStatus.TRUE, Reason.ACCEPTED)
 
 
 def condition_false(reason: Reason, message: str) -> ConditionResult:
-    """Enough is known to say no."""
     return ConditionResult(ConditionStatus.FALSE, reason, _truncate_message(message))
 
 
 def condition_unknown(reason: Reason, message: str) -> ConditionResult:
-    """Something has to be there before anything can be said."""
     return ConditionResult(ConditionStatus.UNKNOWN, reason, _truncate_message(message))
 
 
 def _truncate_message(message: str) -> str:
-    """Cut a message to what a condition takes: one that is refused would take the whole status with it."""
+    """Truncate a message so that its length cannot cause the status write to be rejected."""
     return message if len(message) <= MAX_MESSAGE_CHARS else f"{message[: MAX_MESSAGE_CHARS - 1]}…"

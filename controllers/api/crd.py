@@ -1,8 +1,4 @@
-"""CustomResourceDefinitions, made from the Python types: of the core kinds, and of any kind that a provider brings along.
-
-Owns what a definition adds to a type: scope, names, printer columns, the status subresource and the immutability rules. Never
-writes files and never talks to an API.
-"""
+"""CustomResourceDefinitions generated from the pydantic types."""
 
 from __future__ import annotations
 
@@ -31,7 +27,7 @@ from zonemodel.model import Model
 
 @dataclass(frozen=True, slots=True)
 class PrinterColumn:
-    """One printer column; `wide` columns show with -o wide only."""
+    """An additional printer column. `wide` columns appear only with `-o wide`."""
 
     name: str
     path: str
@@ -41,10 +37,10 @@ class PrinterColumn:
 
 @dataclass(frozen=True, slots=True)
 class KindDefinition:
-    """One kind: what its definition says beyond its types.
+    """The inputs needed to generate the CRD of one kind.
 
-    `strict` kinds carry every constraint in their schema; claims do not, so that admission can name all faults at once.
-    `immutable` lists spec fields by dotted path.
+    A `strict` kind enforces all constraints in its schema. Other kinds leave them to the admission webhook, which
+    reports all errors at once. `immutable` lists spec fields by dotted path.
     """
 
     ref: ResourceRef
@@ -59,12 +55,12 @@ class KindDefinition:
 
 
 def condition_column(kind: str) -> PrinterColumn:
-    """Return the column with the status of a condition."""
+    """Return a printer column that shows the status of a condition type."""
     return PrinterColumn(kind, f'.status.conditions[?(@.type=="{kind}")].status')
 
 
 ACCEPTED, PROGRAMMED = condition_column("Accepted"), condition_column("Programmed")
-# Of several the API prints the first: why a claim that is not even accepted is not, else why it is not programmed. Empty when all is well.
+# The API server prints the first match, so a failing Accepted condition takes precedence over Programmed.
 NOT_TRUE = '.status.conditions[?(@.status!="True")]'
 AGE = PrinterColumn("Age", ".metadata.creationTimestamp", "date")
 STATUS_COLUMNS = (
@@ -77,14 +73,14 @@ PROVIDER = PrinterColumn("Provider", ".spec.provider.name")
 KINDS = (
     KindDefinition(
         PROVIDERS,
-        "Contract of a DNS provider: its versions, payload schemas and rules.",
+        "Provider describes a DNS provider: its versions, payload schemas and validation rules.",
         ProviderSpec,
         None,
         (PrinterColumn("Display", ".spec.display.name"), PrinterColumn("Versions", ".spec.versions[*].name"), AGE),
     ),
     KindDefinition(
         ZONE_CLASSES,
-        "How the zones of a kind are provided, and from which namespaces they may be claimed.",
+        "ZoneClass selects and configures the provider for a set of Zones, and controls which namespaces may use it.",
         ZoneClassSpec,
         ZoneClassStatus,
         (PROVIDER, PrinterColumn("Controller", ".spec.controllerName", wide=True), ACCEPTED, *STATUS_COLUMNS),
@@ -93,7 +89,7 @@ KINDS = (
     ),
     KindDefinition(
         ZONES,
-        "Claim to a DNS zone.",
+        "Zone declares a DNS zone.",
         ZoneSpec,
         ZoneStatus,
         (PrinterColumn("Domain", ".spec.domainName"), PROVIDER, ACCEPTED, PROGRAMMED, *STATUS_COLUMNS),
@@ -102,7 +98,7 @@ KINDS = (
     ),
     KindDefinition(
         RECORD_SETS,
-        "Claim to the records of one name and type in a zone.",
+        "RecordSet declares the DNS records of one name and type in a Zone.",
         RecordSetSpec,
         RecordSetStatus,
         (
@@ -119,7 +115,8 @@ KINDS = (
     ),
     KindDefinition(
         ZONE_UNITS,
-        "Ledger of one zone: what the provider has to make true and what it made of it. Written by controllers only.",
+        "ZoneUnit combines a Zone and its accepted RecordSets into the desired state for a provider, "
+        "and records the provider's results. Only controllers write it.",
         ZoneUnitSpec,
         ZoneUnitStatus,
         (
@@ -133,7 +130,7 @@ KINDS = (
     ),
     KindDefinition(
         RECORD_WITHDRAWALS,
-        "Claim that a name must no longer point at an address; ready once that has been observed.",
+        "RecordWithdrawal verifies that a name no longer resolves to an IP address, so that the address can be released.",
         RecordWithdrawalSpec,
         RecordWithdrawalStatus,
         (
@@ -151,7 +148,7 @@ KINDS = (
     ),
     KindDefinition(
         RECORD_WITHDRAWAL_WAIVERS,
-        "Operator's written word that an address may be released before its withdrawal is proven.",
+        "RecordWithdrawalWaiver lets an operator release an IP address before its RecordWithdrawal is verified.",
         RecordWithdrawalWaiverSpec,
         RecordWithdrawalWaiverStatus,
         (
@@ -174,7 +171,6 @@ def custom_resource_definitions() -> Iterator[dict[str, Any]]:
 
 
 def build_crd(kind: KindDefinition) -> dict[str, Any]:
-    """Return the CustomResourceDefinition of a kind."""
     ref = kind.ref
     names: dict[str, Any] = {
         "kind": ref.kind,
@@ -210,7 +206,7 @@ def build_crd(kind: KindDefinition) -> dict[str, Any]:
 
 def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     spec = structural_schema(kind.spec, strict=kind.strict)
-    spec["description"] = f"What the {kind.ref.kind} says."
+    spec["description"] = f"Desired state of the {kind.ref.kind}."
     for path in kind.immutable:
         _make_immutable(spec, path.split("."))
     properties: dict[str, Any] = {
@@ -221,7 +217,7 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     }
     if kind.status is not None:
         properties["status"] = structural_schema(kind.status, strict=True)
-        properties["status"]["description"] = "What is so, written by controllers."
+        properties["status"]["description"] = f"Observed state of the {kind.ref.kind}. Written by controllers."
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
 
 

@@ -1,10 +1,6 @@
-"""Endpoint kinds (group endpoint.dns.appthrust.io): names to publish with what they point at, and who converts them for a provider.
+"""Types of the `endpoint.dns.appthrust.io` group, which maps hostnames and targets to RecordSets.
 
-Owns the types, labels, annotations and reasons. Knows no provider.
-
-`EndpointRecordSetConversion`: the question what records an endpoint becomes at a provider, and its answer.
-
-Created and answered in one request, stored nowhere. Owns the shapes and how a provider states its conversion. Decides nothing.
+EndpointRecordSetConversion is a create-only API, like TokenReview: its objects are never stored.
 """
 
 from __future__ import annotations
@@ -39,18 +35,18 @@ ENDPOINT_MANAGER: Final = "dns-api-endpoint"
 OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
 OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
 HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
-"""On a generated RecordSet: the hostname that it was made for."""
+"""RecordSet annotation that names the hostname it was generated for."""
 ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
-"""On a Zone, with the value `enabled`: generated RecordSets take records over that are there already."""
+"""Zone annotation. If `enabled`, generated RecordSets adopt existing records."""
 RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
-"""On a Zone, a source or an EndpointRecordSet, with the value `disabled`: addresses are given up without a RecordWithdrawal."""
+"""Annotation on a Zone, source or EndpointRecordSet. If `disabled`, removed addresses get no RecordWithdrawal."""
 OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
-"""On an EndpointRecordSet: hostnames that its source did not put in, with reason and message, as JSON."""
+"""EndpointRecordSet annotation with the hostnames that its source skipped and the reasons, as JSON."""
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
 MAX_LABEL_CHARS: Final = 63
-"""Names of EndpointRecordSets stand in a label of what is made for them, so they are no longer than a label's value."""
+"""Maximum length of an EndpointRecordSet name, which is used as a label value on generated objects."""
 
 _SET: Final = {"x-kubernetes-list-type": "set"}
 _ATOMIC: Final = {"x-kubernetes-list-type": "atomic"}
@@ -58,14 +54,14 @@ RESOLVED: Final = "Resolved"
 
 
 class TargetType(StrEnum):
-    """What an endpoint is reached by."""
+    """The type of an endpoint target."""
 
     HOSTNAME = "Hostname"
     IP_ADDRESS = "IPAddress"
 
 
 class EndpointReason(StrEnum):
-    """Reasons of the condition Resolved."""
+    """The reasons of the Resolved condition."""
 
     RESOLVED = "Resolved"
     HOSTNAMES_NOT_RESOLVED = "HostnamesNotResolved"
@@ -90,32 +86,32 @@ class EndpointReason(StrEnum):
 
 
 UNKNOWN_REASONS: Final = frozenset({EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED})
-"""Reasons that stand with Unknown: what is missing may come by itself. All others but Resolved stand with False."""
+"""Transient reasons, reported with status Unknown. Other failures are reported with status False."""
 
 
 class EndpointTarget(Model):
-    """What a hostname points at."""
+    """An IP address or hostname that the endpoint resolves to."""
 
-    type: Annotated[TargetType, Field(description="Hostname or IPAddress.")]
+    type: Annotated[TargetType, Field(description="Type of the target: Hostname or IPAddress.")]
     value: Annotated[
         str,
         Field(
             min_length=1,
             max_length=253,
-            description="Canonical address, or a lowercase name without the trailing dot.",
+            description="IP address in canonical form, or a lowercase hostname without a trailing dot.",
         ),
     ]
 
 
 class EndpointRecordSetSpec(Model):
-    """Names and the targets that all of them point at."""
+    """A set of hostnames that resolve to the same targets."""
 
     hostnames: Annotated[
         tuple[str, ...],
         Field(
             min_length=1,
             max_length=MAX_HOSTNAMES,
-            description="Absolute names: lowercase, no trailing dot; the first label may be *.",
+            description="Fully qualified hostnames, in lowercase and without a trailing dot. The first label may be *.",
             json_schema_extra=_SET,
         ),
     ]
@@ -124,53 +120,53 @@ class EndpointRecordSetSpec(Model):
         Field(
             min_length=1,
             max_length=MAX_TARGETS,
-            description="Addresses, or one name.",
+            description="Targets of the hostnames: one or more IP addresses, or a single hostname.",
             json_schema_extra=_ATOMIC,
         ),
     ]
 
 
 class HostnameZone(Model):
-    """The zone that a hostname was found to belong to."""
+    """The Zone that contains a hostname."""
 
-    ref: Annotated[FullRef, Field(description="The Zone.")]
-    domain_name: Annotated[str, Field(description="Apex of the zone.")]
+    ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
+    domain_name: Annotated[str, Field(description="Domain name of the zone.")]
     provider: Annotated[ProviderRef, Field(description="Provider of the zone.")]
 
 
 class HostnameRecordSet(Model):
-    """One RecordSet that was made for a hostname."""
+    """A RecordSet generated for a hostname."""
 
-    ref: Annotated[FullRef, Field(description="The RecordSet.")]
+    ref: Annotated[FullRef, Field(description="Reference to the RecordSet.")]
     name: Annotated[str, Field(description="Name relative to the zone.")]
     type: Annotated[str, Field(description="Record type.")]
-    fragment: Annotated[int, Field(ge=0, description="Place of its content among the fragments of the conversion.")]
+    fragment: Annotated[int, Field(ge=0, description="Index of the conversion fragment that produced the RecordSet.")]
     conditions: Conditions = ()
 
 
 class HostnameStatus(Model):
-    """What became of one hostname."""
+    """The observed state of one hostname."""
 
     hostname: Annotated[str, Field(description="The hostname.")]
-    zone: Annotated[HostnameZone | None, Field(description="Zone that it belongs to.")] = None
+    zone: Annotated[HostnameZone | None, Field(description="Zone that contains the hostname.")] = None
     record_sets: Annotated[
         tuple[HostnameRecordSet, ...],
-        Field(description="RecordSets that were made for it.", json_schema_extra=_ATOMIC),
+        Field(description="RecordSets generated for the hostname.", json_schema_extra=_ATOMIC),
     ] = ()
     conditions: Conditions = ()
 
 
 class EndpointRecordSetStatus(Model):
-    """What became of the hostnames."""
+    """The observed state of an EndpointRecordSet."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
-    hostname_count: Annotated[int | None, Field(ge=0, description="How many hostnames the spec has.")] = None
+    hostname_count: Annotated[int | None, Field(ge=0, description="Number of hostnames in the spec.")] = None
     hostnames: Annotated[
         tuple[HostnameStatus, ...],
         Field(
-            description="Each hostname, those that were left out too.",
+            description="Status of each hostname, including those that the source skipped.",
             json_schema_extra=_ATOMIC,
         ),
     ] = ()
@@ -178,24 +174,24 @@ class EndpointRecordSetStatus(Model):
 
 
 class ConversionResource(Model):
-    """The API that converts."""
+    """A reference to an endpoint conversion API."""
 
     group: Annotated[str, Field(min_length=1, max_length=253, description="Group of the conversion API.")]
     version: Annotated[
-        str | None, Field(max_length=63, description="Version of the conversion API; that of the provider by default.")
+        str | None, Field(max_length=63, description="Version of the conversion API. Defaults to the provider version.")
     ] = None
     resource: Annotated[str, Field(min_length=1, max_length=63, description="Plural name of the resource.")]
 
 
 class EndpointProviderCapabilitySpec(Model):
-    """Who converts endpoints for a provider version."""
+    """The registration of an endpoint conversion API for one provider version."""
 
-    provider: Annotated[ProviderRef, Field(description="Provider and version that zones name.")]
-    conversion: Annotated[ConversionResource, Field(description="API that endpoints are converted by.")]
+    provider: Annotated[ProviderRef, Field(description="Provider and version that the capability applies to.")]
+    conversion: Annotated[ConversionResource, Field(description="API that converts endpoints to records.")]
 
 
 class EmptyCapabilityStatus(Model):
-    """Capabilities have no status."""
+    """A placeholder: EndpointProviderCapability has no status."""
 
 
 EndpointRecordSet = ApiObject[EndpointRecordSetSpec, EndpointRecordSetStatus]
@@ -212,22 +208,22 @@ CONVERTED_TYPES: Final = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
 
 
 class ConversionStatus(StrEnum):
-    """Whether an endpoint could be converted."""
+    """The outcome of an endpoint conversion."""
 
     SUCCESS = "Success"
     FAILURE = "Failure"
 
 
 class ConversionZone(Model):
-    """The zone that the records are for."""
+    """The zone that will contain the converted records."""
 
-    domain_name: Annotated[str, Field(min_length=1, max_length=253, description="Apex of the zone.")]
+    domain_name: Annotated[str, Field(min_length=1, max_length=253, description="Domain name of the zone.")]
 
 
 class ConversionInput(Model):
     """One hostname and its targets."""
 
-    hostname: Annotated[str, Field(min_length=1, max_length=253, description="The hostname, absolute.")]
+    hostname: Annotated[str, Field(min_length=1, max_length=253, description="Fully qualified hostname.")]
     name: Annotated[str, Field(min_length=1, max_length=253, description="The hostname relative to the zone.")]
     zone: Annotated[ConversionZone, Field(description="Zone of the hostname.")]
     targets: Annotated[
@@ -235,87 +231,87 @@ class ConversionInput(Model):
         Field(
             min_length=1,
             max_length=MAX_TARGETS,
-            description="What the hostname points at.",
+            description="Targets that the hostname resolves to.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ]
 
 
 class ConversionSpec(Model):
-    """The question."""
+    """An endpoint conversion request."""
 
-    uid: Annotated[str, Field(min_length=1, max_length=128, description="Identifies the question in the answer.")]
-    input: Annotated[ConversionInput, Field(description="What is to be converted.")]
+    uid: Annotated[str, Field(min_length=1, max_length=128, description="Request ID, copied to the response.")]
+    input: Annotated[ConversionInput, Field(description="Endpoint to convert.")]
 
 
 class Fragment(Model):
-    """Content of one RecordSet."""
+    """The content of one RecordSet to generate."""
 
     type: Annotated[RecordType, Field(description="A, AAAA or CNAME.")]
-    name: Annotated[str, Field(description="Name relative to the zone, that of the input.")]
+    name: Annotated[str, Field(description="Name relative to the zone. Must equal the name in the input.")]
     ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None
-    a: Annotated[ABody | None, Field(description="Body of an A record set.")] = None
-    aaaa: Annotated[AAAABody | None, Field(description="Body of an AAAA record set.")] = None
-    cname: Annotated[CNAMEBody | None, Field(description="Body of a CNAME record set.")] = None
-    options: Annotated[dict[str, Any] | None, Field(description="Settings of the provider.")] = None
+    a: Annotated[ABody | None, Field(description="Record data for type A.")] = None
+    aaaa: Annotated[AAAABody | None, Field(description="Record data for type AAAA.")] = None
+    cname: Annotated[CNAMEBody | None, Field(description="Record data for type CNAME.")] = None
+    options: Annotated[dict[str, Any] | None, Field(description="Provider-specific options.")] = None
 
 
 class ConversionResult(Model):
-    """Whether it could be converted, and why not."""
+    """The outcome of a conversion and the reason for a failure."""
 
     status: Annotated[ConversionStatus, Field(description="Success or Failure.")]
-    reason: Annotated[str, Field(max_length=128, description="Why, as one CamelCase word for programs.")] = ""
-    message: Annotated[str, Field(max_length=2048, description="Why, for people.")] = ""
+    reason: Annotated[str, Field(max_length=128, description="Machine-readable failure reason, in CamelCase.")] = ""
+    message: Annotated[str, Field(max_length=2048, description="Human-readable explanation of the failure.")] = ""
 
 
 class ConversionOutput(Model):
-    """What it was converted into."""
+    """The records that an endpoint was converted to."""
 
     fragments: Annotated[
         tuple[Fragment, ...],
         Field(
             max_length=MAX_FRAGMENTS,
-            description="Contents of RecordSets.",
+            description="One entry for each RecordSet to generate.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
 
 
 class ConversionResponse(Model):
-    """The answer."""
+    """An endpoint conversion response."""
 
-    uid: Annotated[str, Field(description="That of the question.")]
-    result: Annotated[ConversionResult, Field(description="Whether it could be converted.")]
-    output: Annotated[ConversionOutput | None, Field(description="Present on success.")] = None
+    uid: Annotated[str, Field(description="ID of the request.")]
+    result: Annotated[ConversionResult, Field(description="Outcome of the conversion.")]
+    output: Annotated[ConversionOutput | None, Field(description="Converted records. Set only on success.")] = None
 
 
 @dataclass(frozen=True, slots=True)
 class Unconvertible:
-    """Why a provider has no records for an endpoint: one CamelCase word and a sentence."""
+    """The CamelCase reason and the message for an endpoint that a provider cannot convert."""
 
     reason: str
     message: str
 
 
 ConvertFunc = Callable[[ConversionInput], tuple[Fragment, ...] | Unconvertible]
-"""A provider's conversion: pure, and quick enough to run between two other requests."""
+"""A provider's conversion function. It must be pure and fast, because it runs on the event loop."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndpointConversion:
-    """How one provider version converts endpoints. `provider` is what Zones name; the API's group is made from its name."""
+    """The endpoint conversion of one provider version."""
 
     provider: ProviderRef
     convert: ConvertFunc
 
     @property
     def resource(self) -> ResourceRef:
-        """The cluster-scoped resource that questions are created in."""
+        """The cluster-scoped resource that accepts conversion requests."""
         group = f"endpoint.{self.provider.name}"
         return ResourceRef(group, ENDPOINT_VERSION, CONVERSION_PLURAL, CONVERSION_KIND, namespaced=False)
 
     def capability(self) -> dict[str, Any]:
-        """Return the EndpointProviderCapability that leads to the API, ready to be applied."""
+        """Return the EndpointProviderCapability manifest that registers this conversion."""
         ref = ENDPOINT_PROVIDER_CAPABILITIES
         conversion = {"group": self.resource.group, "version": self.resource.version, "resource": CONVERSION_PLURAL}
         return {
@@ -327,7 +323,7 @@ class EndpointConversion:
 
 
 def address_fragments(name: str, addresses: tuple[str, ...], ttl_s: int) -> tuple[Fragment, ...]:
-    """Return the A and AAAA fragments of addresses, each address once and in their order. Raises ValueError for no address."""
+    """Group addresses into A and AAAA fragments, without duplicates. Raise ValueError for an invalid address."""
     parsed = list(dict.fromkeys(map(ip_address, addresses)))
     ipv4 = tuple(str(item) for item in parsed if isinstance(item, IPv4Address))
     ipv6 = tuple(str(item) for item in parsed if not isinstance(item, IPv4Address))
@@ -340,23 +336,23 @@ def address_fragments(name: str, addresses: tuple[str, ...], ttl_s: int) -> tupl
 
 
 def split_targets(endpoint: ConversionInput) -> tuple[tuple[str, ...], tuple[str, ...]] | Unconvertible:
-    """Return the addresses and the names among the targets, each once; an endpoint is reached by one kind only."""
+    """Return the unique (addresses, hostnames) among the targets. An endpoint must not mix the two."""
     addresses = tuple(dict.fromkeys(item.value for item in endpoint.targets if item.type is TargetType.IP_ADDRESS))
     names = tuple(dict.fromkeys(item.value for item in endpoint.targets if item.type is TargetType.HOSTNAME))
     if addresses and names:
-        return Unconvertible("MixedTargets", "The targets are addresses and names; allowed are addresses, or names.")
+        return Unconvertible("MixedTargets", "Targets must be either IP addresses or hostnames, not both.")
     try:
         for item in addresses:
             ip_address(item)
     except ValueError:
-        return Unconvertible("InvalidTarget", f"The target {item!r} is no IPv4 or IPv6 address.")
+        return Unconvertible("InvalidTarget", f"Target {item!r} is not a valid IPv4 or IPv6 address.")
     return addresses, names
 
 
 def convert_to_standard_records(
     endpoint: ConversionInput, *, apex_alias: bool, ttl_s: int = DEFAULT_TTL_S
 ) -> tuple[Fragment, ...] | Unconvertible:
-    """Convert as plain DNS does it: addresses to A and AAAA, one name to a CNAME; at the apex that only with `apex_alias`."""
+    """Convert addresses to A and AAAA records, or one hostname to a CNAME. An apex CNAME requires `apex_alias`."""
     split = split_targets(endpoint)
     if isinstance(split, Unconvertible):
         return split
@@ -364,8 +360,10 @@ def convert_to_standard_records(
     if addresses:
         return address_fragments(endpoint.name, addresses, ttl_s)
     if len(names) > 1:
-        return Unconvertible("SeveralHostnames", f"A CNAME has one target, found {len(names)} names.")
+        return Unconvertible("SeveralHostnames", f"A CNAME must have exactly one target, got {len(names)} hostnames.")
     if endpoint.name == "@" and not apex_alias:
-        return Unconvertible("ApexHostname", f"{endpoint.hostname} is the apex of its zone, where no CNAME can stand.")
+        return Unconvertible(
+            "ApexHostname", f"{endpoint.hostname} is a zone apex and cannot have a CNAME; use IP address targets."
+        )
     cname = CNAMEBody(target=names[0])
     return (Fragment(type=RecordType.CNAME, name=endpoint.name, ttl=ttl_s, cname=cname),)

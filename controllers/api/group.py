@@ -1,4 +1,4 @@
-"""The API group of the core kinds and the names that stand in annotations, labels and finalizers."""
+"""Resource references, annotation keys and finalizers of the core API group."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Objects of the core kinds as the controllers hold them: metadata, spec and status, all frozen.
-
-Owns parsing only. Never keeps managedFields or anything else that no controller reads.
-
-How objects name one another, and the label selectors that grant access across namespaces.
-"""
+"""Immutable API objects, object references and label selectors."""
 
 from __future__ import annotations
 
@@ -23,7 +18,7 @@ StatusT = TypeVar("StatusT", bound=Model)
 
 @dataclass(frozen=True, slots=True)
 class ApiObject(Generic[SpecT, StatusT]):
-    """One object of a kind."""
+    """A parsed Kubernetes object."""
 
     meta: ObjectMeta
     spec: SpecT
@@ -41,7 +36,7 @@ class ApiObject(Generic[SpecT, StatusT]):
 def make_parser(
     spec_type: type[SpecT], status_type: type[StatusT]
 ) -> Callable[[Mapping[str, Any]], ApiObject[SpecT, StatusT]]:
-    """Return the function that parses API JSON of a kind; it raises ValueError (pydantic's) on a shape it cannot hold."""
+    """Return a parser for the API JSON of one kind. The parser raises ValueError for malformed objects."""
 
     def parse(obj: Mapping[str, Any]) -> ApiObject[SpecT, StatusT]:
         return ApiObject(
@@ -61,20 +56,20 @@ class ProviderRef(Model):
 
 
 class NamespacedRef(Model):
-    """An object by name, in the referrer's namespace when none is given."""
+    """A reference to an object, with an optional namespace."""
 
     namespace: Annotated[
-        str | None, Field(description="Namespace of the object; defaults to that of the referrer.")
+        str | None, Field(description="Namespace of the referenced object. Defaults to the local namespace.")
     ] = None
-    name: Annotated[str, Field(description="Name of the object.")]
+    name: Annotated[str, Field(description="Name of the referenced object.")]
 
     def resolve_key(self, namespace: str) -> ObjectKey:
-        """Return the full key as seen from an object in `namespace`."""
+        """Return the key of the referenced object, with `namespace` as the default namespace."""
         return ObjectKey(self.namespace or namespace, self.name)
 
 
 class FullRef(Model):
-    """An object by namespace and name."""
+    """A reference to an object by namespace and name."""
 
     namespace: Annotated[str, Field(description="Namespace of the object.")]
     name: Annotated[str, Field(description="Name of the object.")]
@@ -85,7 +80,7 @@ class FullRef(Model):
 
 
 class SelectorOperator(StrEnum):
-    """How a selector requirement relates a label to its values."""
+    """The operator of a label selector requirement."""
 
     IN = "In"
     NOT_IN = "NotIn"
@@ -94,9 +89,9 @@ class SelectorOperator(StrEnum):
 
 
 class SelectorRequirement(Model):
-    """One `metav1.LabelSelectorRequirement`."""
+    """A label selector requirement, in the format of `metav1.LabelSelectorRequirement`."""
 
-    key: Annotated[str, Field(description="Label key that the requirement speaks of.")]
+    key: Annotated[str, Field(description="Label key that the requirement applies to.")]
     operator: Annotated[SelectorOperator, Field(description="In, NotIn, Exists or DoesNotExist.")]
     values: Annotated[
         tuple[str, ...],
@@ -105,19 +100,18 @@ class SelectorRequirement(Model):
 
 
 class LabelSelector(Model):
-    """A `metav1.LabelSelector`: all of its parts must hold."""
+    """A label selector. All labels and expressions must match."""
 
     match_labels: Annotated[
         dict[str, str], Field(default_factory=dict, description="Labels that must be present with these values.")
     ]
     match_expressions: Annotated[
         tuple[SelectorRequirement, ...],
-        Field(description="Requirements that must all hold.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
+        Field(description="Requirements that must all match.", json_schema_extra={"x-kubernetes-list-type": "atomic"}),
     ] = ()
 
 
 def selector_matches(selector: LabelSelector, labels: Mapping[str, str]) -> bool:
-    """True when the selector's every part holds for the labels."""
     if any(labels.get(key) != value for key, value in selector.match_labels.items()):
         return False
     return all(_requirement_matches(requirement, labels) for requirement in selector.match_expressions)

@@ -1,7 +1,4 @@
-"""JSON Patch (RFC 6902) from one version of an API value to another, as small as the change.
-
-Values are frozen models, so equal parts are skipped by comparison and only what differs is dumped.
-"""
+"""Minimal JSON Patches (RFC 6902) between two versions of a model."""
 
 from __future__ import annotations
 
@@ -14,12 +11,12 @@ PatchOperation = dict[str, Any]
 
 
 def resource_version_precondition(resource_version: str) -> PatchOperation:
-    """Return the operation that makes the API server answer Conflict when the object has moved on."""
+    """Return an operation that makes the patch fail with Conflict if the object has changed."""
     return {"op": "replace", "path": "/metadata/resourceVersion", "value": resource_version}
 
 
 def diff(old: Model, new: Model, path: str) -> list[PatchOperation]:
-    """Return the operations that turn `old` at the JSON pointer `path` into `new`; both are of one type."""
+    """Return the operations that turn `old`, located at the JSON pointer `path`, into `new` of the same type."""
     return list(_diff_fields(old, new, path))
 
 
@@ -36,12 +33,12 @@ def _diff_fields(old: Model, new: Model, path: str) -> Iterator[PatchOperation]:
         elif before and isinstance(after, tuple) and isinstance(before, tuple):
             yield from _diff_items(before, after, pointer)
         else:
-            # `add` also replaces a member (RFC 6902 section 4.1) and does not mind when it was left out.
+            # `add` works whether or not the member exists (RFC 6902 section 4.1).
             yield {"op": "add", "path": pointer, "value": _to_json(after)}
 
 
 def _diff_items(old: Sequence[Any], new: Sequence[Any], path: str) -> Iterator[PatchOperation]:
-    """Lists are edited between their common beginning and end; from the back, so that positions stay what they are."""
+    """Patch the items between the common prefix and suffix. Removals run backwards to keep the indexes valid."""
     start = _common_prefix_length(old, new)
     end = _common_prefix_length(old[start:][::-1], new[start:][::-1])
     before, after = old[start : len(old) - end], new[start : len(new) - end]
@@ -57,8 +54,8 @@ def _diff_items(old: Sequence[Any], new: Sequence[Any], path: str) -> Iterator[P
 
 def _common_prefix_length(first: Sequence[Any], other: Sequence[Any]) -> int:
     count = 0
-    for remaining, right in zip(first, other, strict=False):
-        if remaining is not right and remaining != right:
+    for left, right in zip(first, other, strict=False):
+        if left is not right and left != right:
             break
         count += 1
     return count

@@ -1,7 +1,4 @@
-"""`Provider`: the contract of a DNS provider, installed with the product and reconciled by nobody.
-
-Provider objects as a provider of this repository declares them, made from the types that its controllers parse with.
-"""
+"""The Provider kind, a static description of a DNS provider's schemas and validation rules."""
 
 from __future__ import annotations
 
@@ -24,67 +21,71 @@ def _list_map_by_name() -> dict[str, Any]:
 
 
 class Logo(Model):
-    """A picture of the provider."""
+    """The provider's logo."""
 
-    url: Annotated[str, Field(description="Address of the picture.")]
+    url: Annotated[str, Field(description="URL of the logo image.")]
 
 
 class Display(Model):
-    """How tools show the provider."""
+    """Information about the provider for user interfaces."""
 
-    name: Annotated[str, Field(description="Name for people.")]
-    description: Annotated[str | None, Field(description="One or two sentences for people.")] = None
-    logo: Annotated[Logo | None, Field(description="Picture of the provider.")] = None
+    name: Annotated[str, Field(description="Human-readable name of the provider.")]
+    description: Annotated[str | None, Field(description="Short description of the provider.")] = None
+    logo: Annotated[Logo | None, Field(description="Logo of the provider.")] = None
 
 
 class IdentityResource(Model):
-    """The kind that holds the provider's identity."""
+    """The resource kind that configures the provider's credentials."""
 
     group: Annotated[str, Field(description="API group of the identity kind.")]
-    kind: Annotated[str, Field(description="Identity kind.")]
-    scope: Annotated[str, Field(description="Namespaced: identities live beside their ZoneClasses.")] = "Namespaced"
+    kind: Annotated[str, Field(description="Name of the identity kind.")]
+    scope: Annotated[
+        str, Field(description="Must be Namespaced. An identity is in the same namespace as its ZoneClass.")
+    ] = "Namespaced"
 
 
 class ProviderIdentity(Model):
-    """That the provider needs an identity."""
+    """The identity that the provider requires."""
 
-    resource: Annotated[IdentityResource, Field(description="The kind that holds the identity.")]
+    resource: Annotated[
+        IdentityResource, Field(description="Resource kind that configures the provider's credentials.")
+    ]
 
 
 class PayloadSchema(Model):
-    """Schema of one opaque payload."""
+    """The schema of a provider-specific field."""
 
     open_apiv3_schema: Annotated[
         dict[str, Any],
-        Field(alias="openAPIV3Schema", description="OpenAPI v3 schema; every property has a description."),
+        Field(alias="openAPIV3Schema", description="OpenAPI v3 schema. Every property must have a description."),
     ]
 
 
 class ValidationRule(Model):
-    """One CEL rule over `self`."""
+    """A CEL validation rule. The validated object is available as `self`."""
 
-    rule: Annotated[str, Field(description="CEL expression of type bool that must be true.")]
-    message: Annotated[str | None, Field(description="What to tell the user when it is false.")] = None
+    rule: Annotated[str, Field(description="CEL expression that must evaluate to true.")]
+    message: Annotated[str | None, Field(description="Error message reported when the rule fails.")] = None
 
 
 class ValidationToggle(Model):
-    """A core validation that the provider switches off."""
+    """A core validation that the provider disables."""
 
     name: Annotated[str, Field(description="Name of the validation.")]
-    when: Annotated[str, Field(description="CEL expression of type bool; the validation is off where it is true.")]
+    when: Annotated[str, Field(description="CEL expression. The validation is skipped when it evaluates to true.")]
 
 
 class ConditionReason(Model):
-    """A reason of the provider's own."""
+    """A provider-specific condition reason."""
 
-    condition_type: Annotated[str, Field(description="Accepted or Programmed.")]
-    status: Annotated[ConditionStatus, Field(description="Status that the reason stands with.")]
+    condition_type: Annotated[str, Field(description="Condition type: Accepted or Programmed.")]
+    status: Annotated[ConditionStatus, Field(description="Condition status that the reason is reported with.")]
     reason: Annotated[str, Field(description="The reason, in CamelCase.")]
-    description: Annotated[str, Field(description="When it is given.")]
+    description: Annotated[str, Field(description="Explanation of when the reason is reported.")]
 
 
 class ServiceReference(Model):
-    """A Service that answers conversions."""
+    """A reference to the Service of a conversion webhook."""
 
     namespace: Annotated[str, Field(description="Namespace of the Service.")]
     name: Annotated[str, Field(description="Name of the Service.")]
@@ -93,25 +94,25 @@ class ServiceReference(Model):
 
 
 class ClientConfig(Model):
-    """How to reach a conversion webhook."""
+    """The connection settings of a conversion webhook."""
 
-    service: Annotated[ServiceReference, Field(description="The Service.")]
+    service: Annotated[ServiceReference, Field(description="Service that hosts the webhook.")]
     ca_bundle: Annotated[
-        str, Field(description="PEM certificates, base64, that the server's certificate must chain to.")
+        str, Field(description="Base64-encoded PEM CA bundle used to verify the webhook's certificate.")
     ]
 
 
 class ConversionWebhook(Model):
     """A webhook that converts payloads."""
 
-    client_config: Annotated[ClientConfig, Field(description="How to reach the webhook.")]
-    timeout_seconds: Annotated[int, Field(ge=1, le=30, description="Seconds to wait for an answer.")] = 10
+    client_config: Annotated[ClientConfig, Field(description="Connection settings of the webhook.")]
+    timeout_seconds: Annotated[int, Field(ge=1, le=30, description="Request timeout in seconds.")] = 10
 
 
 class ToStorage(Model):
-    """How a payload becomes one of the storage version: exactly one of the two."""
+    """A conversion to the storage version. Exactly one of cel and webhook must be set."""
 
-    cel: Annotated[str | None, Field(description="CEL expression that gives the converted payload.")] = None
+    cel: Annotated[str | None, Field(description="CEL expression that returns the converted payload.")] = None
     webhook: Annotated[ConversionWebhook | None, Field(description="Webhook that converts the payload.")] = None
 
 
@@ -122,10 +123,10 @@ class Conversion(Model):
 
 
 class KindContract(Model):
-    """What a version may say of any kind."""
+    """The contract fields common to ZoneClasses, Zones and RecordSets."""
 
     validation_rules: Annotated[
-        tuple[ValidationRule, ...], Field(description="CEL rules over the object.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...], Field(description="CEL rules that validate the object.", json_schema_extra=ATOMIC)
     ] = ()
     conversion: Annotated[Conversion | None, Field(description="Conversion of the payload to the storage version.")] = (
         None
@@ -133,10 +134,10 @@ class KindContract(Model):
 
 
 class ClaimContract(KindContract):
-    """What a version may say of Zones and RecordSets."""
+    """The contract fields common to Zones and RecordSets."""
 
     additional_condition_reasons: Annotated[
-        tuple[ConditionReason, ...], Field(description="Reasons beside the core ones.", json_schema_extra=ATOMIC)
+        tuple[ConditionReason, ...], Field(description="Provider-specific condition reasons.", json_schema_extra=ATOMIC)
     ] = ()
 
 
@@ -147,9 +148,9 @@ class ZoneClassSchemas(Model):
 
 
 class ZoneClassContract(KindContract):
-    """What the version says of ZoneClasses."""
+    """The schemas and rules for ZoneClasses."""
 
-    schemas: Annotated[ZoneClassSchemas, Field(description="Payload schemas.")] = ZoneClassSchemas()
+    schemas: Annotated[ZoneClassSchemas, Field(description="Schemas of provider-specific fields.")] = ZoneClassSchemas()
 
 
 class ZoneSchemas(Model):
@@ -160,9 +161,9 @@ class ZoneSchemas(Model):
 
 
 class ZoneContract(ClaimContract):
-    """What the version says of Zones."""
+    """The schemas and rules for Zones."""
 
-    schemas: Annotated[ZoneSchemas, Field(description="Payload schemas.")] = ZoneSchemas()
+    schemas: Annotated[ZoneSchemas, Field(description="Schemas of provider-specific fields.")] = ZoneSchemas()
 
 
 class RecordSetSchemas(Model):
@@ -174,76 +175,85 @@ class RecordSetSchemas(Model):
 
 
 class RecordSetContract(ClaimContract):
-    """What the version says of RecordSets."""
+    """The schemas and rules for RecordSets."""
 
     supported_types: Annotated[
         tuple[RecordType, ...],
-        Field(description="Record types that the provider can program.", json_schema_extra=ATOMIC),
+        Field(description="Record types that the provider supports.", json_schema_extra=ATOMIC),
     ]
-    schemas: Annotated[RecordSetSchemas, Field(description="Payload schemas.")] = RecordSetSchemas()
+    schemas: Annotated[RecordSetSchemas, Field(description="Schemas of provider-specific fields.")] = RecordSetSchemas()
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider switches off.", json_schema_extra=ATOMIC),
+        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
     ] = ()
 
 
 class ZoneUnitContract(Model):
-    """What the version says of record sets that share an owner name."""
+    """The rules for RecordSets that share a DNS name."""
 
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
-        Field(description="Core validations that the provider switches off.", json_schema_extra=ATOMIC),
+        Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
     ] = ()
     validation_rules: Annotated[
-        tuple[ValidationRule, ...], Field(description="CEL rules over pairs of record sets.", json_schema_extra=ATOMIC)
+        tuple[ValidationRule, ...],
+        Field(
+            description="CEL rules that validate each pair of RecordSets with the same DNS name.",
+            json_schema_extra=ATOMIC,
+        ),
     ] = ()
 
 
 class RecordWithdrawalSchemas(Model):
     """Schemas of RecordWithdrawal payloads."""
 
-    status_provider_data: Annotated[PayloadSchema, Field(description="Schema of the public evidence.")]
+    status_provider_data: Annotated[PayloadSchema, Field(description="Schema of status.provider.data.")]
 
 
 class RecordWithdrawalContract(Model):
-    """That the version can prove withdrawals."""
+    """The schemas for RecordWithdrawals."""
 
-    schemas: Annotated[RecordWithdrawalSchemas, Field(description="Payload schemas.")]
+    schemas: Annotated[RecordWithdrawalSchemas, Field(description="Schemas of provider-specific fields.")]
 
 
 class ProviderVersion(Model):
-    """One version of the contract."""
+    """One version of the provider's schemas and rules."""
 
     name: Annotated[str, Field(description="Name of the version, such as v1alpha1.")]
-    served: Annotated[bool, Field(description="Whether claims may name the version.")]
-    storage: Annotated[bool, Field(description="Whether ledgers are written in the version; exactly one version is.")]
-    deprecated: Annotated[bool, Field(description="Whether new claims should name another version.")] = False
+    served: Annotated[bool, Field(description="Whether objects may reference this version.")]
+    storage: Annotated[
+        bool, Field(description="Whether ZoneUnits use this version. Must be true for exactly one version.")
+    ]
+    deprecated: Annotated[bool, Field(description="Whether new objects should use another version.")] = False
     identity: Annotated[
-        ProviderIdentity | None, Field(description="Identity kind; absent when the provider needs none.")
+        ProviderIdentity | None,
+        Field(description="Identity that the provider requires. Omit it if no credentials are needed."),
     ] = None
-    zone_class: Annotated[ZoneClassContract, Field(description="Contract for ZoneClasses.")] = ZoneClassContract()
-    zone: Annotated[ZoneContract, Field(description="Contract for Zones.")] = ZoneContract()
-    record_set: Annotated[RecordSetContract, Field(description="Contract for RecordSets.")]
-    zone_unit: Annotated[ZoneUnitContract, Field(description="Contract for record sets of one owner name.")] = (
+    zone_class: Annotated[ZoneClassContract, Field(description="Schemas and rules for ZoneClasses.")] = (
+        ZoneClassContract()
+    )
+    zone: Annotated[ZoneContract, Field(description="Schemas and rules for Zones.")] = ZoneContract()
+    record_set: Annotated[RecordSetContract, Field(description="Schemas and rules for RecordSets.")]
+    zone_unit: Annotated[ZoneUnitContract, Field(description="Rules for RecordSets that share a DNS name.")] = (
         ZoneUnitContract()
     )
     record_withdrawal: Annotated[
-        RecordWithdrawalContract | None, Field(description="Present when the version can prove withdrawals.")
+        RecordWithdrawalContract | None, Field(description="Set if this version supports RecordWithdrawals.")
     ] = None
 
 
 class ProviderSpec(Model):
-    """The contract."""
+    """The description of a DNS provider."""
 
-    display: Annotated[Display, Field(description="How tools show the provider.")]
+    display: Annotated[Display, Field(description="Information about the provider for user interfaces.")]
     versions: Annotated[
         tuple[ProviderVersion, ...],
-        Field(description="Versions of the contract.", json_schema_extra=_list_map_by_name()),
+        Field(description="Versions of the provider's schemas and rules.", json_schema_extra=_list_map_by_name()),
     ]
 
 
 class EmptyProviderStatus(Model):
-    """Providers have no status."""
+    """A placeholder: Provider has no status."""
 
 
 Provider = ApiObject[ProviderSpec, EmptyProviderStatus]
@@ -251,7 +261,6 @@ parse_provider = make_parser(ProviderSpec, EmptyProviderStatus)
 
 
 def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
-    """Return the API JSON of a Provider."""
     return {
         "apiVersion": PROVIDERS.api_version,
         "kind": PROVIDERS.kind,
@@ -261,10 +270,9 @@ def build_provider_manifest(name: str, spec: ProviderSpec) -> dict[str, Any]:
 
 
 def payload_schema(model: type[Model], description: str) -> PayloadSchema:
-    """Return the schema of a payload, with every bound that the type has."""
+    """Return the payload schema of a model, including its value constraints."""
     return PayloadSchema(open_apiv3_schema={**structural_schema(model, strict=True), "description": description})
 
 
 def empty_payload_schema(description: str) -> PayloadSchema:
-    """Return the schema of a payload that has no field."""
     return PayloadSchema(open_apiv3_schema={"type": "object", "description": description, "properties": {}})

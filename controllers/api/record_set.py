@@ -1,4 +1,4 @@
-"""`RecordSet`: the claim to the records of one name and type in a zone."""
+"""The RecordSet kind, which declares the records of one name and type in a zone."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _TYPE_NAMES: Final = " or ".join(", ".join(RecordType).rsplit(", ", 1))
 
 @dataclass(frozen=True, slots=True)
 class InvalidField:
-    """A field of a spec that was left out since it holds what its type cannot; `path` is below the spec, `found` the JSON value."""
+    """A spec value that could not be parsed. `path` is relative to the spec and `value` is the original JSON."""
 
     path: str
     value: Any
@@ -28,67 +28,71 @@ class InvalidField:
 
     @property
     def field(self) -> str:
-        """The field of the spec that was left out."""
+        """The top-level spec field that contains the invalid value."""
         return self.path.partition(".")[0]
 
 
 class RecordSetSpec(RecordBodies):
-    """What a RecordSet claims: identity, TTL and exactly one body."""
+    """The desired state of a RecordSet."""
 
-    zone_ref: Annotated[NamespacedRef, Field(description="Zone that the records belong to; immutable.")]
+    zone_ref: Annotated[NamespacedRef, Field(description="Zone that contains the records. Immutable.")]
     provider: Annotated[
         ProviderRef,
-        Field(description="Provider and version that this claim is written for, as in its zone; immutable."),
+        Field(description="Provider and version that this spec uses. The provider must match the Zone's. Immutable."),
     ]
-    type: Annotated[RecordType, Field(description=f"Record type: {_TYPE_NAMES}; immutable.")]
+    type: Annotated[RecordType, Field(description=f"Record type: {_TYPE_NAMES}. Immutable.")]
     name: Annotated[
-        str, Field(description="Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.")
+        str,
+        Field(
+            description="Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable."
+        ),
     ]
     ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None
     options: Annotated[
-        dict[str, Any] | None, Field(description="Settings of the provider; their schema stands in the Provider.")
+        dict[str, Any] | None, Field(description="Provider-specific options. The Provider defines the schema.")
     ] = None
     adoption: Annotated[
         dict[str, Any] | None,
-        Field(description="Existing records of the provider to take over; its schema stands in the Provider."),
+        Field(description="Existing records to adopt from the provider. The Provider defines the schema."),
     ] = None
     _invalid_fields: tuple[InvalidField, ...] = PrivateAttr(default=())
 
     @property
     def invalid_fields(self) -> tuple[InvalidField, ...]:
-        """What was left out when the claim was parsed."""
+        """The values that were dropped during parsing."""
         return self._invalid_fields
 
 
 class RecordSetZoneStatus(Model):
-    """The zone that the record set was composed into."""
+    """The Zone that a RecordSet belongs to."""
 
-    ref: Annotated[FullRef, Field(description="The Zone.")]
+    ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
 
 
 class RecordSetStatus(Model):
-    """What is so with the records."""
+    """The observed state of a RecordSet."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
     zone: Annotated[RecordSetZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
-    provider: Annotated[ProviderData | None, Field(description="Provider's public facts about the records.")] = None
+    provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the records.")] = None
     conditions: Conditions = ()
 
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
 _parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
 MAX_ERRORS_PER_FIELD: Final = 50
-"""So many faults of a field are kept: somebody may have made thousands, and a condition has no room for them."""
+"""Limit on the errors kept per field, because a condition message cannot list thousands."""
 _LENIENT_FIELDS: Final = frozenset({"ttl", *(item.field for item in RecordType)})
 
 
 def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
-    """Parse API JSON; raises ValueError on a shape that a RecordSet cannot have.
+    """Parse a RecordSet from API JSON. Raise ValueError if it is malformed.
 
-    A TTL or a body with values that their types cannot hold is left out and told in `spec.unreadable`, so that the claim is there to be
-    refused, and to be deleted: a Provider may take such a body at admission, and claims come around admission.
+    An invalid TTL or record body is dropped and listed in `spec.invalid_fields`, so that the controller can still
+    reject and finalize the object. Such objects exist when a Provider disables a validation or admission is
+    bypassed.
     """
     try:
         return _parse_strict(obj)
@@ -106,8 +110,9 @@ def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
 
 
 def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:
-    """Yield what is to be told: the first faults of each field, without lists of which items are at fault, which are told to be short
-    of them, too.
+    """Yield the first errors of each field.
+
+    When list items are invalid, pydantic also reports the list as too short. That error is skipped.
     """
     lists = {error.path[:at] for error in errors for at, character in enumerate(error.path) if character == "["}
     reported: Counter[str] = Counter()

@@ -1,14 +1,7 @@
-"""`RecordWithdrawalWaiver`: an operator's written word that an address may be released before its withdrawal is proven.
+"""The RecordWithdrawal and RecordWithdrawalWaiver kinds, their ZoneUnit entries and their condition reasons.
 
-Withdrawals as they stand in a ledger: what the provider has to observe, and what it saw.
-
-Part 0 of a ledger carries them. Results name everything that they were made for, so that none is ever read as that of another claim.
-
-The conditions of withdrawals and of their waivers: every type, and which reasons each status may stand with.
-
-A closed table: Providers add nothing to it.
-
-`RecordWithdrawal`: the claim that a name must no longer point at an address, held until that has been observed.
+A result records the UID and generation of its inputs, so it cannot be mistaken for the result of a recreated
+object. Providers cannot add reasons to the tables in this module.
 """
 
 from __future__ import annotations
@@ -33,14 +26,14 @@ MAX_REASON_CHARS: Final = 1024
 
 
 class WithdrawalClaimRef(Model):
-    """One RecordWithdrawal of the waiver's own namespace, and no later one of the same name."""
+    """A reference, by name and UID, to a RecordWithdrawal in the waiver's namespace."""
 
     name: Annotated[str, Field(description="Name of the RecordWithdrawal.")]
     uid: Annotated[str, Field(description="UID of the RecordWithdrawal.")]
 
 
 class ReservationRef(Model):
-    """The object that holds the address at whoever manages addresses; nobody here looks it up."""
+    """A reference to the IPAM object that reserves the address. dns-api never reads that object."""
 
     group: Annotated[str, Field(description="API group of the object; empty for the core group.")]
     kind: Annotated[str, Field(description="Kind of the object.")]
@@ -50,34 +43,35 @@ class ReservationRef(Model):
 
 
 class RecordWithdrawalWaiverSpec(Model):
-    """What a waiver releases, and why; all of it is immutable."""
+    """The address that a waiver releases and the justification. All fields are immutable."""
 
-    claim_ref: Annotated[WithdrawalClaimRef, Field(description="The RecordWithdrawal that is waived; immutable.")]
+    claim_ref: Annotated[WithdrawalClaimRef, Field(description="RecordWithdrawal to waive. Immutable.")]
     spec_digest: Annotated[
         str,
         Field(
             pattern=DIGEST_PATTERN,
-            description="Digest as sha256: and hex over the claim's spec as JSON with sorted keys and no spaces; immutable.",
+            description="SHA-256 digest of the RecordWithdrawal's spec, serialized as compact JSON with sorted keys, "
+            "in the form sha256:<hex>. Immutable.",
         ),
     ]
-    address: Annotated[str, Field(description="Address of the claim, in canonical form; immutable.")]
+    address: Annotated[str, Field(description="IP address of the RecordWithdrawal, in canonical form. Immutable.")]
     reason: Annotated[
         str,
         Field(
             min_length=1,
             max_length=MAX_REASON_CHARS,
-            description="Why the address is released all the same; immutable.",
+            description="Justification for releasing the address without verification. Immutable.",
         ),
     ]
     reservation_ref: Annotated[
-        ReservationRef, Field(description="What holds the address until its release; immutable.")
+        ReservationRef, Field(description="Object that reserves the address until it is released. Immutable.")
     ]
 
 
 class RecordWithdrawalWaiverStatus(Model):
-    """What is so with the waiver."""
+    """The observed state of a RecordWithdrawalWaiver."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
     conditions: Conditions = ()
@@ -93,38 +87,42 @@ MAX_SERVERS: Final = 32
 
 
 class AddressType(StrEnum):
-    """The record types that point at addresses."""
+    """The record types that contain IP addresses."""
 
     A = "A"
     AAAA = "AAAA"
 
 
 class WaiverBinding(Model):
-    """The waiver that releases a withdrawal, and exactly what it releases."""
+    """The waiver that applies to a withdrawal."""
 
     namespace: Annotated[str, Field(description="Namespace of the RecordWithdrawalWaiver.")]
     name: Annotated[str, Field(description="Name of the RecordWithdrawalWaiver.")]
     uid: Annotated[str, Field(description="UID of the RecordWithdrawalWaiver.")]
-    spec_digest: Annotated[str, Field(pattern=DIGEST_PATTERN, description="Digest of the claim's spec that it waives.")]
-    reservation_ref: Annotated[ReservationRef, Field(description="What holds the address until its release.")]
+    spec_digest: Annotated[
+        str, Field(pattern=DIGEST_PATTERN, description="Digest of the waived RecordWithdrawal's spec.")
+    ]
+    reservation_ref: Annotated[
+        ReservationRef, Field(description="Object that reserves the address until it is released.")
+    ]
 
 
 class UnitWithdrawal(Model):
-    """One withdrawal to observe, as composed from its claim."""
+    """A RecordWithdrawal for the provider to verify."""
 
     claim_namespace: Annotated[str, Field(description="Namespace of the RecordWithdrawal.")]
     claim_name: Annotated[str, Field(description="Name of the RecordWithdrawal.")]
     claim_uid: Annotated[str, Field(alias="claimUID", description="UID of the RecordWithdrawal.")]
-    claim_generation: Annotated[int, Field(ge=0, description="Generation of the RecordWithdrawal that was composed.")]
+    claim_generation: Annotated[
+        int, Field(ge=0, description="Generation of the RecordWithdrawal that this entry is based on.")
+    ]
     name: Annotated[str, Field(description="Name relative to the zone.")]
-    type: Annotated[AddressType, Field(description="Type of the records that give such an address: A or AAAA.")]
-    address: Annotated[str, Field(description="Address that the name must not point at.")]
-    allowed: Annotated[bool, Field(description="False when the claim is not accepted: nothing is observed for it.")] = (
-        True
-    )
-    waiver: Annotated[
-        WaiverBinding | None, Field(description="The operator's release of the address, when there is one.")
-    ] = None
+    type: Annotated[AddressType, Field(description="Record type of the address: A or AAAA.")]
+    address: Annotated[str, Field(description="IP address that the name must no longer resolve to.")]
+    allowed: Annotated[
+        bool, Field(description="Whether the RecordWithdrawal is accepted. If false, it is not verified.")
+    ] = True
+    waiver: Annotated[WaiverBinding | None, Field(description="Waiver that releases the address, if any.")] = None
 
     @property
     def key(self) -> ObjectKey:
@@ -132,17 +130,19 @@ class UnitWithdrawal(Model):
 
 
 class ClassBinding(Model):
-    """The ZoneClass that an observation was made under."""
+    """The revision of the ZoneClass used for a verification."""
 
     uid: Annotated[str, Field(description="UID of the ZoneClass.")]
     generation: Annotated[int, Field(ge=0, description="Generation of the ZoneClass.")]
 
 
 class WithdrawalProviderData(Model):
-    """What the provider saw, public and private."""
+    """The provider-specific status of a withdrawal."""
 
-    data: Annotated[dict[str, Any] | None, Field(description="Public evidence, projected to the claim.")] = None
-    state: Annotated[dict[str, Any] | None, Field(description="Private notes of the provider's controller.")] = None
+    data: Annotated[
+        dict[str, Any] | None, Field(description="Verification evidence, copied to the RecordWithdrawal's status.")
+    ] = None
+    state: Annotated[dict[str, Any] | None, Field(description="Internal state of the provider's controller.")] = None
 
 
 class UnitWithdrawalStatus(Model):
@@ -152,10 +152,10 @@ class UnitWithdrawalStatus(Model):
     claim_name: Annotated[str, Field(description="Name of the RecordWithdrawal.")]
     claim_uid: Annotated[str, Field(alias="claimUID", description="UID of the RecordWithdrawal.")]
     claim_generation: Annotated[int, Field(ge=0, description="Generation of the RecordWithdrawal that was observed.")]
-    zone_class: Annotated[ClassBinding, Field(description="The ZoneClass that the observation was made under.")]
-    waiver: Annotated[WaiverBinding | None, Field(description="The waiver that was taken into account.")] = None
+    zone_class: Annotated[ClassBinding, Field(description="Revision of the ZoneClass used for the verification.")]
+    waiver: Annotated[WaiverBinding | None, Field(description="Waiver that was applied, if any.")] = None
     conditions: Conditions = ()
-    provider: Annotated[WithdrawalProviderData | None, Field(description="What the provider saw.")] = None
+    provider: Annotated[WithdrawalProviderData | None, Field(description="Provider-specific status.")] = None
 
     @property
     def key(self) -> ObjectKey:
@@ -163,7 +163,7 @@ class UnitWithdrawalStatus(Model):
 
 
 class WithdrawalCondition(StrEnum):
-    """What the conditions of a withdrawal speak of."""
+    """The condition types of a RecordWithdrawal."""
 
     ACCEPTED = "Accepted"
     WITHDRAWN = "Withdrawn"
@@ -202,7 +202,7 @@ PROVIDER_REASONS: Final = {
     (_C.OVERRIDE_ACCEPTED, _T): frozenset({_R.OPERATOR_AUTHORIZED_RELEASE}),
     (_C.OVERRIDE_ACCEPTED, _F): frozenset({_R.WAIVER_MISMATCH}),
 }
-"""What a provider's controller may say of a withdrawal in the ledger."""
+"""The reasons that a provider may report for a withdrawal in ZoneUnit status."""
 
 WITHDRAWAL_REASONS: Final = {
     (_C.ACCEPTED, _T): frozenset({_R.ACCEPTED}),
@@ -221,28 +221,31 @@ ADDRESS_LABEL: Final = f"{GROUP}/address"
 
 
 class RecordWithdrawalSpec(Model):
-    """What a RecordWithdrawal claims; all of it is immutable."""
+    """The name and address to verify. All fields are immutable."""
 
-    zone_ref: Annotated[NamespacedRef, Field(description="Zone that the name belongs to; immutable.")]
+    zone_ref: Annotated[NamespacedRef, Field(description="Zone that contains the name. Immutable.")]
     provider: Annotated[
         ProviderRef,
-        Field(description="Provider and version that this claim is written for, as in its zone; immutable."),
+        Field(description="Provider and version that this spec uses. The provider must match the Zone's. Immutable."),
     ]
     name: Annotated[
-        str, Field(description="Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.")
+        str,
+        Field(
+            description="Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable."
+        ),
     ]
     address: Annotated[
-        str, Field(description="IPv4 or IPv6 address in canonical form that the name must not point at; immutable.")
+        str, Field(description="Canonical IPv4 or IPv6 address that the name must no longer resolve to. Immutable.")
     ]
 
 
 class RecordWithdrawalStatus(Model):
-    """What is so with the withdrawal."""
+    """The observed state of a RecordWithdrawal."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
-    provider: Annotated[ProviderData | None, Field(description="Public evidence of the observation.")] = None
+    provider: Annotated[ProviderData | None, Field(description="Verification evidence from the provider.")] = None
     conditions: Conditions = ()
 
 
@@ -251,17 +254,17 @@ parse_record_withdrawal = make_parser(RecordWithdrawalSpec, RecordWithdrawalStat
 
 
 def address_label(address: str) -> str:
-    """Return the value that the address label must have: the packed address in hex. Raises ValueError for no address."""
+    """Return the value of the address label: the packed address in hex. Raise ValueError if it is invalid."""
     return ip_address(address).packed.hex()
 
 
 def address_type(address: str) -> RecordType:
-    """Return the record type that gives such an address. Raises ValueError for no address."""
+    """Return A or AAAA for an IP address. Raise ValueError if it is invalid."""
     return RecordType.A if isinstance(ip_address(address), IPv4Address) else RecordType.AAAA
 
 
 def is_canonical_address(text: str) -> bool:
-    """Say whether a text is an address as it is always written: RFC 5952 for IPv6, without a zone."""
+    """Return whether `text` is an IP address in canonical form (RFC 5952 for IPv6) without a scope ID."""
     try:
         return "%" not in text and str(ip_address(text)) == text
     except ValueError:

@@ -1,7 +1,4 @@
-"""Structural OpenAPI schemas for CustomResourceDefinitions, made from the pydantic types.
-
-Owns the translation: references inlined, nullable unions folded, titles dropped, map and atomic lists kept. Never writes files.
-"""
+"""Conversion of pydantic models to the structural OpenAPI schemas that CRDs require."""
 
 from __future__ import annotations
 
@@ -40,10 +37,10 @@ _WEBHOOK_ENFORCED_KEYWORDS: Final = (
 
 
 def structural_schema(model: type[Model], *, strict: bool) -> dict[str, Any]:
-    """Return the structural schema of a type.
+    """Return the structural schema of a model.
 
-    With `strict` off, value constraints and required fields are left to admission, which can then name every fault of a
-    manifest in one refusal; types, list semantics and map keys stay.
+    If `strict` is false, value constraints and required fields are omitted, so that the admission webhook can
+    report all errors in a manifest at once. Types, list types and map keys are always included.
     """
     document = json.loads(_json_schema(model))
     return _translate(document, document.get("$defs", {}), strict)
@@ -75,20 +72,20 @@ def _translate(node: Mapping[str, Any], defs: Mapping[str, Any], strict: bool) -
 
 
 def _resolve(node: Mapping[str, Any], defs: Mapping[str, Any]) -> dict[str, Any]:
-    """Inline `$ref` and fold `anyOf: [X, null]`; what stands beside them (the field's own words) wins."""
+    """Inline `$ref` and unwrap `anyOf: [X, null]`. Keywords on the field override those on the referenced type."""
     overrides = {key: value for key, value in node.items() if key not in {"$ref", "anyOf", "allOf"}}
     targets = [node] if "$ref" in node else [option for option in node.get("anyOf", ()) if option.get("type") != "null"]
     if not targets:
         return overrides
     if len(targets) != 1:
-        raise TypeError(f"a union of several types has no structural schema: {node}")
+        raise TypeError(f"structural schemas do not support union types: {node}")
     target = targets[0]
     resolved = _resolve(defs[target["$ref"].rsplit("/", 1)[1]], defs) if "$ref" in target else _resolve(target, defs)
     return {**resolved, **overrides}
 
 
 def _has_empty_default(node: Mapping[str, Any]) -> bool:
-    """True for defaults that mean "left out": pydantic states them, the API must not store them."""
+    """Return whether the default only means "omitted", in which case the API server must not apply it."""
     return "default" in node and (isinstance(node["default"], dict) or node["default"] in (None, [], ""))
 
 

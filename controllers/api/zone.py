@@ -1,4 +1,4 @@
-"""`Zone`: the claim to a DNS zone."""
+"""The Zone kind, which declares a DNS zone."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ ATOMIC = {"x-kubernetes-list-type": "atomic"}
 
 
 class ProviderData(Model):
-    """What the provider tells about the object for everybody to read."""
+    """The provider-specific status of an object."""
 
     data: Annotated[
-        dict[str, Any] | None, Field(description="Public facts about the object; their schema stands in the Provider.")
+        dict[str, Any] | None, Field(description="Data reported by the provider. The Provider defines the schema.")
     ] = None
 
 
 class GrantNamespaces(Model):
-    """Namespaces that a grant speaks to."""
+    """The namespaces that a grant applies to."""
 
-    selector: Annotated[LabelSelector, Field(description="Labels of the namespaces; an empty selector is refused.")]
+    selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
 
 
 class NamePattern(Model):
     """Record names that a grant covers."""
 
     pattern: Annotated[
-        str, Field(description="RE2 expression that the whole relative name must match: @, *, *.foo or www.")
+        str, Field(description="RE2 pattern that must match the entire relative name, such as www, @ or *.apps.")
     ]
 
 
@@ -45,54 +45,57 @@ class RecordGrant(Model):
 
 
 class AllowedRecordSets(Model):
-    """One grant to RecordSets of other namespaces; grants are alternatives."""
+    """A grant that lets other namespaces create RecordSets in the zone."""
 
-    namespaces: Annotated[GrantNamespaces, Field(description="Namespaces that may attach record sets.")]
+    namespaces: Annotated[GrantNamespaces, Field(description="Namespaces that may create RecordSets in the zone.")]
     records: Annotated[
         tuple[RecordGrant, ...],
-        Field(description="Names and types they may attach, as alternatives.", json_schema_extra=ATOMIC),
+        Field(description="Allowed names and types. A RecordSet must match one entry.", json_schema_extra=ATOMIC),
     ]
 
 
 class ZoneSpec(Model):
-    """What a Zone claims."""
+    """The desired state of a Zone."""
 
     domain_name: Annotated[
-        str, Field(description="Apex of the zone: lowercase ASCII, no trailing dot, xn-- for IDN; immutable.")
+        str,
+        Field(description="Domain name in lowercase ASCII, without a trailing dot. Use Punycode for IDNs. Immutable."),
     ]
-    zone_class_ref: Annotated[NamespacedRef, Field(description="ZoneClass that provides the zone; immutable.")]
+    zone_class_ref: Annotated[NamespacedRef, Field(description="ZoneClass that the zone uses. Immutable.")]
     provider: Annotated[
         ProviderRef,
-        Field(description="Provider and version that this claim is written for, as in its class; immutable."),
+        Field(
+            description="Provider and version that this spec uses. The provider must match the ZoneClass's. Immutable."
+        ),
     ]
     adoption: Annotated[
         dict[str, Any] | None,
-        Field(description="Existing zone of the provider to take over; its schema stands in the Provider."),
+        Field(description="Existing zone to adopt from the provider. The Provider defines the schema."),
     ] = None
     allowed_record_sets: Annotated[
         tuple[AllowedRecordSets, ...],
         Field(
-            description="Grants to RecordSets of other namespaces; the own namespace needs none.",
+            description="Grants for RecordSets in other namespaces. The Zone's own namespace is always allowed.",
             json_schema_extra=ATOMIC,
         ),
     ] = ()
 
 
 class ZoneStatus(Model):
-    """What is so with the zone."""
+    """The observed state of a Zone."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
     conditions: Conditions = ()
     name_servers: Annotated[
         tuple[str, ...],
         Field(
-            description="Names of the zone's authoritative servers, to be delegated to.",
+            description="Authoritative name servers to delegate the zone to.",
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()
-    provider: Annotated[ProviderData | None, Field(description="Provider's public facts about the zone.")] = None
+    provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the zone.")] = None
 
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]

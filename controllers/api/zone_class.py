@@ -1,4 +1,4 @@
-"""`ZoneClass`: how the zones of a kind are provided, and from which namespaces they may be claimed."""
+"""The ZoneClass kind, which configures a provider and controls which namespaces may use it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from zonemodel.model import Model
 
 
 class NamespacesFrom(StrEnum):
-    """Which namespaces a grant covers."""
+    """The ways to select allowed namespaces."""
 
     SAME = "Same"
     SELECTOR = "Selector"
@@ -28,19 +28,20 @@ class AllowedNamespaces(Model):
         NamespacesFrom,
         Field(
             alias="from",
-            description="Same for the class's own namespace, Selector for those with matching labels, All for every one.",
+            description="Namespaces to allow: Same (that of the ZoneClass), Selector (those matching selector) or All.",
             json_schema_extra={"default": "Same"},
         ),
     ] = NamespacesFrom.SAME
     selector: Annotated[
-        LabelSelector | None, Field(description="Labels of the namespaces; needed with from: Selector and only then.")
+        LabelSelector | None,
+        Field(description="Namespace label selector. Required if from is Selector, forbidden otherwise."),
     ] = None
 
 
 class AllowedDomains(Model):
     """Domains that a set of namespaces may claim."""
 
-    selector: Annotated[LabelSelector, Field(description="Labels of the namespaces; must not be empty.")]
+    selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
     names: Annotated[
         tuple[str, ...],
         Field(description="Domain names; each includes its subdomains.", json_schema_extra=ATOMIC),
@@ -48,7 +49,7 @@ class AllowedDomains(Model):
 
 
 class AllowedZones(Model):
-    """Who may claim zones of the class."""
+    """The restrictions on Zones that use the class."""
 
     namespaces: Annotated[AllowedNamespaces, Field(description="Namespaces whose Zones may use the class.")] = (
         AllowedNamespaces()
@@ -62,25 +63,25 @@ class AllowedZones(Model):
     ] = None
     adoption: Annotated[
         AllowedNamespaces | None,
-        Field(description="Namespaces whose Zones may set spec.adoption. If omitted, all that may use the class."),
+        Field(description="Namespaces whose Zones may set spec.adoption. Defaults to all allowed namespaces."),
     ] = None
 
 
 class IdentityRef(Model):
-    """The identity that the provider acts with, in the class's namespace."""
+    """A reference to a provider identity in the ZoneClass's namespace."""
 
     name: Annotated[str, Field(description="Name of the provider's identity object.")]
 
 
 class ChangeGuard(Model):
-    """How much of a zone may be deleted or altered in one step without a confirmation."""
+    """A limit on how much of a zone can be deleted or modified at once without confirmation."""
 
     max_percent: Annotated[
         int,
         Field(
             ge=1,
             le=100,
-            description="Share of a zone's programmed record sets, 1 to 100, that one step may delete or change.",
+            description="Maximum percentage (1 to 100) of programmed record sets that may be deleted or modified at once.",
             json_schema_extra={"default": 30},
         ),
     ] = 30
@@ -95,40 +96,42 @@ class ChangeGuard(Model):
 
 
 class ZoneClassSpec(Model):
-    """What a class says."""
+    """The desired state of a ZoneClass."""
 
-    provider: Annotated[
-        ProviderRef, Field(description="Provider and version that the parameters are written for; immutable.")
-    ]
+    provider: Annotated[ProviderRef, Field(description="Provider and version that the parameters use. Immutable.")]
     controller_name: Annotated[
         str,
-        Field(description="Controller that serves the class, such as hosted.dns.appthrust.io/controller; immutable."),
+        Field(description="Controller that manages the class, such as hosted.dns.appthrust.io/controller. Immutable."),
     ]
     identity_ref: Annotated[
         IdentityRef | None,
-        Field(description="Identity of the provider; required exactly when the Provider version has an identity kind."),
+        Field(
+            description="Identity with the provider's credentials. Required if the Provider version declares "
+            "an identity kind, forbidden otherwise."
+        ),
     ] = None
     parameters: Annotated[
-        dict[str, Any] | None, Field(description="Settings of the provider; their schema stands in the Provider.")
+        dict[str, Any] | None, Field(description="Provider-specific parameters. The Provider defines the schema.")
     ] = None
     allowed_zones: Annotated[
-        AllowedZones, Field(description="Who may claim zones of this class; the own namespace when left out.")
+        AllowedZones, Field(description="Zones that may use this class. Defaults to those in the same namespace.")
     ] = AllowedZones()
     change_guard: Annotated[
         ChangeGuard | None,
         Field(
             description=(
-                "Holds a step that would delete or change too many of a zone's programmed record sets until the Zone carries "
-                "the annotation dns.appthrust.io/confirm-change with the hash from its Programmed condition. No guard when left out."
+                "Blocks changes that delete or modify too many of a zone's record sets. To confirm such a change, "
+                "set the Zone's dns.appthrust.io/confirm-change annotation to the hash in its Programmed condition. "
+                "Disabled if omitted."
             )
         ),
     ] = None
 
 
 class ZoneClassStatus(Model):
-    """What the provider's controller says of the class."""
+    """The observed state of a ZoneClass, written by the provider's controller."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that the conditions speak of.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
     conditions: Conditions = ()

@@ -1,6 +1,7 @@
-"""`ZoneUnit`: the ledger of one zone, what the provider has to make true and what it made of it.
+"""The ZoneUnit kind, the interface between the core controller and a provider.
 
-The core composer writes spec, the provider's controller writes status. A zone larger than one object spreads over parts.
+The core controller writes the spec and the provider's controller writes the status. A zone that is too large for
+one object is split into numbered parts.
 """
 
 from __future__ import annotations
@@ -30,14 +31,14 @@ def part_name(zone: str, part: int) -> str:
 
 
 class UnitZone(Model):
-    """The zone as composed from its claim."""
+    """The desired state of the zone, copied from the Zone."""
 
-    ref: Annotated[FullRef, Field(description="The Zone that the ledger belongs to.")]
-    observed_generation: Annotated[int, Field(ge=0, description="Generation of the Zone that was composed.")]
-    domain_name: Annotated[str, Field(description="Apex of the zone.")]
-    zone_class_ref: Annotated[FullRef, Field(description="The ZoneClass that provides the zone.")]
+    ref: Annotated[FullRef, Field(description="Zone that this ZoneUnit belongs to.")]
+    observed_generation: Annotated[int, Field(ge=0, description="Generation of the Zone that this entry is based on.")]
+    domain_name: Annotated[str, Field(description="Domain name of the zone.")]
+    zone_class_ref: Annotated[FullRef, Field(description="ZoneClass that the zone uses.")]
     adoption: Annotated[
-        dict[str, Any] | None, Field(description="Existing zone to take over, in the storage version of the Provider.")
+        dict[str, Any] | None, Field(description="Existing zone to adopt, in the Provider's storage version.")
     ] = None
     parent_refs: Annotated[
         tuple[FullRef, ...] | None,
@@ -49,28 +50,30 @@ class UnitZone(Model):
 
 
 class UnitRecordSet(RecordBodies):
-    """One record set that the zone owns, as composed from its claim."""
+    """The desired state of one record set, copied from an accepted RecordSet."""
 
     record_set_namespace: Annotated[str, Field(description="Namespace of the RecordSet.")]
     record_set_name: Annotated[str, Field(description="Name of the RecordSet.")]
-    observed_generation: Annotated[int, Field(ge=0, description="Generation of the RecordSet that was composed.")]
+    observed_generation: Annotated[
+        int, Field(ge=0, description="Generation of the RecordSet that this entry is based on.")
+    ]
     name: Annotated[str, Field(description="Name relative to the zone.")]
     type: Annotated[RecordType, Field(description="Record type.")]
     ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None
     options: Annotated[
-        dict[str, Any] | None, Field(description="Settings of the provider, in the storage version of the Provider.")
+        dict[str, Any] | None, Field(description="Provider-specific options, in the Provider's storage version.")
     ] = None
     adoption: Annotated[
         dict[str, Any] | None,
-        Field(description="Existing records to take over, in the storage version of the Provider."),
+        Field(description="Existing records to adopt, in the Provider's storage version."),
     ] = None
     allowed: Annotated[
         bool,
         Field(
-            description="False when a policy no longer allows the records: they are neither created nor changed, nor deleted.",
+            description="Whether policy still allows the RecordSet. If false, the provider leaves the records unchanged.",
         ),
     ] = True
-    deletion_requested: Annotated[bool, Field(description="True when the provider has to delete the records.")] = False
+    deletion_requested: Annotated[bool, Field(description="Whether the provider must delete the records.")] = False
 
     @cached_property
     def key(self) -> ObjectKey:
@@ -78,39 +81,43 @@ class UnitRecordSet(RecordBodies):
 
 
 class ZoneUnitSpec(Model):
-    """What the provider has to make true."""
+    """The desired state for the provider to program."""
 
-    provider: Annotated[ProviderRef, Field(description="Provider and storage version that payloads are written for.")]
-    zone: Annotated[UnitZone, Field(description="The zone.")]
-    part: Annotated[int, Field(ge=0, description="Number of this part; 0 carries the zone itself.")] = 0
+    provider: Annotated[ProviderRef, Field(description="Provider and its storage version.")]
+    zone: Annotated[UnitZone, Field(description="Desired state of the zone.")]
+    part: Annotated[
+        int, Field(ge=0, description="Part number. Large zones are split into parts; part 0 is the primary.")
+    ] = 0
     parts: Annotated[
         tuple[int, ...],
         Field(
-            description="Numbers of the further parts that exist, on part 0 only.",
+            description="Numbers of the zone's other parts. Set only on part 0.",
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()
     record_sets: Annotated[
         tuple[UnitRecordSet, ...],
         Field(
-            description="Record sets that the zone owns and this part holds.",
+            description="Record sets assigned to this part.",
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ITEM_KEYS},
         ),
     ] = ()
     withdrawals: Annotated[
         tuple[UnitWithdrawal, ...],
         Field(
-            description="Names that must not point at an address any more, on part 0 only.",
+            description="RecordWithdrawals to verify. Set only on part 0.",
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": WITHDRAWAL_KEYS},
         ),
     ] = ()
 
 
 class PrivateProviderData(Model):
-    """What the provider found out, public and private."""
+    """Provider-specific status, including the controller's internal state."""
 
-    data: Annotated[dict[str, Any] | None, Field(description="Public facts, projected to the claim.")] = None
-    state: Annotated[dict[str, Any] | None, Field(description="Private notes of the provider's controller.")] = None
+    data: Annotated[dict[str, Any] | None, Field(description="Data copied to the status of the Zone or RecordSet.")] = (
+        None
+    )
+    state: Annotated[dict[str, Any] | None, Field(description="Internal state of the provider's controller.")] = None
 
 
 class UnitZoneStatus(Model):
@@ -124,7 +131,7 @@ class UnitZoneStatus(Model):
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()
-    provider: Annotated[PrivateProviderData | None, Field(description="Provider's facts about the zone.")] = None
+    provider: Annotated[PrivateProviderData | None, Field(description="Provider-specific status of the zone.")] = None
 
 
 class UnitRecordSetStatus(Model):
@@ -132,9 +139,13 @@ class UnitRecordSetStatus(Model):
 
     record_set_namespace: Annotated[str, Field(description="Namespace of the RecordSet.")]
     record_set_name: Annotated[str, Field(description="Name of the RecordSet.")]
-    observed_generation: Annotated[int, Field(ge=0, description="Generation of the composed item that was judged.")]
+    observed_generation: Annotated[
+        int, Field(ge=0, description="Generation of the RecordSet that this result is based on.")
+    ]
     conditions: Conditions = ()
-    provider: Annotated[PrivateProviderData | None, Field(description="Provider's facts about the records.")] = None
+    provider: Annotated[PrivateProviderData | None, Field(description="Provider-specific status of the records.")] = (
+        None
+    )
 
     @cached_property
     def key(self) -> ObjectKey:
@@ -142,20 +153,20 @@ class UnitRecordSetStatus(Model):
 
 
 class UnitProviderStatus(Model):
-    """Private notes of the provider's controller."""
+    """Provider state that applies to the entire zone."""
 
-    state: Annotated[dict[str, Any] | None, Field(description="Private notes of the provider's controller.")] = None
+    state: Annotated[dict[str, Any] | None, Field(description="Internal state of the provider's controller.")] = None
 
 
 class ZoneUnitStatus(Model):
-    """What the provider made of the ledger."""
+    """The results reported by the provider."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation of this part that was judged.")] = (
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
     conditions: Conditions = ()
-    provider: Annotated[UnitProviderStatus | None, Field(description="Provider's notes about the whole zone.")] = None
-    zone: Annotated[UnitZoneStatus | None, Field(description="Result for the zone, on part 0 only.")] = None
+    provider: Annotated[UnitProviderStatus | None, Field(description="Provider state for the entire zone.")] = None
+    zone: Annotated[UnitZoneStatus | None, Field(description="Result for the zone. Set only on part 0.")] = None
     record_sets: Annotated[
         tuple[UnitRecordSetStatus, ...],
         Field(
@@ -166,7 +177,7 @@ class ZoneUnitStatus(Model):
     withdrawals: Annotated[
         tuple[UnitWithdrawalStatus, ...],
         Field(
-            description="Results for the withdrawals, on part 0 only.",
+            description="Results for the withdrawals. Set only on part 0.",
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": WITHDRAWAL_KEYS},
         ),
     ] = ()
@@ -177,16 +188,15 @@ parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus)
 
 
 class ZoneUnitParser:
-    """Parses ZoneUnits and keeps what did not change: an equal item or result is the very same object as before.
+    """A ZoneUnit parser that reuses the unchanged items of the previous version.
 
-    A ledger of a thousand items changes one of them at a time; whoever compares two versions then compares identities.
+    Most updates change one item among thousands, so callers can compare the rest cheaply by identity.
     """
 
     def __init__(self) -> None:
         self._last: dict[ObjectKey, ZoneUnit] = {}
 
     def __call__(self, obj: Mapping[str, Any]) -> ZoneUnit:
-        """Parse like `parse_zone_unit`."""
         unit = parse_zone_unit(obj)
         if (last := self._last.get(unit.key)) is not None:
             spec = unit.spec.model_copy(
@@ -200,7 +210,7 @@ class ZoneUnitParser:
         return unit
 
     def forget(self, key: ObjectKey) -> None:
-        """Drop what is kept of a unit that has gone."""
+        """Drop the cached version of a deleted ZoneUnit."""
         self._last.pop(key, None)
 
 
