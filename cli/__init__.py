@@ -1,1 +1,1 @@
-"""The `dns-api` command: options in, text and exit codes out. What is done is done by the other packages."""
+"""The `dns-api` command-line interface."""

@@ -1,4 +1,4 @@
-"""`dns-api check-zone`: what is wrong in a master file, before a server is told to serve it."""
+"""`dns-api check-zone`: validate a zone file."""
 
 from __future__ import annotations
 
@@ -12,21 +12,20 @@ from server.zone.lint import LintReport, check_zone_file
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("check-zone")(check_zone_command)
 
 
 def check_zone_command(
-    file: Annotated[Path, typer.Argument(help="Master file.", metavar="FILE", show_default=False)],
+    file: Annotated[Path, typer.Argument(help="Zone file to check.", metavar="FILE", show_default=False)],
     origin: Annotated[
-        str | None, typer.Option(help="Name of the zone, unless its SOA record tells.", metavar="NAME")
+        str | None, typer.Option(help="Zone origin. Default: the owner name of the SOA record.", metavar="NAME")
     ] = None,
-    strict: Annotated[bool, typer.Option("--strict", help="Fail on warnings, too.")] = False,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print nothing but errors and warnings.")] = False,
+    strict: Annotated[bool, typer.Option("--strict", help="Treat warnings as errors.")] = False,
+    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print only errors and warnings.")] = False,
 ) -> None:
-    """Load a master file as the server does, and tell what is wrong with it and what is seldom meant, each with its line.
+    """Check a zone file with the server's parser, and report errors and warnings by line.
 
-    Exit status 0 when it can be served, 1 when there are errors (with --strict: or warnings), 2 when the command line is wrong.
+    Exit codes: 0 valid; 1 errors found (or warnings, with --strict); 2 usage error.
     """
     report = check_zone_file(file, origin)
     for finding in report.findings:
@@ -38,7 +37,6 @@ def check_zone_command(
 
 
 def format_summary(file: Path, report: LintReport) -> str:
-    """Return the last line: what the file is and how it fares."""
     counts = f"{pluralize(report.errors, 'error')}, {pluralize(report.warnings, 'warning')}"
     if not report.zone:
         return f"{file}: {counts}"

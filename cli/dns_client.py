@@ -29,7 +29,7 @@ from server.protocol.presentation import format_name
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A name, a type and a class."""
+    """A DNS question."""
 
     name: dns.name.Name
     rdtype: dns.rdatatype.RdataType = dns.rdatatype.A
@@ -45,11 +45,11 @@ class Question:
 
 
 class QuestionError(ValueError):
-    """Words that are no question; the message says which and what is allowed."""
+    """Invalid question syntax."""
 
 
 def parse_question(args: Sequence[str]) -> tuple[Question, str | None]:
-    """Return the question that words make, and the server behind an @; raises QuestionError."""
+    """Parse `NAME [CLASS] [TYPE] [@SERVER]` into a question and an optional server. Raises QuestionError."""
     server = None
     names: list[str] = []
     rdtype: dns.rdatatype.RdataType | None = None
@@ -64,13 +64,13 @@ def parse_question(args: Sequence[str]) -> tuple[Question, str | None]:
         else:
             names.append(arg)
     if len(names) != 1:
-        raise QuestionError(f"found {' '.join(args)!r}, allowed is NAME [CLASS] [TYPE] [@SERVER]")
+        raise QuestionError(f"query must be NAME [CLASS] [TYPE] [@SERVER], got {' '.join(args)!r}")
     name, default = _parse_name(names[0])
     return Question(name, rdtype or default, rdclass or dns.rdataclass.IN), server
 
 
 def read_questions(path: Path) -> list[Question]:
-    """Return the questions of a file, one a line, NAME [CLASS] [TYPE]; raises QuestionError, which names the line, and OSError."""
+    """Read one `NAME [CLASS] [TYPE]` question per line. Raises QuestionError or OSError."""
     questions = []
     for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
         args = line.partition(";")[0].partition("#")[0].split()
@@ -84,7 +84,7 @@ def read_questions(path: Path) -> list[Question]:
 
 
 def _parse_name(arg: str) -> tuple[dns.name.Name, dns.rdatatype.RdataType]:
-    """Return a name with the type that is asked for when none is given; an address stands for its name in the reverse tree."""
+    """Return the query name and its default type: PTR for an IP address, otherwise A."""
     try:
         ipaddress.ip_address(arg)
     except ValueError:
@@ -94,18 +94,18 @@ def _parse_name(arg: str) -> tuple[dns.name.Name, dns.rdatatype.RdataType]:
     try:
         return dns.name.from_text(arg), dns.rdatatype.A
     except dns.exception.DNSException as error:
-        raise QuestionError(f"found the name {arg!r} ({error}), allowed is a domain name or an address") from error
+        raise QuestionError(f"{arg!r} is not a valid domain name or IP address: {error}") from error
 
 
 def _parse_type(arg: str) -> dns.rdatatype.RdataType:
     try:
         return dns.rdatatype.from_text(arg)
     except (dns.rdatatype.UnknownRdatatype, ValueError) as error:
-        raise QuestionError(f"found the type {arg!r}, allowed are names such as MX and TYPE65280") from error
+        raise QuestionError(f"unknown record type {arg!r}; use a name such as MX or TYPE65280") from error
 
 
 def _parse_class(arg: str) -> dns.rdataclass.RdataClass | None:
-    """Return a class, None for other words: ANY is a type here."""
+    """Parse a class name, or return None. ANY is treated as a type, not a class."""
     return {"IN": dns.rdataclass.IN, "CH": dns.rdataclass.CH, "CHAOS": dns.rdataclass.CH}.get(arg.upper())
 
 
@@ -114,20 +114,18 @@ _DEFAULT_PORT = 53
 
 
 class Transport(StrEnum):
-    """How a question travels."""
-
     UDP = "udp"
     TCP = "tcp"
     TLS = "tls"
 
 
 class QueryError(Exception):
-    """No reply; the message says whom was asked, how, and why there is none."""
+    """A failed query or zone transfer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """A name server; `text` is how the person wrote it."""
+    """A resolved name server address. `text` is the original argument."""
 
     host: str
     port: int
@@ -139,7 +137,7 @@ class Server:
 
 @dataclass(frozen=True, slots=True)
 class QueryOptions:
-    """How to ask. Over UDP a reply that is cut short is asked for again over TCP, unless told otherwise."""
+    """Query settings. A truncated UDP reply is retried over TCP unless `keep_truncated` is set."""
 
     transport: Transport = Transport.UDP
     timeout_s: float = 5.0
@@ -155,8 +153,6 @@ class QueryOptions:
 
 @dataclass(frozen=True, slots=True)
 class QueryResult:
-    """A reply, how it came and how long that took."""
-
     reply: dns.message.Message
     server: Server
     transport: Transport
@@ -164,19 +160,19 @@ class QueryResult:
 
 
 def resolve_server(text: str, transport: Transport) -> Server:
-    """Return the server of HOST, HOST:PORT or [HOST]:PORT, a host name resolved; raises ExchangeError."""
+    """Resolve HOST, HOST:PORT or [HOST]:PORT. Raises QueryError."""
     host, port = _split_host_port(text, _PORTS.get(transport, _DEFAULT_PORT))
     try:
         family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)[0]
     except (socket.gaierror, UnicodeError) as error:
-        raise QueryError(f"cannot find the server {text}: {error}") from error
+        raise QueryError(f"cannot resolve server {text}: {error}") from error
     if family not in {socket.AF_INET, socket.AF_INET6}:
-        raise QueryError(f"cannot ask the server {text}: it has no internet address")
+        raise QueryError(f"server {text} has no IP address")
     return Server(str(address[0]), port, text)
 
 
 def send_query(server: Server, question: Question, options: QueryOptions) -> QueryResult:
-    """Ask, again when nothing comes back, and return the reply; raises ExchangeError."""
+    """Send a query, retrying on timeout. Raises QueryError."""
     query = _build_query(question, options)
     failure: Exception | None = None
     for _ in range(options.tries):
@@ -189,8 +185,8 @@ def send_query(server: Server, question: Question, options: QueryOptions) -> Que
             reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
             raise QueryError(f"no reply from {server} over {options.transport.upper()}: {reason}") from error
         return QueryResult(reply, server, transport, reply.time)
-    waited = f"{options.tries} times {options.timeout_s:g} s"
-    raise QueryError(f"no reply from {server} over {options.transport.upper()} in {waited}") from failure
+    reason = f"timed out ({options.tries} x {options.timeout_s:g}s)"
+    raise QueryError(f"no reply from {server} over {options.transport.upper()}: {reason}") from failure
 
 
 def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s: float) -> str:
@@ -202,9 +198,9 @@ def transfer_zone(zone: str, server: Server, key: dns.tsig.Key | None, timeout_s
     try:
         dns.query.inbound_xfr(server.host, found, query, server.port, timeout_s, None)
     except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
-        raise QueryError(f"{server} refuses to transfer {zone}: {error or type(error).__name__}") from error
+        raise QueryError(f"{server} rejected the transfer of {zone}: {error or type(error).__name__}") from error
     except (OSError, EOFError, dns.exception.DNSException) as error:
-        raise QueryError(f"no transfer of {zone} from {server}: {error or type(error).__name__}") from error
+        raise QueryError(f"transfer of {zone} from {server} failed: {error or type(error).__name__}") from error
     return found.to_text(relativize=False, want_origin=True)
 
 
@@ -235,7 +231,7 @@ def _send(query: dns.message.Message, server: Server, options: QueryOptions) -> 
 
 
 def _build_ssl_context(ca_file: Path | None) -> ssl.SSLContext:
-    """Return a client's context; without certificates to trust any is taken, as for a look from this side only."""
+    """Build a DNS over TLS context. The certificate is verified only if `ca_file` is set."""
     context = client_context(cafile=ca_file)
     context.check_hostname = False
     context.set_alpn_protocols(["dot"])
@@ -253,12 +249,12 @@ def _split_host_port(text: str, default: int) -> tuple[str, int]:
     else:
         host, port = text, ""
     if port and not (port.isascii() and port.isdigit() and 0 < int(port) < 65536):
-        raise QueryError(f"found the server {text!r}, allowed is HOST[:PORT], such as 127.0.0.1:5353 or [::1]:5353")
+        raise QueryError(f"server must be HOST[:PORT], such as 127.0.0.1:5353 or [::1]:5353, got {text!r}")
     return host, int(port) if port else default
 
 
 def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
-    """Return the one key of a file, or the one of that name. Raises QueryError."""
+    """Read a TSIG key. `name` is optional if the file has only one key. Raises QueryError."""
     from server.protocol.keyring import KeyFileError, read_keys  # Loads structlog, which `query` does not need.
 
     if files is None:
@@ -267,8 +263,8 @@ def read_tsig_key(files: Path | None, name: str | None) -> dns.tsig.Key | None:
         keys = {format_name(each.name).rstrip("."): each for each in read_keys((files,)).values()}
     except KeyFileError as error:
         raise QueryError(str(error)) from error
-    wanted = [name.lower().rstrip(".")] if name is not None else list(keys)
-    if len(wanted) != 1 or wanted[0] not in keys:
-        raise QueryError(f"found {len(keys)} keys in {files}, name one of them: {', '.join(sorted(keys))}")
-    key = keys[wanted[0]]
-    return dns.tsig.Key(wanted[0], key.secret, f"hmac-{key.algorithm.hash_name}")
+    candidates = [name.lower().rstrip(".")] if name is not None else list(keys)
+    if len(candidates) != 1 or candidates[0] not in keys:
+        raise QueryError(f"select one of the keys in {files} with --tsig-key: {', '.join(sorted(keys))}")
+    key = keys[candidates[0]]
+    return dns.tsig.Key(candidates[0], key.secret, f"hmac-{key.algorithm.hash_name}")

@@ -1,21 +1,4 @@
-"""The words of the command line that typer would take from Python: `TEXT` for `<str>`, and what was found beside what is allowed.
-
-Owns these words for every command, so that no option has to repeat them. A metavar of an option's own goes before them.
-
-Boolean options as programs of Kubernetes spell them: `--flag=true` and `--flag=false` beside `--flag` and `--no-flag`.
-
-Owns the translation, for every boolean option of a command. An option that has no `--no-` form takes no value.
-
-Options of a command in groups: a frozen dataclass for each, whose fields are options as typer reads them.
-
-Owns the joining of groups into one command, so that a command with many options stays a function of a few values.
-
-The forms of what a command tells: a table for people, one JSON document for programs.
-
-Lengths of time as options spell them: 30, 30s, 2m, 1h30m.
-
-Addresses as options spell them: HOST:PORT, with brackets around IPv6, or :PORT for all addresses of the machine.
-"""
+"""Typer extensions and parsers for common flag values."""
 
 from __future__ import annotations
 
@@ -32,10 +15,10 @@ from pydantic import ValidationError
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 _EXPECTED_VALUES: Final = {
-    "int_parsing": "a whole number",
+    "int_parsing": "an integer",
     "float_parsing": "a number",
-    "greater_than_equal": "{ge} or more",
-    "less_than_equal": "{le} or less",
+    "greater_than_equal": "at least {ge}",
+    "less_than_equal": "at most {le}",
 }
 _METAVARS: Final = {
     "<str>": "TEXT",
@@ -50,10 +33,9 @@ _METAVARS: Final = {
 
 
 class RootGroup(TyperGroup):
-    """A group whose commands speak to people who know no Python."""
+    """A command group that removes Python type names from help and validation errors."""
 
-    def get_command(self, ctx: Any, cmd_name: str) -> Any:  # typer has no public names of these types
-        """Return a command, its options in these words."""
+    def get_command(self, ctx: Any, cmd_name: str) -> Any:  # Typer's types are private.
         command = super().get_command(ctx, cmd_name)
         for each in (command, *getattr(command, "commands", {}).values()):
             for parameter in getattr(each, "params", ()):
@@ -61,7 +43,6 @@ class RootGroup(TyperGroup):
         return command
 
     def invoke(self, ctx: Any) -> Any:
-        """Run what was called; raises typer.BadParameter for options that are wrong."""
         try:
             return super().invoke(ctx)
         except typer.BadParameter as error:
@@ -75,26 +56,25 @@ def _format_validation_error(error: ValidationError) -> str:
     if field_error["type"] == "value_error":
         return str(field_error["ctx"]["error"])
     expected = _EXPECTED_VALUES.get(field_error["type"], field_error["msg"]).format(**field_error.get("ctx", {}))
-    return f"found {field_error['input']!r}, allowed is {expected}"
+    return f"must be {expected}, got {field_error['input']!r}"
 
 
 def _set_metavar(parameter: object, ctx: Any) -> None:
-    if isinstance(parameter, TyperArgument):  # its name stands there, and says what it is
-        parameter.display_type_rich = lambda ctx: None  # type: ignore[method-assign]  # there is no setting for it
+    if isinstance(parameter, TyperArgument):  # The argument's name is descriptive enough.
+        parameter.display_type_rich = lambda ctx: None  # type: ignore[method-assign]  # Typer has no setting for this.
     elif isinstance(parameter, TyperOption) and parameter.metavar is None:
         parameter.metavar = _METAVARS.get(parameter.display_type(ctx))
 
 
 _TRUE: Final = frozenset({"1", "t", "T", "true", "TRUE", "True"})
 _FALSE: Final = frozenset({"0", "f", "F", "false", "FALSE", "False"})
-"""What Go's strconv.ParseBool takes, which reads the flags of such programs."""
+"""The values accepted by Go's strconv.ParseBool."""
 
 
 class BooleanFlagCommand(TyperCommand):
-    """A command whose boolean options may be given a value."""
+    """A command that also accepts `--flag=true` and `--flag=false`, as Kubernetes components do."""
 
-    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # its context's type is no public name of typer
-        """Read the command line; raises typer.BadParameter for a value that is neither true nor false."""
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
         flags = {
             on: off
             for option in self.params
@@ -105,7 +85,7 @@ class BooleanFlagCommand(TyperCommand):
 
 
 def read_bool_flag(args: Sequence[str], flag: str, default: bool) -> bool:
-    """Say what a command line makes of a switch, `flag` being without `--`; values that are neither true nor false count for nothing."""
+    """Return the last valid value of a boolean flag. `flag` is the name without leading dashes."""
     enabled = default
     for arg in args:
         if arg in (f"--{flag}", f"--no-{flag}"):
@@ -116,7 +96,7 @@ def read_bool_flag(args: Sequence[str], flag: str, default: bool) -> bool:
 
 
 def _normalize_bool_flags(args: Sequence[str], flags: dict[str, str]) -> list[str]:
-    """Return the words with each `--on=VALUE` as the option that means it; what follows a bare `--` is not read."""
+    """Rewrite `--flag=VALUE` as `--flag` or `--no-flag`, stopping at `--`."""
     end = args.index("--") if "--" in args else len(args)
     return [*(_normalize_bool_flag(each, flags) for each in args[:end]), *args[end:]]
 
@@ -129,13 +109,13 @@ def _normalize_bool_flag(arg: str, flags: dict[str, str]) -> str:
         return name
     if value in _FALSE:
         return flags[name]
-    raise typer.BadParameter(f"found {value!r}, allowed are true and false", param_hint=name)
+    raise typer.BadParameter(f"must be true or false, got {value!r}", param_hint=name)
 
 
 def with_option_groups(command: Callable[..., None]) -> Callable[..., None]:
-    """Return the command with the fields of its dataclass parameters in place of these parameters.
+    """Wrap a command so that the fields of its dataclass parameters become options.
 
-    Field names become option names, so no two groups may have one in common; raises ValueError when they do.
+    Raises ValueError if two dataclasses share a field name.
     """
     hints = get_type_hints(command, include_extras=True)
     parameters: list[inspect.Parameter] = []
@@ -152,7 +132,7 @@ def with_option_groups(command: Callable[..., None]) -> Callable[..., None]:
             kwargs[name] = _pop_value(name, kind, kwargs)
         command(**kwargs)
 
-    wrapper.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # what typer looks at
+    wrapper.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # Read by Typer.
     wrapper.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
     return wrapper
 
@@ -173,25 +153,21 @@ def _pop_value(name: str, kind: Any, values: dict[str, Any]) -> Any:
 
 
 class OutputFormat(StrEnum):
-    """The forms of `-o`."""
-
     TABLE = "table"
     JSON = "json"
 
 
-OutputFormatOption = Annotated[OutputFormat, typer.Option("--output", "-o", help="Form of the output.")]
+OutputFormatOption = Annotated[OutputFormat, typer.Option("--output", "-o", help="Output format.")]
 
 
 _DURATION_PATTERN: Final = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d+)?)s?)?")
 
 
 def parse_duration(text: str, option: str) -> float:
-    """Return seconds; raises typer.BadParameter, which names what was found and what is allowed."""
+    """Parse a duration such as 30, 30s or 1h30m into seconds. Raises typer.BadParameter."""
     match = _DURATION_PATTERN.fullmatch(text.strip())
     if not text.strip() or match is None:
-        raise typer.BadParameter(
-            f"found {text!r}, allowed is a length of time, such as 30s, 5m or 1h30m", param_hint=option
-        )
+        raise typer.BadParameter(f"must be a duration, such as 30s, 5m or 1h30m, got {text!r}", param_hint=option)
     hours, minutes, seconds = match.groups()
     return 3600 * int(hours or 0) + 60 * int(minutes or 0) + float(seconds or 0)
 
@@ -200,19 +176,19 @@ _ADDRESS_SYNTAX: Final = "HOST:PORT, such as 127.0.0.1:5353 or [::1]:5353"
 
 
 def parse_address(text: str, option: str) -> tuple[str, int]:
-    """Return address and port; raises typer.BadParameter, which names the option, what was found and what is allowed."""
+    """Parse HOST:PORT. Raises typer.BadParameter."""
     address = _split_host_port(text)
     if address is None or not address[0]:
-        raise typer.BadParameter(f"found {text!r}, allowed is {_ADDRESS_SYNTAX}", param_hint=option)
+        raise typer.BadParameter(f"must be {_ADDRESS_SYNTAX}, got {text!r}", param_hint=option)
     return address
 
 
 def parse_listen_address(text: str, option: str) -> tuple[str | None, int]:
-    """Return where to listen, for :PORT without an address, which stands for all of them; raises as `parse_address` does."""
+    """Parse [HOST]:PORT. A host of None means all addresses. Raises typer.BadParameter."""
     address = _split_host_port(text)
     if address is None:
         raise typer.BadParameter(
-            f"found {text!r}, allowed is {_ADDRESS_SYNTAX}, or :PORT for all addresses", param_hint=option
+            f"must be {_ADDRESS_SYNTAX}, or :PORT for all addresses, got {text!r}", param_hint=option
         )
     host, port = address
     return host or None, port

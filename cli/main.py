@@ -1,7 +1,7 @@
-"""The `dns-api` command and its subcommands.
+"""The `dns-api` entry point.
 
-Owns their names. The module of a subcommand is imported only when it is the one called, so that a name server needs none of what the
-others need and `dns-api get` starts quickly. Each module has `register(app)`, which adds its command.
+Each subcommand's module provides `register(app)` and is imported only when that subcommand runs. This keeps
+startup fast and lets the name server run without the other commands' dependencies.
 """
 
 from __future__ import annotations
@@ -24,24 +24,24 @@ from cli.run.process import GC_THRESHOLDS
 from zonemodel.extras import exit_on_missing_extra
 
 COMMANDS: Final = {
-    "up": ("cli.run.up", "Run API server, manager and name server in one process."),
+    "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
     "apply": ("cli.objects.apply", "Apply manifests."),
-    "plan": ("cli.plan.command", "Tell what manifests would do to zones, without writing."),
+    "plan": ("cli.plan.command", "Preview the changes that manifests would make."),
     "get": ("cli.objects.get", "List objects."),
     "describe": ("cli.objects.describe", "Show an object, its conditions and its events."),
     "delete": ("cli.objects.delete", "Delete objects."),
-    "wait": ("cli.objects.wait", "Wait until objects are Programmed, or gone."),
+    "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
     "events": ("cli.objects.events", "List events."),
-    "zone": ("cli.zone.command", "Turn master files into manifests, and back."),
-    "check-zone": ("cli.check_zone", "Tell what is wrong in a master file."),
-    "query": ("cli.query", "Ask a name server, or compare two."),
-    "verify": ("cli.verify", "Tell whether servers answer with what a zone's claims say."),
-    "doctor": ("cli.doctor.command", "Examine an installation and its zones, and say what to do."),
-    "withdrawal": ("cli.withdrawal", "Tell which addresses may be given back, or waive the proof."),
-    "ownership": ("cli.ownership.command", "Tell and move who owns which records of a zone."),
-    "migrate": ("cli.migrate.command", "Take over what others keep in a zone."),
-    "server": ("cli.run.server", "Run the name server alone."),
-    "manager": ("cli.run.manager", "Run the controllers alone, against a cluster."),
+    "zone": ("cli.zone.command", "Import and export zone files."),
+    "check-zone": ("cli.check_zone", "Check a zone file for errors."),
+    "query": ("cli.query", "Query a name server, or compare two servers."),
+    "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),
+    "doctor": ("cli.doctor.command", "Diagnose an installation and suggest fixes."),
+    "withdrawal": ("cli.withdrawal", "List address withdrawals, or waive their verification."),
+    "ownership": ("cli.ownership.command", "Inspect and manage record ownership."),
+    "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
+    "server": ("cli.run.server", "Run the name server."),
+    "manager": ("cli.run.manager", "Run the controller manager."),
 }
 
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
@@ -50,14 +50,14 @@ COMMAND_EXTRAS: Final = {"up": "standalone", "manager": "standalone"}
 
 
 def build_app(command_name: str | None) -> typer.Typer:
-    """Return the command with `called` at work and the others as lines of the help."""
+    """Build the CLI, loading only `command_name`. The other commands are placeholders for the help output."""
     app = typer.Typer(
         name="dns-api",
         cls=RootGroup,
         no_args_is_help=True,
         add_completion=True,
         pretty_exceptions_enable=False,
-        rich_markup_mode=None,  # messages in one piece, which people search for and programs read
+        rich_markup_mode=None,  # Plain, unwrapped errors are easier to search for and to parse.
         context_settings={"help_option_names": ["--help", "-h"]},
     )
     app.callback()(_global_options)
@@ -71,7 +71,7 @@ def build_app(command_name: str | None) -> typer.Typer:
 
 def _print_version(requested: bool) -> None:
     if requested:
-        from importlib.metadata import version  # takes a while to import, and hardly anybody asks
+        from importlib.metadata import version  # Slow to import.
 
         typer.echo(f"dns-api {version('dns-api')}")
         raise typer.Exit
@@ -82,11 +82,11 @@ def _global_options(
         bool, typer.Option("--version", is_eager=True, callback=_print_version, help="Show the version and exit.")
     ] = False,
 ) -> None:
-    """DNS declared as Kubernetes resources, answered by an authoritative name server."""
+    """Manage DNS with Kubernetes resources and serve it from an authoritative name server."""
 
 
 def _placeholder_command() -> None:
-    """Stand in the help for a command that is not the one called."""
+    """Do nothing. Used to list a command in the help without importing it."""
 
 
 def _exit_on_signal(signum: int, _: FrameType | None) -> NoReturn:
@@ -94,16 +94,16 @@ def _exit_on_signal(signum: int, _: FrameType | None) -> NoReturn:
 
 
 def _completion_args() -> list[str]:
-    """Return the words of a line that a shell asks to complete, nothing when none does."""
+    """Return the arguments being completed, or an empty list outside shell completion."""
     line = os.environ.get("COMP_WORDS") or os.environ.get("_TYPER_COMPLETE_ARGS") or ""
     return line.split()[1:] if "_DNS_API_COMPLETE" in os.environ else []
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Run the command line of the process, or the one given."""
-    if os.getpid() == 1:  # who is first in a container gets no signal that nobody handles yet
+    """Run the CLI. `arguments` defaults to `sys.argv[1:]`."""
+    if os.getpid() == 1:  # PID 1 ignores signals that have no handler.
         signal.signal(signal.SIGTERM, _exit_on_signal)
-    if arguments is None:  # the process is ours: avoid traversing every module during imports and again at exit
+    if arguments is None:  # Not embedded: avoid garbage collection passes during imports and at exit.
         gc.set_threshold(*GC_THRESHOLDS)
         atexit.register(gc.freeze)
     args = list(sys.argv[1:] if arguments is None else arguments)
@@ -111,12 +111,12 @@ def main(arguments: Sequence[str] | None = None) -> None:
     try:
         with exit_on_missing_extra(f"dns-api {command_name}", COMMAND_EXTRAS.get(command_name)):
             build_app(command_name)(args, prog_name="dns-api")
-    except KeyboardInterrupt:  # before a command minds signals itself
+    except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None
     except OSError as error:
         if not error.filename and error.errno != errno.ENOSPC:
             raise
-        where = f"{error.filename}: " if error.filename else ""  # a file that nobody lets us use, or a full disk
+        where = f"{error.filename}: " if error.filename else ""
         typer.echo(f"error: {where}{error.strerror}", err=True)
         raise SystemExit(1) from error
 

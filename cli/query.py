@@ -1,9 +1,4 @@
-"""Replies for people: everything that came back, the data alone, or what two servers say differently.
-
-Owns words and order. Never asks anybody.
-
-`dns-api query`: asks a name server, for machines without another tool to ask with, and compares two of them.
-"""
+"""`dns-api query`: a dig-like DNS client that can also compare two servers."""
 
 from __future__ import annotations
 
@@ -39,7 +34,7 @@ _COMPARED_FLAGS = dns.flags.AA | dns.flags.TC
 
 
 def format_reply(result: QueryResult) -> str:
-    """Return all of a reply in the form of master files, with what is no record as comments."""
+    """Format a reply in zone file syntax, with header fields as comments."""
     reply = result.reply
     flags = dns.flags.to_text(reply.flags).lower()
     lines = [f";; {dns.rcode.to_text(reply.rcode())}, flags: {flags}, id: {reply.id}"]
@@ -56,15 +51,12 @@ def format_reply(result: QueryResult) -> str:
 
 
 def format_short(result: QueryResult) -> str:
-    """Return the data of the answer, a line each."""
+    """Format only the answer's record data, like `dig +short`."""
     return "\n".join(rdata.to_text() for rrset in result.reply.answer for rdata in rrset)
 
 
 def diff_replies(first: QueryResult, second: QueryResult, *, ttls: bool) -> list[str]:
-    """Return what two replies say differently, as lines of a unified difference; none when they say the same.
-
-    Compared are RCODE, AA, TC and the records of all sections, in any order.
-    """
+    """Return a unified diff of the RCODE, the AA and TC flags, and the records, ignoring record order."""
     before, after = (list(_comparable_lines(each.reply, ttls=ttls)) for each in (first, second))
     found = difflib.unified_diff(before, after, str(first.server), str(second.server), lineterm="", n=0)
     return [line for line in found if not line.startswith("@@")]
@@ -92,58 +84,48 @@ DEFAULT_SERVER = "127.0.0.1:5353"
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("query")(with_option_groups(query_command))
 
 
 @dataclass(frozen=True, slots=True)
 class QuestionFlags:
-    """What to ask, and whom."""
-
-    words: Annotated[
+    args: Annotated[
         list[str] | None,
         typer.Argument(
             metavar="NAME [CLASS] [TYPE] [@SERVER]",
-            help="The question; an address asks for its name.",
+            help="Query to send. An IP address performs a reverse lookup.",
             show_default=False,
         ),
     ] = None
     server: Annotated[
-        str, typer.Option("--server", "-s", help="Whom to ask, unless an @ tells.", metavar="HOST[:PORT]")
+        str, typer.Option("--server", "-s", help="Server to query. @SERVER takes precedence.", metavar="HOST[:PORT]")
     ] = DEFAULT_SERVER
-    file: Annotated[
-        Path | None, typer.Option("--file", "-f", help="File of questions to ask one after another, one a line.")
-    ] = None
+    file: Annotated[Path | None, typer.Option("--file", "-f", help="Read queries from this file, one per line.")] = None
     compare: Annotated[
-        str | None, typer.Option(help="Ask this server, too, and show what it says differently.", metavar="HOST[:PORT]")
+        str | None, typer.Option(help="Also query this server and show the differences.", metavar="HOST[:PORT]")
     ] = None
-    ignore_ttl: Annotated[bool, typer.Option("--ignore-ttl", help="Let TTLs differ in a comparison.")] = False
-    short: Annotated[bool, typer.Option("--short", help="Show the data of the answer only.")] = False
+    ignore_ttl: Annotated[bool, typer.Option("--ignore-ttl", help="Ignore TTL differences with --compare.")] = False
+    short: Annotated[bool, typer.Option("--short", help="Print only the record data of the answer.")] = False
 
 
 @dataclass(frozen=True, slots=True)
 class TransportFlags:
-    """How to ask."""
-
-    tcp: Annotated[bool, typer.Option("--tcp", help="Ask over TCP.")] = False
-    tls: Annotated[
-        bool, typer.Option("--tls", help="Ask over TLS; the certificate is not checked without --tls-ca.")
-    ] = False
-    tls_ca: Annotated[Path | None, typer.Option(help="Certificates to trust over TLS, PEM.")] = None
-    dnssec: Annotated[bool, typer.Option("--dnssec", help="Ask for signatures and proofs.")] = False
-    nsid: Annotated[bool, typer.Option("--nsid", help="Ask for the server's own name (RFC 5001).")] = False
-    no_edns: Annotated[bool, typer.Option("--no-edns", help="Ask without EDNS.")] = False
-    payload: Annotated[int, typer.Option(min=0, max=65535, help="Longest reply to take over UDP, octets.")] = 1232
-    recursion: Annotated[bool, typer.Option("--recursion", "-r", help="Have a resolver find the answer.")] = False
+    tcp: Annotated[bool, typer.Option("--tcp", help="Use TCP.")] = False
+    tls: Annotated[bool, typer.Option("--tls", help="Use TLS. The certificate is verified only with --tls-ca.")] = False
+    tls_ca: Annotated[Path | None, typer.Option(help="PEM file of trusted CA certificates.")] = None
+    dnssec: Annotated[bool, typer.Option("--dnssec", help="Request DNSSEC records (set the DO bit).")] = False
+    nsid: Annotated[bool, typer.Option("--nsid", help="Request the name server identifier (RFC 5001).")] = False
+    no_edns: Annotated[bool, typer.Option("--no-edns", help="Disable EDNS.")] = False
+    payload: Annotated[int, typer.Option(min=0, max=65535, help="EDNS UDP payload size, in bytes.")] = 1232
+    recursion: Annotated[bool, typer.Option("--recursion", "-r", help="Request recursion (set the RD bit).")] = False
     keep_truncated: Annotated[
-        bool, typer.Option("--keep-truncated", help="Show a reply over UDP that is cut short; do not ask over TCP.")
+        bool, typer.Option("--keep-truncated", help="Do not retry truncated UDP replies over TCP.")
     ] = False
     timeout: Annotated[float, typer.Option(min=0.01, help="Seconds to wait for a reply.")] = 5.0
-    tries: Annotated[int, typer.Option(min=1, help="How often to ask.")] = 2
+    tries: Annotated[int, typer.Option(min=1, help="Maximum number of attempts.")] = 2
 
     @property
     def query_options(self) -> QueryOptions:
-        """All of it in one value."""
         return QueryOptions(
             transport=Transport.TLS if self.tls else Transport.TCP if self.tcp else Transport.UDP,
             timeout_s=self.timeout,
@@ -159,9 +141,9 @@ class TransportFlags:
 
 
 def query_command(flags: QuestionFlags, transport_flags: TransportFlags) -> None:
-    """Ask a name server and show its reply.
+    """Query a name server and print the reply.
 
-    Exit status 0 when there is a reply (with --compare: when both say the same), 1 when not, 2 when the command line is wrong.
+    Exit codes: 0 success; 1 no reply, or the replies differ with --compare; 2 usage error.
     """
     try:
         questions, server_arg = _load_questions(flags)
@@ -174,28 +156,28 @@ def query_command(flags: QuestionFlags, transport_flags: TransportFlags) -> None
             _compare_servers(questions, (server, resolve_server(flags.compare, options.transport)), options, flags)
         else:
             for number, question in enumerate(questions):
-                exchange = send_query(server, question, options)
-                typer.echo(format_short(exchange) if flags.short else ("\n" if number else "") + format_reply(exchange))
+                result = send_query(server, question, options)
+                typer.echo(format_short(result) if flags.short else ("\n" if number else "") + format_reply(result))
     except QueryError as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(1) from error
 
 
 def _load_questions(flags: QuestionFlags) -> tuple[list[Question], str | None]:
-    """Return the questions and the server behind an @; raises QuestionError and OSError."""
+    """Return the questions and the @SERVER argument, if any."""
     if flags.file is None:
-        question, server = parse_question(flags.words or [])
+        question, server = parse_question(flags.args or [])
         return [question], server
-    servers = [arg.removeprefix("@") for arg in flags.words or () if arg.startswith("@")]
-    if len(servers) < len(flags.words or ()):
-        raise QuestionError("found a question beside --file, allowed is one of them")
+    servers = [arg.removeprefix("@") for arg in flags.args or () if arg.startswith("@")]
+    if len(servers) < len(flags.args or ()):
+        raise QuestionError("cannot combine a query argument with --file")
     return read_questions(flags.file), servers[-1] if servers else None
 
 
 def _compare_servers(
     questions: list[Question], servers: tuple[Server, Server], options: QueryOptions, flags: QuestionFlags
 ) -> None:
-    """Show what two servers say differently; raises typer.Exit when they do, and ExchangeError when one says nothing."""
+    """Print the differences between two servers' replies, and exit with code 1 if there are any."""
     different = 0
     for question in questions:
         first, second = (send_query(server, question, options) for server in servers)

@@ -1,7 +1,4 @@
-"""Tables as text: columns as wide as their cells need, in the manner of `kubectl`.
-
-Owns widths, and which columns of a server's Table are shown. Never asks a server.
-"""
+"""Text tables in the style of kubectl."""
 
 from __future__ import annotations
 
@@ -17,12 +14,11 @@ _GAP: Final = "   "
 
 @dataclass(slots=True)
 class TableWriter:
-    """Widths of columns; they grow with what is printed, so that later rows stand below earlier ones."""
+    """A table formatter that remembers column widths, so later rows align with earlier ones."""
 
     widths: list[int] = field(default_factory=list)
 
     def format_rows(self, rows: Iterable[Sequence[str]]) -> list[str]:
-        """Return rows as lines; the cells of one column begin below one another."""
         rows = list(rows)
         for row in rows:
             self.widths += [0] * (len(row) - len(self.widths))
@@ -33,9 +29,9 @@ class TableWriter:
 
 @dataclass(frozen=True, slots=True)
 class Columns:
-    """The columns of a server's Table that are shown.
+    """The displayed columns of a server-side Table.
 
-    `prefix` stands before each name: `zone.dns.appthrust.io/` where several kinds are shown.
+    `prefix`, such as `zone.dns.appthrust.io/`, is prepended to names when several kinds are listed.
     """
 
     headers: tuple[str, ...]
@@ -45,14 +41,14 @@ class Columns:
 
     @classmethod
     def from_table(cls, table: Mapping[str, Any], *, wide: bool, prefix: str, with_namespace: bool) -> Columns:
-        """Choose from the definitions of a Table; narrow ones leave out what has a priority above 0."""
+        """Select the columns. Those with a priority above 0 appear only in wide output."""
         definitions = table.get("columnDefinitions") or ()
         indexes = tuple(index for index, column in enumerate(definitions) if wide or not column.get("priority"))
         headers = tuple(str(definitions[index]["name"]).upper() for index in indexes)
         return cls(("NAMESPACE", *headers) if with_namespace else headers, indexes, prefix, with_namespace)
 
     def rows(self, table: Mapping[str, Any]) -> list[tuple[str, ...]]:
-        """Return the cells of each row. The Tables of later events need not repeat their definitions."""
+        """Return the cells of each row. The Table may omit its column definitions, as watch events do."""
         return [self._row(row) for row in table.get("rows") or ()]
 
     def _row(self, row: Mapping[str, Any]) -> tuple[str, ...]:
@@ -62,7 +58,7 @@ class Columns:
 
 
 def as_table(response: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
-    """Return a server's answer if it is a Table, else a Table of names and ages made from the object or list that it is."""
+    """Return a Table unchanged, or convert an object or list to a Table of names and ages."""
     if response.get("kind") == "Table":
         return response
     objects = response["items"] or () if "items" in response else (response,)
@@ -78,7 +74,7 @@ def as_table(response: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
 
 
 def _format_cell(value: object) -> str:
-    """One line: the first of several, with a mark that there are more."""
+    """Format a cell, truncating it to its first line."""
     if value is None:
         return ""
     if isinstance(value, bool):

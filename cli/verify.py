@@ -1,15 +1,4 @@
-"""The name servers of the cluster, which every hosted zone is asked for.
-
-Owns where they are found: the EndpointSlices of their Service. Asks the API only, never a name server.
-
-What was wanted and what was got, server by server: as a table and as a JSON document.
-
-Owns words and counts. Never asks anybody.
-
-`dns-api verify`: whether the servers of a zone answer with what its claims say, asked now, whoever provides the zone.
-
-Owns what is asked, and of whom. Never writes anything, neither DNS nor an object.
-"""
+"""`dns-api verify`: compare live DNS answers with a Zone's RecordSets."""
 
 from __future__ import annotations
 
@@ -58,17 +47,17 @@ SERVER_SERVICE: Final = "dns-api-server"
 SERVER_SELECTOR: Final = f"{SERVICE_LABEL}={SERVER_SERVICE}"
 
 SystemNamespaceOption = Annotated[
-    str, typer.Option(envvar="POD_NAMESPACE", metavar="NAME", help="Namespace of manager and name servers.")
+    str, typer.Option(envvar="POD_NAMESPACE", metavar="NAME", help="Namespace where dns-api is installed.")
 ]
 
 
 async def list_ready_servers(client: Client, namespace: str) -> tuple[Server, ...]:
-    """Return the name servers that are ready, with their addresses. Raises KubeError."""
+    """Return the ready name servers from their Service's EndpointSlices. Raises KubeError."""
     slices = await client.list(ENDPOINT_SLICES, namespace=namespace, label_selector=SERVER_SELECTOR)
     return live_endpoints(parse_server_slice(item) for item in slices.items)
 
 
-HEADER: Final = ("SERVER", "NAME", "TYPE", "RESULT", "WANT", "GOT")
+HEADER: Final = ("SERVER", "NAME", "TYPE", "RESULT", "EXPECTED", "ACTUAL")
 RESULTS: Final = {
     "Programmed": "ok",
     "ExternalResourceMismatch": "differs",
@@ -81,7 +70,7 @@ MAX_CELL_CHARS: Final = 60
 
 @dataclass(frozen=True, slots=True)
 class ComparisonRow:
-    """One server's word on one record set."""
+    """One server's answer for one record set."""
 
     server: str
     desired: DesiredRecordSet
@@ -97,7 +86,6 @@ class ComparisonRow:
         return RESULTS.get(self.condition.reason, self.condition.reason.value)
 
     def cells(self) -> tuple[str, ...]:
-        """Return the row of the table."""
         desired = self.desired
         observed = format_answer(self.answer)
         if self.answer.outcome is AnswerKind.DATA and desired.ttl_s not in (None, self.answer.ttl_s):
@@ -112,7 +100,6 @@ class ComparisonRow:
         )
 
     def to_json(self) -> dict[str, Any]:
-        """Return the row as JSON; `got` has the records, `answer` says in words what came."""
         desired, answer = self.desired, self.answer
         is_data = answer.outcome is AnswerKind.DATA
         return {
@@ -131,7 +118,7 @@ class ComparisonRow:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Every server's word on every record set of a zone; `warnings` are about the way to the servers."""
+    """The results for all servers and record sets of a zone."""
 
     round: ProbeRound
     rows: Sequence[ComparisonRow]
@@ -143,20 +130,19 @@ class Comparison:
 
     @property
     def exit_code(self) -> int:
-        """0 when every server has answered with everything, else 1."""
+        """0 if every server has an address and every answer matches, otherwise 1."""
         return int(bool(self.mismatches) or not all(server.addresses for server in self.round.servers))
 
     def format_lines(self, *, differences: bool) -> Iterator[str]:
-        """Yield the table, or only its rows that are not as wanted, and its sum."""
+        """Yield the table and a summary. With `differences`, include only the mismatches."""
         displayed = self.mismatches if differences else self.rows
         if displayed:
             yield from TableWriter().format_rows([HEADER, *(row.cells() for row in displayed)])
         bad = len(self.mismatches)
-        count = f"{pluralize(len(self.rows), 'answer')} of {pluralize(len(self.round.servers), 'server')}"
-        yield f"{count}: {len(self.rows) - bad:,} as wanted, {bad:,} not"
+        count = f"{pluralize(len(self.rows), 'answer')} from {pluralize(len(self.round.servers), 'server')}"
+        yield f"{count}: {len(self.rows) - bad:,} matched, {bad:,} failed"
 
     def to_json(self, *, differences: bool) -> dict[str, Any]:
-        """Return the same as JSON."""
         servers = [
             {"name": server.name, "addresses": [str(address) for address in server.addresses]}
             for server in self.round.servers
@@ -195,8 +181,6 @@ MAX_LISTED_SERVERS: Final = 16
 
 @dataclass(frozen=True, slots=True)
 class VerifyRequest:
-    """Which Zone, and whom to ask about it."""
-
     zone: str
     namespace: str
     servers: tuple[Address | ServerName, ...]
@@ -206,7 +190,6 @@ class VerifyRequest:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("verify")(verify_command)
 
 
@@ -214,30 +197,33 @@ def verify_command(
     zone: Annotated[str, typer.Argument(metavar="ZONE", help="Name of the Zone.", show_default=False)],
     server: Annotated[
         list[str] | None,
-        typer.Option("--server", "-s", metavar="HOST[:PORT]", help="Server to ask; may be given several times."),
+        typer.Option("--server", "-s", metavar="HOST[:PORT]", help="Name server to query. Repeatable."),
     ] = None,
     resolver: Annotated[
         list[str] | None,
-        typer.Option("--resolver", metavar="ADDRESS[:PORT]", help="Resolver to find the servers with."),
+        typer.Option(
+            "--resolver", metavar="ADDRESS[:PORT]", help="Resolver used to discover the name servers. Repeatable."
+        ),
     ] = None,
-    timeout: Annotated[int, typer.Option(min=1, max=30, help="Seconds that a server has for one answer.")] = 5,
-    differences: Annotated[bool, typer.Option("--differences", "-d", help="Show only what is not as wanted.")] = False,
+    timeout: Annotated[int, typer.Option(min=1, max=30, help="Timeout for each query, in seconds.")] = 5,
+    differences: Annotated[bool, typer.Option("--differences", "-d", help="Show only mismatches.")] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
     namespace: NamespaceOption = None,
     system_namespace: SystemNamespaceOption = "dns-api-system",
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Ask every server of a zone about every record set that is claimed in it, and show want and got side by side.
+    """Query a Zone's name servers for every RecordSet and compare the answers with the spec.
 
-    Servers come from --server, else from an external ZoneClass; a hosted Zone's are those of the cluster where you may see them, unless
-    --resolver is given; else the delegation leads to them. Exit status 0 when every server answers with every record set, 1 when not,
-    2 when the command line is wrong.
+    Uses the servers from --server or from an external ZoneClass. For a hosted Zone, uses the cluster's name
+    servers if you can list them and --resolver is not set. Otherwise, discovers the servers from the delegation.
+
+    Exit codes: 0 all answers match; 1 an answer differs or is missing; 2 usage error.
     """
     servers = tuple(_parse_server_option(each, "--server") for each in server or ())
     resolvers = [_parse_server_option(each, "--resolver") for each in resolver or ()]
     if names := [str(each) for each in resolvers if isinstance(each, ServerName)]:
-        raise typer.BadParameter(f"found {names[0]!r}, allowed: an address", param_hint="--resolver")
+        raise typer.BadParameter(f"must be an IP address, got {names[0]!r}", param_hint="--resolver")
     connection = connect(kubeconfig, context)
     addresses = tuple(each for each in resolvers if isinstance(each, Address))
     request = VerifyRequest(zone, namespace or connection.namespace, servers, addresses, timeout, system_namespace)
@@ -268,7 +254,7 @@ async def _verify(client: Client, request: VerifyRequest) -> Comparison:
     zone = await _get_zone(client, request)
     all_claims = await _list_record_sets(client, zone)
     claims = [claim for claim in all_claims if _has_body(claim)]
-    skip_reason = "its provider makes its records of spec.options, and what they are is not known"
+    skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"
     warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not _has_body(claim)]
     desired = [_desired_record_set(claim, zone) for claim in claims]
     plan = await _build_probe_plan(client, zone, claims, request)
@@ -276,13 +262,15 @@ async def _verify(client: Client, request: VerifyRequest) -> Comparison:
     warnings += found.errors
     if skipped := found.unqueried_servers():
         more = f" and {len(skipped) - MAX_LISTED_SERVERS} more" if len(skipped) > MAX_LISTED_SERVERS else ""
-        warnings.append(f"the apex names {', '.join(skipped[:MAX_LISTED_SERVERS])}{more}, which nobody asked")
+        warnings.append(
+            f"name servers listed at the apex were not queried: {', '.join(skipped[:MAX_LISTED_SERVERS])}{more}"
+        )
     if not found.servers:
-        message = f"found no server of {zone.spec.domain_name}; name one with --server"
+        message = f"no name servers found for {zone.spec.domain_name}; specify one with --server"
         raise CommandError("\n  ".join([message, *found.errors]))
     if plan.servers and not any(answer.outcome.is_answer for _, answer in found.apex(dns.rdatatype.SOA)):
         warnings.append(
-            "none of the cluster's name servers answers here: ask from within the cluster, or name some with --server"
+            "the cluster's name servers are unreachable; run this command inside the cluster, or use --server"
         )
     return Comparison(found, list(compare(found, claims, desired)), warnings)
 
@@ -295,12 +283,12 @@ async def _get_zone(client: Client, request: VerifyRequest) -> Zone:
 
 
 async def _list_record_sets(client: Client, zone: Zone) -> list[RecordSet]:
-    """Return the record sets of a zone that are not refused and not on their way out, in the order of their names."""
+    """Return a Zone's RecordSets sorted by name and type, excluding rejected and terminating ones."""
     found = [parse_record_set(item) for item in (await client.list(RECORD_SETS)).items]
-    ours = [
+    record_sets = [
         claim for claim in found if zone_key_of(claim) == zone.key and not claim.deleting and not _is_rejected(claim)
     ]
-    return sorted(ours, key=lambda claim: (claim.spec.name, claim.spec.type))
+    return sorted(record_sets, key=lambda claim: (claim.spec.name, claim.spec.type))
 
 
 def _is_rejected(claim: RecordSet) -> bool:
@@ -310,7 +298,6 @@ def _is_rejected(claim: RecordSet) -> bool:
 async def _build_probe_plan(
     client: Client, zone: Zone, claims: Sequence[RecordSet], request: VerifyRequest
 ) -> ProbePlan:
-    """Return whom to ask what."""
     provider = zone.spec.provider.name
     settings = await _get_class_settings(client, zone) if provider == EXTERNAL else ProbeSettings()
     name_servers, resolvers = request.servers or settings.name_servers, request.resolvers or settings.resolvers
@@ -326,7 +313,7 @@ async def _build_probe_plan(
 
 
 async def _list_cluster_servers(client: Client, namespace: str) -> tuple[Server, ...]:
-    """Return the name servers of hosted zones; to who may not see them the delegation is left."""
+    """Return the cluster's name servers. If access is denied, return none so that the delegation is used."""
     try:
         return await list_ready_servers(client, namespace)
     except Forbidden:
@@ -334,7 +321,7 @@ async def _list_cluster_servers(client: Client, namespace: str) -> tuple[Server,
 
 
 async def _get_class_settings(client: Client, zone: Zone) -> ProbeSettings:
-    """Return what the class of an external Zone says of its servers."""
+    """Read the probe settings from an external Zone's ZoneClass."""
     key = class_key_of(zone)
     try:
         found = await client.get(ZONE_CLASSES, name=key.name, namespace=key.namespace)
@@ -347,7 +334,7 @@ async def _get_class_settings(client: Client, zone: Zone) -> ProbeSettings:
 
 
 def _has_body(claim: RecordSet) -> bool:
-    """An alias of a provider has none: it stands for whatever addresses its target has at the moment."""
+    """Return whether the RecordSet has record data. Provider aliases do not."""
     return any(getattr(claim.spec, name) is not None for name in RecordBodies.model_fields)
 
 

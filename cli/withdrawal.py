@@ -1,7 +1,4 @@
-"""`dns-api withdrawal`: which addresses may be given back, and an operator's word that one may before that is proven.
-
-Owns options and words. Whether a waiver counts is the controllers' to say.
-"""
+"""`dns-api withdrawal`: list RecordWithdrawals and create waivers."""
 
 from __future__ import annotations
 
@@ -42,7 +39,7 @@ EXIT_NOT_READY: Final = 1
 
 @dataclass(frozen=True, slots=True)
 class Reservation:
-    """What holds the address, as `GROUP/KIND/[NAMESPACE/]NAME` and a UID."""
+    """A reference to the object that reserves an address."""
 
     group: str
     kind: str
@@ -51,15 +48,14 @@ class Reservation:
     uid: str
 
     def dump(self) -> dict[str, str]:
-        """Return the reference as it stands in a waiver."""
+        """Return the value of a waiver's `spec.reservationRef`."""
         found = {"group": self.group, "kind": self.kind, "name": self.name, "uid": self.uid}
         return found if self.namespace is None else {**found, "namespace": self.namespace}
 
 
 def register(app: typer.Typer) -> None:
-    """Add the commands."""
     commands = typer.Typer(
-        name="withdrawal", help="Tell which addresses may be given back, or waive the proof.", no_args_is_help=True
+        name="withdrawal", help="List address withdrawals, or waive their verification.", no_args_is_help=True
     )
     commands.command("list")(list_command)
     commands.command("waive")(waive_command)
@@ -72,7 +68,10 @@ def list_command(
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """List withdrawals and how far each is proven. Exit status 0 when all are ready, 1 when one is not."""
+    """List RecordWithdrawals and their verification status.
+
+    Exit codes: 0 all are Ready; 1 at least one is not Ready; 2 usage error.
+    """
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
     run_with_client(connection, lambda client: _list(client, where))
@@ -80,24 +79,30 @@ def list_command(
 
 def waive_command(
     name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the RecordWithdrawal.", show_default=False)],
-    reason: Annotated[str, typer.Option("--reason", help="Why, 1 to 1024 characters; it stays in the waiver.")],
+    reason: Annotated[
+        str, typer.Option("--reason", help="Justification to store in the waiver, 1 to 1024 characters.")
+    ],
     reservation: Annotated[
         str,
-        typer.Option("--reservation", metavar="GROUP/KIND/[NAMESPACE/]NAME", help="The object that holds the address."),
+        typer.Option("--reservation", metavar="GROUP/KIND/[NAMESPACE/]NAME", help="Object that reserves the address."),
     ],
-    reservation_uid: Annotated[str, typer.Option("--reservation-uid", metavar="UID", help="UID of that object.")],
+    reservation_uid: Annotated[
+        str, typer.Option("--reservation-uid", metavar="UID", help="UID of the --reservation object.")
+    ],
     waiver: Annotated[
-        str | None, typer.Option("--waiver", help="Name of the waiver, by default that of the claim.")
+        str | None, typer.Option("--waiver", help="Name of the waiver. Default: the RecordWithdrawal's name.")
     ] = None,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Have the API judge it, and print it instead.")] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Validate and print the waiver without creating it.")
+    ] = False,
     namespace: NamespaceOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Release an address although its withdrawal is not proven, by writing a RecordWithdrawalWaiver for exactly this claim.
+    """Create a RecordWithdrawalWaiver to release an address before its withdrawal is verified.
 
-    It holds for the claim's UID and spec only. Whoever still has the old answer reaches whoever gets the address next. A claim that is
-    not accepted (Accepted=False) cannot be waived: nothing would come of it.
+    Clients that cached the old answer may reach the address's next user. The waiver applies only to the
+    RecordWithdrawal's current UID and spec. A RecordWithdrawal with Accepted=False cannot be waived.
     """
     reservation_ref = parse_reservation(reservation, reservation_uid)
     connection = connect(kubeconfig, context)
@@ -108,11 +113,11 @@ def waive_command(
 
 
 def parse_reservation(text: str, uid: str) -> Reservation:
-    """Return what `--reservation` names; raises typer.BadParameter."""
+    """Parse `GROUP/KIND/[NAMESPACE/]NAME`. Raises typer.BadParameter."""
     parts = text.split("/")
     if len(parts) not in (3, 4) or not all(parts[1:]):
         allowed = "GROUP/KIND/NAME or GROUP/KIND/NAMESPACE/NAME, with an empty GROUP for the core group"
-        raise typer.BadParameter(f"found {text!r}, allowed: {allowed}", param_hint="--reservation")
+        raise typer.BadParameter(f"must be {allowed}, got {text!r}", param_hint="--reservation")
     group, kind, *namespace, name = parts
     return Reservation(group, kind, namespace[0] if namespace else None, name, uid)
 
@@ -156,14 +161,14 @@ def _row(claim: RecordWithdrawal) -> tuple[str, ...]:
 
 
 def _find_rejection(claim: RecordWithdrawal) -> Condition | None:
-    """Return Accepted when it is False, of the claim as it is now."""
+    """Return the Accepted condition if it is False for the current generation."""
     found = find_condition(claim.status.conditions, WithdrawalCondition.ACCEPTED)
     current = found is not None and found.observed_generation == claim.meta.generation
     return found if found is not None and current and found.status == "False" else None
 
 
 def _status(claim: RecordWithdrawal, kind: WithdrawalCondition) -> str:
-    """Return a condition's status; one of another generation says nothing."""
+    """Return a condition's status, or Unknown if it is missing or stale."""
     found = find_condition(claim.status.conditions, kind)
     return found.status.value if found is not None and found.observed_generation == claim.meta.generation else "Unknown"
 
@@ -178,8 +183,8 @@ async def _waive(
     if (rejection := _find_rejection(claim)) is not None:
         message = f"{rejection.reason}: {rejection.message}" if rejection.message else rejection.reason
         raise CommandError(
-            f"RecordWithdrawal {namespace}/{name} is not accepted ({message}), so a waiver would release nothing; mend what stands"
-            " against the claim, or archive it: dns-api delete recordwithdrawal/" + f"{name} -n {namespace}"
+            f"RecordWithdrawal {namespace}/{name} is not accepted ({message}), so a waiver would have no effect; "
+            f"fix the cause, or delete it: dns-api delete recordwithdrawal/{name} -n {namespace}"
         )
     manifest = build_waiver(claim, waiver, reason, reservation_ref)
     created = await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
@@ -188,14 +193,13 @@ async def _waive(
         return 0
     typer.echo(
         f"recordwithdrawalwaiver.dns.appthrust.io/{waiver} created for {claim.spec.address} at {claim.spec.name};"
-        " the address is not free before the claim is Ready"
+        " do not reuse the address until the RecordWithdrawal is Ready"
     )
     typer.echo("  wait for it with: dns-api wait recordwithdrawal/" + f"{name} -n {namespace} --for condition=Ready")
     return 0
 
 
 def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_ref: Reservation) -> dict[str, Any]:
-    """Return the waiver of a claim."""
     return {
         "apiVersion": RECORD_WITHDRAWAL_WAIVERS.api_version,
         "kind": RECORD_WITHDRAWAL_WAIVERS.kind,
@@ -217,5 +221,5 @@ def build_waiver(claim: RecordWithdrawal, name: str, reason: str, reservation_re
 def _current_user() -> str:
     try:
         return getpass.getuser()
-    except (KeyError, OSError):  # a container without an entry for its user
+    except (KeyError, OSError):  # Containers often have no passwd entry for their UID.
         return f"user {os.getuid()}"

@@ -1,8 +1,4 @@
-"""What an object's conditions say: whether a goal is reached, and what is missing when it is not.
-
-Pure: manifests in, verdicts and words out. A condition counts for the generation it was decided for only (Kubernetes API conventions,
-`observedGeneration`).
-"""
+"""Evaluation and formatting of status conditions for `wait`, `delete`, `describe` and `doctor`."""
 
 from __future__ import annotations
 
@@ -13,16 +9,16 @@ from typing import Any, Final
 Manifest = Mapping[str, Any]
 
 POSITIVE_CONDITIONS: Final = frozenset({"Accepted", "Programmed", "Ready", "Available", "Established", "NamesAccepted"})
-"""Conditions that an object waits for while they are not True; for others nobody can tell which status is the good one."""
+"""Condition types whose healthy status is True. The polarity of other types is unknown."""
 RECONCILED_KINDS: Final = frozenset(
     {"Zone", "ZoneClass", "RecordSet", "ZoneUnit", "RecordWithdrawal", "RecordWithdrawalWaiver"}
 )
-"""Kinds of our own that a controller judges."""
+"""Kinds whose status is written by a dns-api controller."""
 
 
 @dataclass(frozen=True, slots=True)
 class WaitState:
-    """How an object stands to a goal; `missing` says what is wanting until it is reached."""
+    """The result of checking an object against a goal. `terminal` means that the goal can never be reached."""
 
     reached: bool
     message: str = ""
@@ -31,20 +27,19 @@ class WaitState:
 
 @dataclass(frozen=True, slots=True)
 class ConditionGoal:
-    """A condition has a status, decided for the object as it is now."""
+    """A goal that is reached when a condition has the given status for the object's current generation."""
 
     type: str
     status: str = "True"
 
     @property
     def label(self) -> str:
-        """What is said of an object that has reached the goal."""
         return self.type if self.status == "True" else f"{self.type}={self.status}"
 
     def evaluate(self, obj: Manifest | None) -> WaitState:
-        """Judge an object, None when it is gone."""
+        """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
-            return WaitState(False, "it does not exist", terminal=True)
+            return WaitState(False, "not found", terminal=True)
         condition = find_condition(obj, self.type)
         if condition is None:
             return WaitState(False, explain_missing_condition(obj, self.type))
@@ -55,19 +50,19 @@ class ConditionGoal:
 
 @dataclass(frozen=True, slots=True)
 class DeletionGoal:
-    """The object is gone, or another one has its name."""
+    """A goal that is reached when the object no longer exists."""
 
     label: Final = "deleted"
 
     def evaluate(self, obj: Manifest | None) -> WaitState:
-        """Judge an object, None when it is gone."""
+        """Check an object against the goal. Pass None if the object does not exist."""
         if obj is None:
             return WaitState(True)
         if not obj["metadata"].get("deletionTimestamp"):
-            return WaitState(False, "nobody has deleted it yet")
+            return WaitState(False, "deletion has not been requested")
         return WaitState(
             False,
-            "; ".join(each.removesuffix(".") for each in deletion_blockers(obj)) or "the API is about to remove it",
+            "; ".join(each.removesuffix(".") for each in deletion_blockers(obj)) or "deletion is in progress",
         )
 
 
@@ -75,67 +70,66 @@ Goal = ConditionGoal | DeletionGoal
 
 
 def get_conditions(obj: Manifest) -> list[dict[str, Any]]:
-    """Return the conditions in `status`, none when it has none."""
+    """Return the well-formed entries of `status.conditions`."""
     status = obj.get("status")
     found = status.get("conditions") if isinstance(status, dict) else None
     return [each for each in found if isinstance(each, dict) and "type" in each] if isinstance(found, list) else []
 
 
 def find_condition(obj: Manifest, condition_type: str) -> dict[str, Any] | None:
-    """Return the condition of a type, whatever the case of its letters."""
+    """Find a condition by type, ignoring case."""
     return next((each for each in get_conditions(obj) if str(each["type"]).lower() == condition_type.lower()), None)
 
 
 def is_current(obj: Manifest, condition: Mapping[str, Any]) -> bool:
-    """Whether the condition was decided for the generation that the object has now."""
+    """Return whether the condition reflects the object's current generation."""
     observed = observed_generation(obj, condition)
     return observed is None or observed >= obj["metadata"].get("generation", 0)
 
 
 def observed_generation(obj: Manifest, condition: Mapping[str, Any]) -> int | None:
-    """Return the generation that a condition speaks of, None where its kind does not tell."""
+    """Return the condition's observedGeneration, falling back to `status.observedGeneration`."""
     generation = condition.get("observedGeneration", (obj.get("status") or {}).get("observedGeneration"))
     return generation if isinstance(generation, int) else None
 
 
 def format_condition(obj: Manifest, condition: Mapping[str, Any]) -> str:
-    """Return a condition in words: `Programmed is False (ProviderConflict): message`."""
+    """Format a condition as `Programmed is False (ProviderConflict): message`."""
     reason = f" ({condition['reason']})" if condition.get("reason") else ""
     message = f": {condition['message']}" if condition.get("message") else ""
     text = f"{condition['type']} is {condition.get('status')}{reason}{message}"
     if is_current(obj, condition):
         return text
     now, then = obj["metadata"].get("generation"), observed_generation(obj, condition)
-    return f"generation {now} is not judged yet; of generation {then}: {text}"
+    return f"generation {now} has not been reconciled yet; at generation {then}: {text}"
 
 
 def explain_missing_condition(obj: Manifest, condition_type: str) -> str:
-    """Say that a condition is not there, and why that may be."""
     if others := pending_reasons(obj) if get_conditions(obj) else []:
-        return f"it has no condition {condition_type} yet; {'; '.join(others)}"
+        return f"condition {condition_type} is not set yet; {'; '.join(others)}"
     if present := ", ".join(str(each["type"]) for each in get_conditions(obj)):
-        return f"it has no condition {condition_type}, it has: {present}"
-    own = obj.get("kind") in RECONCILED_KINDS
-    return f"no controller has set its condition {condition_type} yet" + ("; does the manager run?" if own else "")
+        return f"condition {condition_type} is not set; available conditions: {present}"
+    hint = "; is the manager running?" if obj.get("kind") in RECONCILED_KINDS else ""
+    return f"condition {condition_type} is not set yet{hint}"
 
 
 def deletion_blockers(obj: Manifest) -> Iterator[str]:
-    """Yield what keeps a deleted object from going: the conditions that tell about it, then the finalizers."""
+    """Yield the conditions and finalizers that explain why a terminating object still exists."""
     for each in get_conditions(obj):
         positive = each["type"] in POSITIVE_CONDITIONS
         if each.get("message") and (each.get("status") == "True") is not positive:
             yield format_condition(obj, each)
     finalizers = [*(obj["metadata"].get("finalizers") or ()), *((obj.get("spec") or {}).get("finalizers") or ())]
     if finalizers:
-        yield f"held by finalizer{'s' if len(finalizers) > 1 else ''} {', '.join(map(str, finalizers))}"
+        yield f"blocked by finalizer{'s' if len(finalizers) > 1 else ''} {', '.join(map(str, finalizers))}"
 
 
 def pending_reasons(obj: Manifest) -> list[str]:
-    """Return what an object waits for, nothing when it is as it should be."""
+    """Return the reasons why an object is not ready, or an empty list if it is."""
     if not get_conditions(obj) and obj.get("kind") in RECONCILED_KINDS:
-        return ["no controller has judged it yet; does the manager run?"]
+        return ["not reconciled yet; is the manager running?"]
     if obj["metadata"].get("deletionTimestamp"):
-        return [f"it is being deleted: {DeletionGoal().evaluate(obj).message}"]
+        return [f"terminating: {DeletionGoal().evaluate(obj).message}"]
     return [
         format_condition(obj, each)
         for each in get_conditions(obj)

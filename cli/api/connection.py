@@ -1,11 +1,4 @@
-"""What the daily commands say when something is refused: one line for what, one indented line for each fault.
-
-Owns words only.
-
-The options by which a daily command finds its API, and what it says when the API cannot be used.
-
-Owns exit codes: 0 all is well, 1 something is refused, absent or late, 2 wrong options.
-"""
+"""Connection flags and API error reporting for the client commands."""
 
 from __future__ import annotations
 
@@ -37,32 +30,32 @@ _TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$
 _STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')
 _MISSING_NAMESPACE_PATTERN: Final = re.compile(r'namespaces "(?P<name>[^"]+)" not found')
 _FORCE_HINT: Final = (
-    "other field managers own these fields: leave them out of the manifest, or take them over with --force"
+    "other field managers own these fields; remove them from the manifest, or take ownership with --force"
 )
 
 
 class CommandError(Exception):
-    """A command cannot go on; the message is a whole answer for the person who gave it."""
+    """A fatal error whose message is printed to the user unchanged."""
 
 
 def format_api_error(error: KubeError) -> Iterator[str]:
-    """Yield every fault that an answer of the API tells, `spec.ttl: found 0, …`, or its message when it tells none."""
+    """Yield one line per field error, or the error message if there are none, followed by any hints."""
     causes = parse_causes(error)
     if not causes:
         yield from error.message.splitlines()
     for cause in causes:
         yield f"{cause.field}: {cause.message}" if cause.field else cause.message
     if isinstance(error, NotFound) and (absent := _MISSING_NAMESPACE_PATTERN.fullmatch(error.message)):
-        yield f"create it with `kubectl create namespace {absent['name']}`, or put a Namespace among the manifests"
+        yield f"create it with `kubectl create namespace {absent['name']}`, or add a Namespace to the manifests"
     if isinstance(error, Conflict) and any(cause.reason == "FieldManagerConflict" for cause in causes):
         yield _FORCE_HINT
 
 
 def parse_causes(error: KubeError) -> list[StatusCause]:
-    """Return the faults by field: those of the answer's details, else those that its message lists.
+    """Extract the field errors from an API error.
 
-    Fields that a schema does not have, or has with another type, are told in the message alone: by server-side apply and by
-    strict decoding.
+    Server-side apply and strict decoding report unknown fields and type mismatches only in the message, so the
+    message is parsed when `details.causes` is empty.
     """
     if error.causes:
         return [StatusCause(_field_path(each.field), each.reason, each.message) for each in error.causes]
@@ -73,7 +66,7 @@ def parse_causes(error: KubeError) -> list[StatusCause]:
 
 
 def _field_path(field: str) -> str:
-    """The API writes `<nil>` where a remark is about no field."""
+    """Normalize a field path. The API server uses `<nil>` for errors that have no field."""
     return "" if field == "<nil>" else field.removeprefix(".")
 
 
@@ -82,30 +75,32 @@ KubeconfigOption = Annotated[
     typer.Option(
         "--kubeconfig",
         metavar="FILE",
-        help="Configuration of the API; by default KUBECONFIG, ./.dns-api/kubeconfig, the pod's own, ~/.kube/config.",
+        help="Path to the kubeconfig file. Default: $KUBECONFIG, ./.dns-api/kubeconfig, in-cluster config, then ~/.kube/config.",
     ),
 ]
 ContextOption = Annotated[
     str | None,
-    typer.Option("--context", metavar="NAME", help="Context of the kubeconfig, by default the current one."),
+    typer.Option("--context", metavar="NAME", help="Kubeconfig context to use. Default: the current context."),
 ]
 NamespaceOption = Annotated[
     str | None,
-    typer.Option("--namespace", "-n", metavar="NAME", help="Namespace, by default the context's, else `default`."),
+    typer.Option(
+        "--namespace", "-n", metavar="NAME", help="Namespace to use. Default: the context's namespace, or `default`."
+    ),
 ]
-AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Every namespace.")]
+AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Include all namespaces.")]
 SelectorOption = Annotated[
     str | None, typer.Option("--selector", "-l", metavar="LABELS", help="Label selector, such as app=web,tier!=test.")
 ]
 
 FIELD_MANAGER: Final = "dns-api"
-UP_KUBECONFIG: Final = config.KubeconfigFiles((Path(".dns-api/kubeconfig"),), ".dns-api/kubeconfig of `dns-api up`")
+UP_KUBECONFIG: Final = config.KubeconfigFiles((Path(".dns-api/kubeconfig"),), ".dns-api/kubeconfig from `dns-api up`")
 _POD_NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """A client that is not open yet, the namespace of its context, and what messages call its API."""
+    """An unopened client, its default namespace, and a description of the server for error messages."""
 
     client: Client
     namespace: str
@@ -114,20 +109,24 @@ class Connection:
 
     @property
     def hint(self) -> str:
-        """What to do when nothing answers."""
-        return "start it with `dns-api up`" if self.is_standalone else "see that it runs and that the address is right"
+        """The suggested fix for an unreachable API server."""
+        return (
+            "start it with `dns-api up`"
+            if self.is_standalone
+            else "check that it is running and that the address is correct"
+        )
 
 
 CommandAction = Callable[[Client], Awaitable[int]]
 
 
 def connect(kubeconfig: Path | None, context: str | None) -> Connection:
-    """Find the API; ends the command with a message when there is none."""
+    """Load the client configuration, or print an error and exit."""
     try:
         files = config.find_files(kubeconfig, os.environ, UP_KUBECONFIG)
         client = config.connect(files, context, field_manager=FIELD_MANAGER, warn=_print_warning)
         if files is None:
-            return Connection(client, _pod_namespace(), "of the cluster")
+            return Connection(client, _pod_namespace(), "(in-cluster)")
         resolved = config.read_context(files, context)
         return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files is UP_KUBECONFIG)
     except ConfigError as error:
@@ -135,7 +134,7 @@ def connect(kubeconfig: Path | None, context: str | None) -> Connection:
 
 
 def run_with_client(connection: Connection, action: CommandAction) -> None:
-    """Do the work with an open client; ends the command with its exit code."""
+    """Run an action with an open client and exit with the code that it returns."""
 
     async def work_with_client() -> int:
         async with connection.client as client:
@@ -150,7 +149,6 @@ def run_with_client(connection: Connection, action: CommandAction) -> None:
 
 
 def print_error(message: str) -> None:
-    """Say what is wrong on standard error."""
     typer.echo(f"error: {message}", err=True)
 
 
@@ -163,15 +161,17 @@ def _format_error(error: KubeError | CommandError, connection: Connection) -> st
         return str(error)
     if isinstance(error, Unavailable) and not error.code:
         untrusted = isinstance(error.__cause__, ssl.CertificateError)
-        hint = "its certificate is not by the authority that the kubeconfig names" if untrusted else connection.hint
-        other = "or name another one with --kubeconfig or KUBECONFIG"
-        return f"no answer from the API {connection.server}\n  {error.message}\n  {hint}, {other}"
+        hint = "its certificate is not signed by the CA in the kubeconfig" if untrusted else connection.hint
+        other = "or select another server with --kubeconfig or KUBECONFIG"
+        return f"cannot connect to the API server {connection.server}\n  {error.message}\n  {hint}, {other}"
     if isinstance(error, ResourceNotServed):
-        hint = "wait until it says that it is up" if connection.is_standalone else "install dns-api there"
-        other = "or name another API with --kubeconfig or KUBECONFIG"
-        return f"the API {connection.server} does not serve what this takes: {error.message}\n  {hint}, {other}"
+        hint = "wait for `dns-api up` to start" if connection.is_standalone else "install dns-api in that cluster"
+        other = "or select another server with --kubeconfig or KUBECONFIG"
+        return (
+            f"the API server {connection.server} does not serve a required resource: {error.message}\n  {hint}, {other}"
+        )
     if isinstance(error, Unauthorized):
-        return f"the API {connection.server} does not take the credentials: {error.message}"
+        return f"the API server {connection.server} rejected the credentials: {error.message}"
     return "\n  ".join(format_api_error(error))
 
 
@@ -181,5 +181,5 @@ def _fail(message: str) -> typer.Exit:
 
 
 def _print_warning(header: str) -> None:
-    """Show the text of a header such as `299 - "x.io/v1 Thing is deprecated"`."""
+    """Print the text of a Warning header such as `299 - "x.io/v1 Thing is deprecated"`."""
     typer.echo(f"warning: {header.partition(' - ')[2].strip(chr(34)) or header}", err=True)

@@ -1,7 +1,4 @@
-"""The kinds that an API serves and the names that people call them by: plural, singular, kind, short name, category.
-
-Owns what a word means where several groups have it: our own groups first, then the server's order. Never guesses.
-"""
+"""Resolution of kubectl-style TYPE and TYPE/NAME arguments."""
 
 from __future__ import annotations
 
@@ -28,22 +25,21 @@ COMPLETION_TYPES: Final = (
     "route53identities",
     "cloudflareidentities",
 )
-"""What shells offer; the server has more."""
+"""Resource types offered by shell completion."""
 
 
 class ResourceMapper:
-    """What the server serves, in the order in which words are looked up."""
+    """A mapping from type names to API resources. The dns-api groups take precedence when a name is ambiguous."""
 
     def __init__(self, kinds: Iterable[ApiResource]) -> None:
         self._kinds = sorted(kinds, key=lambda kind: not _is_dns_api(kind))
 
     @classmethod
     async def discover(cls, client: Client) -> ResourceMapper:
-        """Ask the server, in two requests where it has aggregated discovery. Raises KubeError."""
         return cls(await Discovery(client).list_preferred_resources())
 
     def resolve(self, arg: str) -> list[ApiResource]:
-        """Return the kind that a word names, or the kinds of the category. Raises CommandError, which lists what there is."""
+        """Resolve a plural, singular, kind, short name or category. Raises CommandError if nothing matches."""
         name = arg.lower()
         for kind in self._kinds:
             if kind.matches_name(name, (kind.ref.plural, kind.singular, kind.ref.kind.lower())):
@@ -56,7 +52,7 @@ class ResourceMapper:
         raise CommandError(self._unknown_type_message(arg))
 
     def for_kind(self, api_version: str, kind: str) -> ApiResource:
-        """Return the kind that a manifest names, in the version that the server prefers. Raises CommandError."""
+        """Return the preferred version of a kind. Raises CommandError if the kind is not served."""
         group = api_version.rpartition("/")[0]
         for each in self._kinds:
             if (each.ref.group, each.ref.kind) == (group, kind):
@@ -68,7 +64,7 @@ class ResourceMapper:
         names = sorted({name for kind in listed for name in (kind.ref.plural, kind.singular, *kind.short_names)})
         close = difflib.get_close_matches(arg.lower(), names, 1)
         hint = f"; did you mean {close[0]}?" if close else ""
-        lines = [f"the API has no kind {arg!r}{hint}", "it has:"]
+        lines = [f"unknown resource type {arg!r}{hint}", "available types:"]
         lines += [f"  {_format_resource(kind)}" for kind in listed if _is_dns_api(kind)]
         lines += [f"  {', '.join(_format_resource(kind) for kind in listed if not _is_dns_api(kind))}"]
         return "\n".join(lines)
@@ -76,25 +72,23 @@ class ResourceMapper:
 
 @dataclass(frozen=True, slots=True)
 class ResourceArg:
-    """A kind, or one object of it."""
+    """A resource type and an optional object name."""
 
     kind: ApiResource
     name: str = ""
 
 
 def parse_resource_args(kinds: ResourceMapper, args: Sequence[str]) -> list[ResourceArg]:
-    """Return what `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…` names, each once. Raises CommandError."""
+    """Parse `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…`, dropping duplicates. Raises CommandError."""
     if not args:
-        raise CommandError("name what is wanted: TYPE, TYPE NAME or TYPE/NAME, such as zones or zone/example")
+        raise CommandError("specify a resource as TYPE, TYPE NAME or TYPE/NAME, such as zones or zone/example")
     slashed = [arg for arg in args if "/" in arg]
     if slashed and len(slashed) < len(args):
-        raise CommandError(
-            f"found {slashed[0]!r} beside a name without a type: give TYPE NAME… or TYPE/NAME…, not both"
-        )
+        raise CommandError(f"cannot mix {slashed[0]!r} with bare names: use TYPE NAME… or TYPE/NAME…, not both")
     if slashed:
         return list(dict.fromkeys(resource_arg for arg in args for resource_arg in _parse_type_and_name(kinds, arg)))
     if "" in args:
-        raise CommandError("found an empty word, allowed are types and names")
+        raise CommandError("resource types and names must not be empty")
     found = [kind for arg in args[0].split(",") if arg for kind in kinds.resolve(arg)]
     return list(dict.fromkeys(ResourceArg(kind, name) for kind in found for name in args[1:] or [""]))
 
@@ -102,7 +96,7 @@ def parse_resource_args(kinds: ResourceMapper, args: Sequence[str]) -> list[Reso
 def _parse_type_and_name(kinds: ResourceMapper, arg: str) -> Iterator[ResourceArg]:
     kind, _, name = arg.partition("/")
     if not kind or not name or "/" in name:
-        raise CommandError(f"found {arg!r}, allowed is TYPE/NAME, such as zone/example")
+        raise CommandError(f"resource must be TYPE/NAME, such as zone/example, got {arg!r}")
     yield from (ResourceArg(each, name) for each in kinds.resolve(kind))
 
 
@@ -115,5 +109,5 @@ def _format_resource(kind: ApiResource) -> str:
 
 
 def complete_resource_type(incomplete: str) -> list[str]:
-    """Return the types of our own that a half-written word may mean; asks no API, so that a shell has them at once."""
+    """Complete a resource type from a static list, which avoids an API request."""
     return [each for each in COMPLETION_TYPES if each.startswith(incomplete)]

@@ -1,1 +1,1 @@
-"""Examinations of an installation and its zones, each with what to do."""
+"""Read-only health checks for an installation and its zones."""

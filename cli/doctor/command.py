@@ -1,7 +1,4 @@
-"""`dns-api doctor`: examines an installation and its zones, and says for each fault what to do.
-
-Owns the order of the checks and the exit code: 0 when nothing has failed, else 1. Changes nothing.
-"""
+"""`dns-api doctor`: run the health checks and suggest fixes."""
 
 from __future__ import annotations
 
@@ -31,7 +28,6 @@ Check = Callable[[], AsyncIterator[Finding]]
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("doctor")(doctor_command)
 
 
@@ -42,8 +38,8 @@ def doctor_command(
             "--namespace",
             "-n",
             metavar="NAME",
-            help="Namespace in which a wrong Zone is tried by a dry run, by default the context's, else `default`. "
-            "Objects of every namespace are examined.",
+            help="Namespace for the dry-run admission check. Default: the context's namespace, or `default`. "
+            "Objects are checked in all namespaces.",
         ),
     ] = None,
     system_namespace: SystemNamespaceOption = "dns-api-system",
@@ -51,12 +47,15 @@ def doctor_command(
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Examine API access, definitions, Providers, admission, rights, the manager, objects, name servers and delegations."""
+    """Check API access, CRDs, Providers, webhooks, RBAC, the manager, objects, name servers and delegations.
+
+    Exit codes: 0 no check failed; 1 at least one check failed; 2 usage error.
+    """
     connection = connect(kubeconfig, context)
 
     async def work(client: Client) -> int:
-        version = await client.get_raw("/version")  # without the API there is nothing to examine
-        findings = [ok("api", connection.server, f"it answers: {version.get('gitVersion', 'version unknown')}")]
+        version = await client.get_raw("/version")  # Fail early: every check needs the API server.
+        findings = [ok("api", connection.server, f"reachable: {version.get('gitVersion', 'version unknown')}")]
         for name, check in _build_checks(client, namespace or connection.namespace, system_namespace).items():
             findings += await _run_check(name, check)
         if output is OutputFormat.JSON:
@@ -88,11 +87,11 @@ async def _as_iterator(finding: Awaitable[Finding]) -> AsyncIterator[Finding]:
 
 
 async def _run_check(name: str, check: Check) -> list[Finding]:
-    """Return what a check brings; one that the API does not answer keeps no other back."""
+    """Run one check. An API error becomes a finding, so the remaining checks still run."""
     findings: list[Finding] = []
     try:
         async for each in check():
-            findings.append(each)  # noqa: PERF401 - what came before an error is kept
+            findings.append(each)  # noqa: PERF401 - keeps the findings that precede an error
     except KubeError as error:
         findings.append(from_api_error(name, "the API", error))
     return findings

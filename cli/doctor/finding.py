@@ -1,7 +1,4 @@
-"""What an examination brings: findings, each with what to do about it, and how they are shown.
-
-Pure. Never asks anybody.
-"""
+"""Health check results and their formatting."""
 
 from __future__ import annotations
 
@@ -15,13 +12,13 @@ from cli.table import TableWriter
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
 
 INSTALL_HINT: Final = (
-    "install the chart of this version, its definitions first (helm show crds CHART | kubectl apply --server-side --force-conflicts "
-    "-f -), or start `dns-api up` of this version"
+    "install this version's CRDs (helm show crds CHART | kubectl apply --server-side --force-conflicts -f -) "
+    "and then its chart, or restart `dns-api up` with this version"
 )
 
 
 class CheckResult(StrEnum):
-    """How something stands; only FAILED makes the command end with 1."""
+    """The outcome of a check. Only FAILED causes a non-zero exit code."""
 
     OK = "ok"
     WARNING = "warning"
@@ -31,7 +28,7 @@ class CheckResult(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that was looked at. `remedy` is what to do, empty for what is well."""
+    """The result of one check on one object. `remedy` is the suggested fix, if any."""
 
     check: str
     subject: str
@@ -40,7 +37,6 @@ class Finding:
     remedy: str = ""
 
     def dump(self) -> dict[str, str]:
-        """Return the finding as JSON has it."""
         return {name: str(value) for name, value in asdict(self).items()}
 
 
@@ -61,25 +57,24 @@ def skipped(check: str, subject: str, message: str, remedy: str) -> Finding:
 
 
 def from_api_error(check: str, subject: str, error: KubeError) -> Finding:
-    """Return what comes of a part that the API did not answer, or not to these credentials."""
+    """Convert a failed API request to a finding. Missing permissions skip the check."""
     if isinstance(error, Forbidden):
-        return skipped(check, subject, error.message, "run it as somebody who may read that: kubectl auth can-i --list")
+        return skipped(check, subject, error.message, "rerun as a user with read access: kubectl auth can-i --list")
     if isinstance(error, ResourceNotServed):
         return failed(check, subject, error.message, INSTALL_HINT)
     if isinstance(error, NotFound):
-        return failed(check, subject, error.message, "see that the chart is installed there: helm list -A")
-    return failed(check, subject, error.message, "see that the API answers: kubectl get --raw /readyz?verbose")
+        return failed(check, subject, error.message, "check that the chart is installed: helm list -A")
+    return failed(check, subject, error.message, "check the API server's health: kubectl get --raw /readyz?verbose")
 
 
 def is_healthy(findings: Iterable[Finding]) -> bool:
-    """Say whether nothing has failed."""
     return all(finding.result is not CheckResult.FAILED for finding in findings)
 
 
 def format_findings(findings: Sequence[Finding]) -> list[str]:
-    """Return the table, then what to do about each thing that is not well, then a sum."""
+    """Format the results table, the suggested fixes and a summary line."""
     rows = [(finding.result.value.upper(), finding.check, finding.subject, finding.message) for finding in findings]
-    displayed = TableWriter().format_rows([("RESULT", "CHECK", "SUBJECT", "FOUND"), *rows])
+    displayed = TableWriter().format_rows([("RESULT", "CHECK", "SUBJECT", "MESSAGE"), *rows])
     remedies = [
         f"{finding.result.value}: {finding.check} {finding.subject}\n  {finding.remedy}"
         for finding in findings

@@ -1,7 +1,4 @@
-"""May manager and name servers do what they must: each right that their switches need is asked of the API server.
-
-Owns whom is asked about: the ServiceAccounts of the Deployments, where these can be read, else whoever runs the command. Changes nothing.
-"""
+"""RBAC checks for the manager and the name server."""
 
 from __future__ import annotations
 
@@ -32,24 +29,27 @@ SELF_SUBJECT_ACCESS_REVIEWS: Final = ResourceRef(
 )
 MAX_CONCURRENT_REVIEWS: Final = 8
 _ROLES_HINT: Final = (
-    "install the ClusterRoles, Roles and bindings of the chart with the same providers switched on: helm upgrade dns-api CHART "
-    "--reuse-values"
+    "reinstall the chart's ClusterRoles, Roles and bindings with the same providers enabled: "
+    "helm upgrade dns-api CHART --reuse-values"
 )
 _CREDENTIALS_HINT: Final = (
-    "in a manager's pod: install the chart's ClusterRole; elsewhere these credentials are not for a manager"
+    "if the manager uses these credentials, bind them to the chart's ClusterRole; otherwise ignore this warning"
 )
 
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """One Deployment: its ServiceAccount, and what its pods are told."""
+    """The ServiceAccount and container arguments of a Deployment."""
 
     service_account: str
     args: tuple[str, ...]
 
 
 async def check_rbac(client: Client, namespace: str) -> AsyncIterator[Finding]:
-    """Yield which rights manager and name servers lack."""
+    """Check the permissions of each Deployment's ServiceAccount.
+
+    Checks the current user instead if the manager Deployment cannot be read.
+    """
     manager = await _get_workload(client, namespace, "dns-api-manager")
     if manager is None:
         features = await _infer_features(client)
@@ -69,7 +69,7 @@ async def check_rbac(client: Client, namespace: str) -> AsyncIterator[Finding]:
 
 
 def parse_manager_flags(args: Sequence[str]) -> ManagerFeatures:
-    """Return what a manager runs that is started with these words."""
+    """Return the features enabled by a manager's command-line arguments."""
     providers = frozenset(
         registration.name
         for registration in REGISTRATIONS
@@ -92,7 +92,7 @@ def _served_namespace(args: Sequence[str]) -> str:
 
 
 async def _get_workload(client: Client, namespace: str, name: str) -> Workload | None:
-    """Return what a Deployment runs; None when there is none, or none that can be seen."""
+    """Read a Deployment, or return None if it is missing or access is denied."""
     try:
         found = await client.get(DEPLOYMENTS, namespace=namespace, name=name)
     except (NotFound, Forbidden, ResourceNotServed):
@@ -103,7 +103,7 @@ async def _get_workload(client: Client, namespace: str, name: str) -> Workload |
 
 
 async def _infer_features(client: Client) -> ManagerFeatures:
-    """Return what can be seen of a manager whose options cannot: the Providers that are there, and who converts for them."""
+    """Infer the enabled features from the installed Providers and EndpointProviderCapabilities."""
     existing = {each["metadata"]["name"] for each in (await client.list(PROVIDERS)).items}
     capabilities = (await client.list(ENDPOINT_PROVIDER_CAPABILITIES)).items
     converted = {each["spec"]["provider"]["name"] for each in capabilities}
@@ -124,24 +124,24 @@ async def _check_service_account(
     try:
         missing = await _find_missing_rules(client, SUBJECT_ACCESS_REVIEWS, principal, required)
     except Forbidden as error:
-        yield skipped("rights", subject, error.message, "run it as somebody who may create subjectaccessreviews")
+        yield skipped("rights", subject, error.message, "rerun as a user who can create subjectaccessreviews")
         return
     if not missing:
-        yield ok("rights", subject, f"it has the {len(required)} rights that it needs")
+        yield ok("rights", subject, f"has all {len(required)} required permissions")
     for each in missing:
-        yield failed("rights", subject, f"it may not {each}", _ROLES_HINT)
+        yield failed("rights", subject, f"cannot {each}", _ROLES_HINT)
 
 
 async def _check_current_user(client: Client, required: frozenset[Permission]) -> AsyncIterator[Finding]:
     missing = await _find_missing_rules(client, SELF_SUBJECT_ACCESS_REVIEWS, {}, required)
     if not missing:
-        yield ok("rights", "these credentials", "they have what a manager needs")
+        yield ok("rights", "current user", "has all permissions that the manager requires")
     for each in missing:
-        yield warning("rights", "these credentials", f"they may not {each}", _CREDENTIALS_HINT)
+        yield warning("rights", "current user", f"cannot {each}", _CREDENTIALS_HINT)
 
 
 def _groups(namespace: str) -> list[str]:
-    """Return the groups that every ServiceAccount of a namespace is in."""
+    """Return the implicit groups of a ServiceAccount."""
     return ["system:serviceaccounts", f"system:serviceaccounts:{namespace}", "system:authenticated"]
 
 
@@ -163,7 +163,7 @@ async def _find_missing_rules(
 
 
 def _resource_attributes(rule: Permission) -> dict[str, str]:
-    """Return what a review asks; an empty namespace asks about all of them, an empty name about any object."""
+    """Build the attributes of an access review. An omitted namespace or name means all."""
     resource, _, subresource = rule.resource.partition("/")
     attributes = {
         "group": rule.group,

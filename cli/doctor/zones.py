@@ -1,7 +1,4 @@
-"""Are zones well: what objects wait for, whether each live name server answers for each zone, and whether the zone above leads there.
-
-Owns these questions. Sends queries only, and asks nobody but the cluster's name servers and, for delegations, the public ones.
-"""
+"""Checks for object readiness, name server responses and delegations."""
 
 from __future__ import annotations
 
@@ -32,7 +29,7 @@ from zonemodel.hosted_zone import GROUP as HOSTED
 
 TIMEOUT_S: Final = 3.0
 MAX_REPORTED_OBJECTS: Final = 50
-"""Objects of a kind that are told one by one."""
+"""Maximum number of objects listed individually for each kind."""
 _IDENTITIES: Final = [provider.identity.ref for provider in REGISTRATIONS if provider.identity]
 _RECONCILED_RESOURCES: Final = (ZONE_CLASSES, *_IDENTITIES, ZONES, RECORD_SETS)
 
@@ -40,7 +37,7 @@ Object = Mapping[str, Any]
 
 
 async def check_objects(client: Client) -> AsyncIterator[Finding]:
-    """Yield what waits for something, with the reason; one line for a kind in which all is well."""
+    """Report each object that is not ready, or one OK finding for each healthy kind."""
     for ref in _RECONCILED_RESOURCES:
         try:
             items = (await client.list(ref)).items
@@ -49,33 +46,33 @@ async def check_objects(client: Client) -> AsyncIterator[Finding]:
         except KubeError as error:
             yield from_api_error("objects", ref.plural, error)
             continue
-        waiting = [(item, reasons) for item in items if (reasons := pending_reasons({**item, "kind": ref.kind}))]
-        if not waiting:
-            yield ok("objects", ref.plural, f"{pluralize(len(items), 'object')}, nothing wrong" if items else "none")
-        for obj, reasons in waiting[:MAX_REPORTED_OBJECTS]:
+        pending = [(item, reasons) for item in items if (reasons := pending_reasons({**item, "kind": ref.kind}))]
+        if not pending:
+            yield ok("objects", ref.plural, f"{pluralize(len(items), 'object')} ready" if items else "none")
+        for obj, reasons in pending[:MAX_REPORTED_OBJECTS]:
             yield failed("objects", f"{ref.plural}/{_name(obj)}", "; ".join(reasons), _remedy(ref.plural, obj))
-        if (more := len(waiting) - MAX_REPORTED_OBJECTS) > 0:
-            yield failed("objects", ref.plural, f"{more} more wait", f"dns-api get {ref.plural} -A")
+        if (more := len(pending) - MAX_REPORTED_OBJECTS) > 0:
+            yield failed("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
 
 
 async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
-    """Yield whether each live name server answers for each hosted zone that is said to be served."""
+    """Check that every ready name server answers for every Programmed hosted Zone."""
     zones = [each for each in (await client.list(ZONES)).items if _is_programmed_hosted_zone(each)]
     if not zones:
-        yield skipped("servers", namespace, "there is no hosted Zone that is Programmed", "")
+        yield skipped("servers", namespace, "no hosted Zone is Programmed", "")
         return
     servers = await list_ready_servers(client, namespace)
     if not servers:
-        remedy = f"see the name servers' pods: kubectl -n {namespace} get pods,endpointslices -l {SERVER_SELECTOR}"
+        remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l {SERVER_SELECTOR}"
         yield failed("servers", f"{namespace}/{SERVER_SERVICE}", "no name server is ready", remedy)
-    exchange = NetworkDnsClient()
+    dns_client = NetworkDnsClient()
     for server in servers:
         for address in server.addresses:
-            yield await _check_server(exchange, server, address, [each["spec"]["domainName"] for each in zones])
+            yield await _check_server(dns_client, server, address, [each["spec"]["domainName"] for each in zones])
 
 
 async def check_delegations(client: Client) -> AsyncIterator[Finding]:
-    """Yield whether the zone above each Zone leads to the name servers that the Zone has."""
+    """Check that each Zone is delegated to its `status.nameServers`."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers(), TIMEOUT_S)
     zones = [each for each in (await client.list(ZONES)).items if (each.get("status") or {}).get("nameServers")]
     semaphore = asyncio.Semaphore(8)
@@ -95,63 +92,61 @@ async def _check_delegation(resolver: DelegationResolver, zone: Object) -> Findi
 
 
 def evaluate_delegation(domain: str, expected: Set[str], found: Delegation) -> Finding:
-    """Say whether the way that was found leads to the name servers of the Zone, and to no others."""
-    about = ("delegation", domain)
+    """Compare a discovered delegation with the expected name servers."""
+    labels = ("delegation", domain)
     names = {each.name.rstrip(".").lower() for each in found.servers}
     listed = ", ".join(sorted(expected))
-    remedy = f"have whoever runs the zone above name {listed} as name servers (NS) of {domain}"
+    remedy = f"set the NS records for {domain} in the parent zone to {listed}"
     if not names and any("no resolver" in each for each in found.errors):
-        return skipped(*about, "; ".join(found.errors), "run it where public DNS can be asked")
+        return skipped(*labels, "; ".join(found.errors), "rerun from a host that can query public DNS")
     if not names:
-        return warning(*about, "; ".join(found.errors) or "the zone above does not lead here", remedy)
+        return warning(*labels, "; ".join(found.errors) or "the parent zone has no delegation", remedy)
     if missing := expected - names:
-        return warning(*about, f"the zone above does not name {', '.join(sorted(missing))}", remedy)
+        return warning(*labels, f"the delegation is missing {', '.join(sorted(missing))}", remedy)
     if unexpected := names - expected:
-        return warning(*about, f"{', '.join(sorted(unexpected))} are named as well, and are not of this Zone", remedy)
-    if found.errors:
-        hint = (
-            "have the zone above and the Zone name the same name servers, and see that each of them answers from here"
+        return warning(
+            *labels, f"the delegation includes unexpected name servers: {', '.join(sorted(unexpected))}", remedy
         )
-        return warning(*about, "; ".join(found.errors), hint)
-    return ok(*about, f"the zone above names {listed}")
+    if found.errors:
+        hint = "check that the parent zone and the Zone list the same name servers, and that each one is reachable"
+        return warning(*labels, "; ".join(found.errors), hint)
+    return ok(*labels, f"delegated to {listed}")
 
 
 async def _check_server(
-    exchange: NetworkDnsClient, server: Server, address: Address, domains: Sequence[str]
+    dns_client: NetworkDnsClient, server: Server, address: Address, domains: Sequence[str]
 ) -> Finding:
-    """Ask one server for the SOA of every zone; the first silence ends it."""
-    about = ("servers", f"{server.name} {address}")
-    wrong, count = [], 0
+    """Query one server for the SOA of every zone, stopping at the first unanswered query."""
+    labels = ("servers", f"{server.name} {address}")
+    unserved, count = [], 0
     for domain in domains:
-        reply = await exchange.query(address, Question(domain, dns.rdatatype.SOA), TIMEOUT_S)
+        reply = await dns_client.query(address, Question(domain, dns.rdatatype.SOA), TIMEOUT_S)
         if not isinstance(reply, dns.message.Message):
-            remedy = f"see that it runs and that the network lets UDP and TCP through from here: dns-api query -s {address} {domain} SOA"
+            remedy = f"check that the server is running and reachable over UDP and TCP: dns-api query -s {address} {domain} SOA"
             outcome = reply.outcome.value
             unroutable = outcome == "unroutable"
             return Finding(
-                *about, CheckResult.SKIPPED if unroutable else CheckResult.FAILED, f"{domain}: {outcome}", remedy
+                *labels, CheckResult.SKIPPED if unroutable else CheckResult.FAILED, f"{domain}: {outcome}", remedy
             )
         if reply.rcode() != dns.rcode.NOERROR or not reply.answer:
-            wrong.append(f"{domain} ({dns.rcode.to_text(reply.rcode())})")
+            unserved.append(f"{domain} ({dns.rcode.to_text(reply.rcode())})")
         count += 1
-    if wrong:
-        remedy = (
-            f"dns-api describe zone of that domain; the server {server.name} tells in its log why it does not serve it"
-        )
-        return failed(*about, f"it does not answer for {', '.join(wrong)}", remedy)
+    if unserved:
+        remedy = f"run `dns-api describe zone` for that domain and check the logs of {server.name}"
+        return failed(*labels, f"does not serve {', '.join(unserved)}", remedy)
     if error := await _check_tcp(address, domains[0]):
-        remedy = "let TCP through as well as UDP: load balancers and network policies often take one of them only"
-        return failed(*about, f"it answers over UDP, and not over TCP: {error}", remedy)
-    return ok(*about, f"it answers for {pluralize(count, 'zone')}")
+        remedy = "allow both TCP and UDP in load balancers and network policies"
+        return failed(*labels, f"answers over UDP but not over TCP: {error}", remedy)
+    return ok(*labels, f"serves {pluralize(count, 'zone')}")
 
 
 async def _check_tcp(address: Address, domain: str) -> str:
-    """Return why a server does not answer over TCP, nothing when it does."""
+    """Return the error from a TCP query, or an empty string on success."""
     query = dns.message.make_query(domain, dns.rdatatype.SOA)
     try:
         await dns.asyncquery.tcp(query, address.host, TIMEOUT_S, address.port)
     except (OSError, EOFError, dns.exception.DNSException) as error:
-        return (error.strerror if isinstance(error, OSError) else None) or str(error) or "no answer in time"
+        return (error.strerror if isinstance(error, OSError) else None) or str(error) or "timed out"
     return ""
 
 
@@ -167,6 +162,4 @@ def _name(obj: Object) -> str:
 def _remedy(plural: str, obj: Object) -> str:
     metadata = obj["metadata"]
     scope = f"-n {metadata['namespace']} " if metadata.get("namespace") else ""
-    return (
-        f"dns-api describe {scope}{plural} {metadata['name']}; docs/reference/conditions.md says what each reason means"
-    )
+    return f"run `dns-api describe {scope}{plural} {metadata['name']}` and look up the reason in docs/reference/conditions.md"

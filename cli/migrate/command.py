@@ -36,7 +36,7 @@ QUERIED_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA, dns.rdatatype.CNAME
 
 
 def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, timeout_s: float) -> ZoneData:
-    """Return what a server answers about names, and about those where their registry entries may stand. Raises QueryError."""
+    """Query the given names and their possible TXT registry names. Raises QueryError."""
     sets: dict[tuple[bytes, int], RRset] = {}
     for name in names:
         questions = [(name, rdtype) for rdtype in QUERIED_TYPES]
@@ -50,12 +50,12 @@ def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, t
 
 
 def _query(name: str, rdtype: dns.rdatatype.RdataType, server: Server, timeout_s: float) -> Iterator[RRset]:
-    wanted = dns.name.from_text(name)
-    reply = send_query(server, Question(wanted, rdtype), QueryOptions(timeout_s=timeout_s)).reply
+    qname = dns.name.from_text(name)
+    reply = send_query(server, Question(qname, rdtype), QueryOptions(timeout_s=timeout_s)).reply
     if reply.rcode() not in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} or not reply.flags & dns.flags.AA:
         code = dns.rcode.to_text(reply.rcode())
-        raise QueryError(f"{server} is no authority for {name}: it answered {code}")
-    yield from (_to_rrset(each) for each in reply.answer if each.name == wanted and each.rdtype == rdtype)
+        raise QueryError(f"{server} is not authoritative for {name} (rcode {code})")
+    yield from (_to_rrset(each) for each in reply.answer if each.name == qname and each.rdtype == rdtype)
 
 
 def _to_rrset(found: dns.rrset.RRset) -> RRset:
@@ -68,66 +68,67 @@ EXIT_ERROR: Final = 1
 EXIT_SKIPPED: Final = 3
 ROUTE53_PROVIDER: Final = "route53.dns.appthrust.io/v1alpha1"
 _HELP: Final = (
-    "Print manifests for the records that external-dns keeps in a zone, as its TXT registry tells, with adoption.\n\n"
-    "The zone is read from --zone-file, by transfer from --server, or by questions to --server about each --name. Nothing is written "
-    "anywhere: look at the plan, then apply it. Records without a registry entry, and the entries themselves, stay as they are.\n\n"
-    "Exit codes: 0 everything is in the plan; 1 the zone cannot be read; 2 wrong options; 3 some records are left out, each with its "
-    "reason on standard error."
+    "Generate manifests that adopt the records listed in the external-dns TXT registry.\n\n"
+    "Reads the zone from --zone-file, by zone transfer from --server, or by querying --server for each --name. The command "
+    "changes nothing: review the manifests, then apply them. Unmanaged records and the registry records are not adopted.\n\n"
+    "Exit codes: 0 success; 1 the zone cannot be read; 2 usage error; 3 some records were skipped (see standard error)."
 )
 
 
 def register(app: typer.Typer) -> None:
-    """Add the commands."""
-    commands = typer.Typer(name="migrate", help="Take over what others keep in a zone.", no_args_is_help=True)
+    commands = typer.Typer(name="migrate", help="Migrate records from another DNS controller.", no_args_is_help=True)
     commands.callback()(_group)
     commands.command("external-dns", help=_HELP)(external_dns_command)
     app.add_typer(commands)
 
 
 def _group() -> None:
-    """Keep the command's name although it is the only one."""
+    """Prevent Typer from collapsing a group that has only one command."""
 
 
 def external_dns_command(
-    zone: Annotated[str, typer.Option(help="Name of the zone.", metavar="DOMAIN")],
-    plan: Annotated[bool, typer.Option("--plan", help="Print the plan; there is nothing else to do here.")] = False,
-    zone_file: Annotated[Path | None, typer.Option(help="Master file that holds the zone.", metavar="FILE")] = None,
+    zone: Annotated[str, typer.Option(help="Domain name of the zone.", metavar="DOMAIN")],
+    plan: Annotated[bool, typer.Option("--plan", help="Print the migration plan. Required.")] = False,
+    zone_file: Annotated[Path | None, typer.Option(help="Read the zone from this zone file.", metavar="FILE")] = None,
     server: Annotated[
-        str | None, typer.Option("--server", "-s", help="Authoritative server of the zone.", metavar="HOST[:PORT]")
+        str | None,
+        typer.Option("--server", "-s", help="Read the zone from this authoritative server.", metavar="HOST[:PORT]"),
     ] = None,
     names: Annotated[
         list[str] | None,
-        typer.Option("--name", help="Ask about this name instead of a transfer; may be repeated.", metavar="NAME"),
+        typer.Option("--name", help="Query this name instead of transferring the zone. Repeatable.", metavar="NAME"),
     ] = None,
     tsig_keys: Annotated[Path | None, typer.Option(help="File with the TSIG key for the transfer.")] = None,
-    tsig_key: Annotated[str | None, typer.Option(help="Name of the key, where the file has several.")] = None,
-    timeout: Annotated[float, typer.Option(min=0.01, help="Seconds to wait for each answer.")] = 5.0,
+    tsig_key: Annotated[str | None, typer.Option(help="TSIG key name, if the file contains several keys.")] = None,
+    timeout: Annotated[float, typer.Option(min=0.01, help="Timeout for each query, in seconds.")] = 5.0,
     owner_id: Annotated[
-        str | None, typer.Option("--txt-owner-id", help="Records of this owner only, as external-dns has it.")
+        str | None, typer.Option("--txt-owner-id", help="Migrate only records with this external-dns owner ID.")
     ] = None,
-    txt_prefix: Annotated[str, typer.Option(help="Prefix of registry names, as external-dns has it.")] = "",
-    txt_suffix: Annotated[str, typer.Option(help="Suffix of registry names, as external-dns has it.")] = "",
+    txt_prefix: Annotated[str, typer.Option(help="The --txt-prefix value used by external-dns.")] = "",
+    txt_suffix: Annotated[str, typer.Option(help="The --txt-suffix value used by external-dns.")] = "",
     txt_wildcard: Annotated[
-        str, typer.Option("--txt-wildcard-replacement", help="What stands for * in registry names.")
+        str,
+        typer.Option(
+            "--txt-wildcard-replacement", help="The label that external-dns substitutes for * in registry names."
+        ),
     ] = "",
     leave_to_sources: Annotated[
         bool,
-        typer.Option("--leave-to-sources", help="No manifests for what a Service or HTTPRoute publishes by itself."),
+        typer.Option("--leave-to-sources", help="Skip records that were created for a Service or HTTPRoute."),
     ] = False,
     provider: Annotated[str, typer.Option(help="Provider and version.", metavar="NAME/VERSION")] = ROUTE53_PROVIDER,
-    zone_class: Annotated[str, typer.Option(help="ZoneClass that provides the zone.")] = "route53",
+    zone_class: Annotated[str, typer.Option(help="Name of the ZoneClass to reference.")] = "route53",
     adopt_zone: Annotated[
-        str | None, typer.Option(help="The provider's ID of the zone that is there.", metavar="ID")
+        str | None, typer.Option(help="Provider ID of the existing zone to adopt.", metavar="ID")
     ] = None,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
-    zone_name: Annotated[str | None, typer.Option(help="Name of the Zone object, by default the domain name.")] = None,
+    zone_name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None,
     output_format: Annotated[
-        ManifestFormat, typer.Option("--format", "-o", help="Form of the manifests.")
+        ManifestFormat, typer.Option("--format", "-o", help="Output format.")
     ] = ManifestFormat.YAML,
 ) -> None:
-    """Print the plan; the help of the command says what is in it."""
     if not plan:
-        raise typer.BadParameter("the command only plans: say so", param_hint="--plan")
+        raise typer.BadParameter("this flag is required; the command only prints a plan", param_hint="--plan")
     domain = _parse_domain(zone)
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
     target = ImportTarget(
@@ -158,26 +159,26 @@ def _read_zone(
     tsig_key: str | None,
 ) -> ZoneData:
     if (zone_file is None) is (server is None):
-        raise typer.BadParameter("give one of them: where the zone is", param_hint="--server, --zone-file")
+        raise typer.BadParameter("specify exactly one of these flags", param_hint="--server, --zone-file")
     if zone_file is not None:
         return read_zone_file(zone_file, domain)
     found = resolve_server(str(server), Transport.TCP)
     if not names:
         text = transfer_zone(domain, found, read_tsig_key(tsig_keys, tsig_key), timeout_s)
         return parse_zone_text(text, domain, f"the transfer from {found}")
-    inside = [each.lower().rstrip(".") for each in names]
-    for each in inside:
+    normalized = [each.lower().rstrip(".") for each in names]
+    for each in normalized:
         if each != domain and not each.endswith(f".{domain}"):
-            raise typer.BadParameter(f"found {each!r}, allowed are names within {domain}", param_hint="--name")
-    return query_names(domain, inside, affix, found, timeout_s)
+            raise typer.BadParameter(f"must be a name within {domain}, got {each!r}", param_hint="--name")
+    return query_names(domain, normalized, affix, found, timeout_s)
 
 
 def _print_summary(plan: MigrationPlan) -> None:
-    for note in plan.warnings:
-        typer.echo(note, err=True)
+    for warning in plan.warnings:
+        typer.echo(warning, err=True)
     typer.echo(
-        f"{plan.domain}: external-dns keeps {plan.owned} record sets, {len(plan.manifests) - 1} of them are in the plan; "
-        f"{plan.untouched} others stay untouched",
+        f"{plan.domain}: external-dns manages {plan.owned} record sets, {len(plan.manifests) - 1} included in the plan; "
+        f"{plan.untouched} others are not affected",
         err=True,
     )
 
@@ -185,5 +186,5 @@ def _print_summary(plan: MigrationPlan) -> None:
 def _parse_domain(text: str) -> Fqdn:
     domain = text.lower().rstrip(".")
     if error := validate_domain_name(domain):
-        raise typer.BadParameter(f"found {text!r}: it {error}", param_hint="--zone")
+        raise typer.BadParameter(f"{text!r} {error}", param_hint="--zone")
     return Fqdn(domain)

@@ -1,11 +1,8 @@
-"""The TXT registry of external-dns: which record sets of a zone it says are its own. Pure.
+"""Parsing of the external-dns TXT registry and generation of adoption manifests.
 
-A registry entry is a TXT value `heritage=external-dns,external-dns/owner=…,external-dns/resource=…`. It stands beside the record set,
-at the name with the record type before its first label (`a-www` for the A records of `www`), or, as older releases wrote it, at the
-very name. A prefix or suffix may be set, in which `%{record_type}` stands for the type. Values that external-dns encrypted are no
-entries to anybody else.
-
-What a zone that external-dns keeps needs to be kept by dns-api: manifests with adoption, and what is left alone. Pure.
+A registry entry is a TXT value `heritage=external-dns,external-dns/owner=…,external-dns/resource=…`. Its name
+includes the record type (`a-www` for the A records of `www`); the legacy format uses the record's own name.
+Encrypted entries are not recognized.
 """
 
 from __future__ import annotations
@@ -31,7 +28,7 @@ REGISTRY_TYPES: Final = (RecordType.AAAA, RecordType.A, RecordType.CNAME, Record
 
 @dataclass(frozen=True, slots=True)
 class Affix:
-    """How the registry is set up: `--txt-prefix`, `--txt-suffix` and `--txt-wildcard-replacement` of external-dns."""
+    """The external-dns settings `--txt-prefix`, `--txt-suffix` and `--txt-wildcard-replacement`."""
 
     prefix: str = ""
     suffix: str = ""
@@ -40,10 +37,7 @@ class Affix:
 
 @dataclass(frozen=True, slots=True)
 class RegistryEntry:
-    """One registry entry: the record set that it speaks of, whose it is, and the object that it was made for.
-
-    `type` is None in entries of older releases, which speak of every record set at the name. `txt_name` is where it stands.
-    """
+    """A registry entry stored at `txt_name`. `type` is None for legacy entries, which apply to the whole name."""
 
     name: str
     type: RecordType | None
@@ -53,7 +47,7 @@ class RegistryEntry:
 
 
 def parse_entries(texts: Iterable[tuple[str, str]], affix: Affix) -> Iterator[RegistryEntry]:
-    """Yield the entries among TXT values, given as (absolute name, text)."""
+    """Yield the registry entries found in (absolute name, TXT value) pairs."""
     for name, text in texts:
         fields = parse_txt_value(text)
         found = parse_txt_name(name, affix) if fields is not None else None
@@ -63,7 +57,7 @@ def parse_entries(texts: Iterable[tuple[str, str]], affix: Affix) -> Iterator[Re
 
 
 def parse_txt_value(text: str) -> Mapping[str, str] | None:
-    """Return the fields of a TXT value, None when it is no registry entry."""
+    """Parse the fields of a registry value, or return None for any other TXT value."""
     parts = text.strip().strip('"').split(",")
     if parts[0] != HERITAGE:
         return None
@@ -72,7 +66,7 @@ def parse_txt_value(text: str) -> Mapping[str, str] | None:
 
 
 def parse_txt_name(txt_name: str, affix: Affix) -> tuple[str, RecordType | None] | None:
-    """Return the name and type that an entry at `txt_name` speaks of, None when the affix does not fit."""
+    """Map a registry name to its record's name and type, or return None if the prefix or suffix does not match."""
     templated = TYPE_TEMPLATE in affix.prefix + affix.suffix
     for record_type in REGISTRY_TYPES if templated else ():
         found = _strip_affix(txt_name, affix, record_type.lower())
@@ -90,7 +84,7 @@ def parse_txt_name(txt_name: str, affix: Affix) -> tuple[str, RecordType | None]
 
 
 def txt_names(name: str, affix: Affix) -> list[str]:
-    """Return the names at which entries for a name may stand, for whoever cannot list a zone."""
+    """Return every name at which a registry entry for `name` could be stored."""
     first, dot, rest = name.partition(".")
     label = affix.wildcard if affix.wildcard and first == "*" else first
     templated = TYPE_TEMPLATE in affix.prefix + affix.suffix
@@ -125,10 +119,10 @@ SOURCE_PREFIXES: Final = ("service/", "httproute/")
 
 @dataclass(frozen=True, slots=True)
 class MigrationOptions:
-    """What the plan is to be like.
+    """Migration settings.
 
-    `owner_id` restricts it to one external-dns. With `leave_to_sources` what a Service or HTTPRoute publishes by itself has no
-    manifest. `zone_adoption` is the provider's own name of the existing zone, to stand in the Zone's adoption.
+    `owner_id` selects one external-dns instance. `leave_to_sources` skips records created for a Service or
+    HTTPRoute. `zone_adoption` is the provider's ID for the existing zone.
     """
 
     target: ImportTarget
@@ -140,7 +134,7 @@ class MigrationOptions:
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:
-    """The manifests, and a line for everything that is not in them."""
+    """The generated manifests, with a warning for each skipped record set."""
 
     domain: Fqdn
     manifests: tuple[Manifest, ...]
@@ -150,7 +144,7 @@ class MigrationPlan:
 
 
 def plan_migration(zone: ZoneData, options: MigrationOptions) -> MigrationPlan:
-    """Return what makes dns-api keep what external-dns keeps in a zone; everything else in it is counted as untouched."""
+    """Build adoption manifests for the record sets that external-dns manages."""
     domain = Fqdn(name_text(zone.origin))
     rrsets = {
         (name_text(each.owner), TYPES_BY_CODE[each.rdtype]): each
@@ -165,7 +159,7 @@ def plan_migration(zone: ZoneData, options: MigrationOptions) -> MigrationPlan:
     owned = dict(_find_owned(entries, rrsets, warnings))
     for (name, record_type), entry in sorted(owned.items()):
         if options.leave_to_sources and entry.resource.startswith(SOURCE_PREFIXES):
-            warnings.append(f"{name} {record_type}: left to its source, {entry.resource}")
+            warnings.append(f"{name} {record_type}: skipped; published from {entry.resource}")
             continue
         manifest = _build_record_set(domain, name, record_type, rrsets[name, record_type], entry, options)
         if isinstance(manifest, str):
@@ -185,28 +179,28 @@ def _txt_values(rrsets: Mapping[tuple[str, RecordType], RRset]) -> Iterator[tupl
             try:
                 yield name, record_type.model.from_rdata(rdata)
             except NotTextError:
-                continue  # octets that are no text are no entry either
+                continue  # Binary data cannot be a registry entry.
 
 
 def _find_owned(
     entries: Sequence[RegistryEntry], rrsets: Mapping[tuple[str, RecordType], RRset], warnings: list[str]
 ) -> Iterator[tuple[tuple[str, RecordType], RegistryEntry]]:
-    """Yield the record sets that entries speak of; an alias of Route 53 has a CNAME's entry and answers with addresses."""
+    """Match entries to record sets. A Route 53 alias is registered as a CNAME but resolves to addresses."""
     for entry in entries:
         kinds = (entry.type,) if entry.type is not None else (*ADDRESS_TYPES, RecordType.CNAME)
         found = [kind for kind in kinds if (entry.name, kind) in rrsets]
-        itself = [kind for kind in (*ADDRESS_TYPES, RecordType.CNAME) if (entry.txt_name, kind) in rrsets]
-        if not found and itself:  # an entry of an older release, at a name that only looks as if it began with a type
-            yield from (((entry.txt_name, kind), entry) for kind in itself)
+        at_txt_name = [kind for kind in (*ADDRESS_TYPES, RecordType.CNAME) if (entry.txt_name, kind) in rrsets]
+        if not found and at_txt_name:  # A legacy entry whose name happens to start with a type prefix.
+            yield from (((entry.txt_name, kind), entry) for kind in at_txt_name)
             continue
         if not found and entry.type is RecordType.CNAME and any((entry.name, kind) in rrsets for kind in ADDRESS_TYPES):
             warnings.append(
-                f"{entry.name} CNAME: the zone answers with addresses, so it is an alias, whose target DNS does not tell; "
-                f"leave it to its source, {entry.resource or 'which the entry does not name'}"
+                f"{entry.name} CNAME: this is an alias record, and its target cannot be read from DNS; "
+                f"publish it from {entry.resource or 'its source object'} instead"
             )
         elif not found:
             warnings.append(
-                f"{entry.name} {entry.type or 'records'}: the entry at {entry.txt_name} has no record set beside it"
+                f"{entry.name} {entry.type or 'records'}: the registry entry at {entry.txt_name} has no matching record set"
             )
         yield from (((entry.name, kind), entry) for kind in found)
 
@@ -214,12 +208,12 @@ def _find_owned(
 def _build_record_set(
     domain: Fqdn, name: str, record_type: RecordType, rrset: RRset, entry: RegistryEntry, options: MigrationOptions
 ) -> Manifest | str:
-    """Return the RecordSet, or why there is none."""
+    """Return the RecordSet manifest, or the reason for skipping the record set."""
     owner = relative_to(Fqdn(name), domain)
     if owner is None:
-        return "it lies outside the zone"
+        return "the name is outside the zone"
     if rrset.ttl_s == 0:
-        return "it has a TTL of 0, allowed are 1 to 2147483647 seconds"
+        return "TTL must be between 1 and 2147483647 seconds, got 0"
     try:
         fields = decode_body(record_type, rrset.rdatas)
     except NotTextError as error:
@@ -236,8 +230,8 @@ def _build_record_set(
 
 
 def _description(entry: RegistryEntry) -> str:
-    made_for = f" for {entry.resource}" if entry.resource else ""
-    return f"kept before by external-dns, owner {entry.owner or 'unknown'}{made_for}"
+    source = f" for {entry.resource}" if entry.resource else ""
+    return f"previously managed by external-dns, owner {entry.owner or 'unknown'}{source}"
 
 
 def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> str | None:

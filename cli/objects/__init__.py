@@ -1,1 +1,1 @@
-"""Objects in and out of an API: apply, get, describe, delete, wait, events."""
+"""The kubectl-style commands: apply, get, describe, delete, wait and events."""

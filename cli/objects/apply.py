@@ -1,9 +1,4 @@
-"""Applies manifests: those that others need first, many at a time, each with its own outcome.
-
-Owns the order, what counts as created, configured and unchanged, and how often a busy server is asked again. Never prints.
-
-`dns-api apply`: makes objects be as manifests say, by server-side apply.
-"""
+"""`dns-api apply`: create or update objects with server-side apply."""
 
 from __future__ import annotations
 
@@ -53,7 +48,7 @@ _COMPARED_METADATA: Final = frozenset({"finalizers", "ownerReferences"})
 
 @dataclass(frozen=True, slots=True)
 class ApplyOptions:
-    """How manifests are applied: into `namespace` where they name none, and into no other one when `only_namespace`."""
+    """Apply settings. `namespace` is the default; `enforce_namespace` rejects manifests that set a different one."""
 
     namespace: str
     enforce_namespace: bool = False
@@ -63,7 +58,7 @@ class ApplyOptions:
 
 @dataclass(frozen=True, slots=True)
 class ApplyResult:
-    """A manifest that the server has taken."""
+    """A successful apply. `verb` is created, configured or unchanged."""
 
     display_name: str
     verb: str
@@ -71,8 +66,6 @@ class ApplyResult:
 
 @dataclass(frozen=True, slots=True)
 class ApplyItem:
-    """A manifest and the object that it describes."""
-
     document: Document
     ref: ResourceRef
     key: ObjectKey
@@ -83,7 +76,7 @@ class ApplyItem:
 
 
 def format_object_name(ref: ResourceRef, name: str) -> str:
-    """What results call an object: `zone.dns.appthrust.io/example`."""
+    """Format a name as kubectl does: `zone.dns.appthrust.io/example`."""
     kind = ref.kind.lower()
     return f"{kind}.{ref.group}/{name}" if ref.group else f"{kind}/{name}"
 
@@ -91,19 +84,21 @@ def format_object_name(ref: ResourceRef, name: str) -> str:
 async def apply_documents(
     client: Client, documents: Sequence[Document], settings: ApplyOptions
 ) -> AsyncGenerator[ApplyResult | DocumentError]:
-    """Yield what came of each manifest, in the order of application.
+    """Apply manifests in dependency order, concurrently within each stage, and yield each result.
 
-    Raises Unavailable when the server does not answer any more, and when it does not know us: then nobody knows about the rest.
+    Raises KubeError if the server is unreachable or authentication fails.
     """
     applier = _Applier(client, settings)
     for _, stage in groupby(sorted(documents, key=lambda each: each.stage), key=lambda each: each.stage):
         semaphore = asyncio.Semaphore(MAX_CONCURRENT_APPLIES)
 
-        async def one(document: Document, semaphore: asyncio.Semaphore = semaphore) -> ApplyResult | DocumentError:
+        async def apply_one(
+            document: Document, semaphore: asyncio.Semaphore = semaphore
+        ) -> ApplyResult | DocumentError:
             async with semaphore:
                 return await applier.apply(document)
 
-        tasks = [asyncio.create_task(one(document)) for document in stage]
+        tasks = [asyncio.create_task(apply_one(document)) for document in stage]
         try:
             for task in tasks:
                 yield await task
@@ -122,7 +117,6 @@ class _Applier:
         self._defined: set[tuple[str, str]] = set()
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
-        """Apply one manifest."""
         try:
             item = await self._identify(document)
             if isinstance(item, DocumentError):
@@ -133,30 +127,30 @@ class _Applier:
             return DocumentError(document.location, tuple(format_api_error(error)), document.display_name)
 
     async def _identify(self, document: Document) -> ApplyItem | DocumentError:
-        """Find the object that a manifest describes; two manifests for one object are a fault of the second."""
+        """Resolve a manifest's resource and key, rejecting duplicates."""
         ref = await self._resolve_resource(document)
         metadata = document.content["metadata"]
         if not ref.namespaced and metadata.pop("namespace", None):
             return DocumentError(
                 document.location,
-                (f"metadata.namespace: {ref.kind} has no namespace, leave it out",),
+                (f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped",),
                 document.display_name,
             )
         if ref.namespaced:
             found = metadata["namespace"] = metadata.get("namespace") or self._settings.namespace
             if self._settings.enforce_namespace and found != self._settings.namespace:
-                message = f"metadata.namespace: found {found!r}, --namespace allows {self._settings.namespace!r} only"
+                message = f"metadata.namespace: must match --namespace {self._settings.namespace!r}, got {found!r}"
                 return DocumentError(document.location, (message,), document.display_name)
         key = ObjectKey.parse(document.content)
         first = self._locations.setdefault((ref, key), document.location)
         if first != document.location:
             return DocumentError(
-                document.location, (f"describes the same object as {first}: keep one of them",), document.display_name
+                document.location, (f"defines the same object as {first}; remove one of them",), document.display_name
             )
         return ApplyItem(document, ref, key)
 
     async def _resolve_resource(self, document: Document) -> ResourceRef:
-        """Find the kind; one whose definition has just been applied may need a moment."""
+        """Resolve the kind, waiting for its CRD to be established if this run applied it."""
         kind = (document.api_version.partition("/")[0], document.kind)
         attempts = ESTABLISHED_ATTEMPTS if kind in self._defined else 1
         for attempt in range(1, attempts + 1):
@@ -189,7 +183,7 @@ class _Applier:
             return None
 
     async def _apply_with_retry(self, item: ApplyItem, content: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Apply; ask again when the server says that it is too busy."""
+        """Apply, retrying on 429 Too Many Requests."""
         for attempt in range(1, MAX_THROTTLED_ATTEMPTS + 1):
             try:
                 return await self._client.apply(
@@ -207,7 +201,11 @@ class _Applier:
         raise AssertionError("unreachable: the last attempt returns or raises")
 
     async def _collect_errors(self, item: ApplyItem, error: KubeError) -> list[str]:
-        """Return every fault. Unknown fields and wrong types are refused before any value is looked at: ask about the values too."""
+        """Return all errors for a rejected manifest.
+
+        The server rejects unknown fields before it validates values, so a lenient dry run finds the remaining
+        errors.
+        """
         found = list(format_api_error(error))
         if not (isinstance(error, BadRequest | Unavailable) and parse_causes(error)):
             return found
@@ -218,12 +216,12 @@ class _Applier:
             values = [cause for cause in parse_causes(further) if cause.field and cause.field not in known]
             found += [f"{cause.field}: {cause.message}" for cause in values]
         except KubeError:
-            pass  # the first refusal stands by itself
+            pass  # Report only the original error.
         return found
 
 
 def _raise_if_fatal(error: KubeError) -> None:
-    """Raise what is no answer of the server to this manifest but the lack of any."""
+    """Re-raise connection and authentication errors, which affect every manifest."""
     if isinstance(error, ConfigError | Unauthorized) or (isinstance(error, Unavailable) and not error.code):
         raise error
 
@@ -236,7 +234,7 @@ def _verb(before: Mapping[str, Any] | None, after: Mapping[str, Any], content: M
 
 
 def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, Any]:
-    """What a manifest can change of an object. Controllers may write its status and finalizers at the same moment."""
+    """Return the fields that a manifest can change, excluding those that controllers may update concurrently."""
     metadata = {name: value for name, value in obj["metadata"].items() if name in named}
     return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
 
@@ -244,28 +242,34 @@ def _comparable_content(obj: Mapping[str, Any], named: Set[str]) -> dict[str, An
 FilenamesOption = Annotated[
     list[str],
     typer.Option(
-        "--filename", "-f", metavar="FILE|DIR|-", help="Manifests: a file, a folder's files, or standard input."
+        "--filename",
+        "-f",
+        metavar="FILE|DIR|-",
+        help="Manifest file or directory, or - for standard input. Repeatable.",
     ),
 ]
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("apply")(apply_command)
 
 
 def apply_command(
     filenames: FilenamesOption,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Let the API judge everything and store nothing.")] = False,
-    force: Annotated[bool, typer.Option("--force", help="Take over fields that another manager owns.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Validate on the server without saving changes.")] = False,
+    force: Annotated[
+        bool, typer.Option("--force", help="Take ownership of fields owned by other field managers.")
+    ] = False,
     namespace: NamespaceOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Apply manifests: namespaces first, then Providers, ZoneClasses, Zones and RecordSets.
+    """Create or update objects from manifests.
 
-    A manifest that is refused is told with its file, its document number and every fault, and keeps no other one back.
-    Exit code 1 when any was.
+    Namespaces are applied first, then Providers, ZoneClasses, Zones and RecordSets. A rejected manifest is
+    reported with its location and errors, and the others are still applied.
+
+    Exit codes: 0 success; 1 a manifest was rejected; 2 usage error.
     """
     documents, load_errors = read_documents(filenames)
     for error in load_errors:
@@ -276,16 +280,16 @@ def apply_command(
 
 
 async def _apply(client: Client, documents: list[Document], settings: ApplyOptions, rejected: int) -> int:
-    note = " (dry run)" if settings.dry_run else ""
+    suffix = " (dry run)" if settings.dry_run else ""
     applied = 0
     async with aclosing(apply_documents(client, documents, settings)) as outcomes:
         async for outcome in outcomes:
             if isinstance(outcome, ApplyResult):
-                typer.echo(f"{outcome.display_name} {outcome.verb}{note}")
+                typer.echo(f"{outcome.display_name} {outcome.verb}{suffix}")
                 applied += 1
             else:
                 print_document_error(outcome)
                 rejected += 1
     if rejected:
-        typer.echo(f"{rejected:,} of {pluralize(applied + rejected, 'manifest')} refused", err=True)
+        typer.echo(f"{rejected:,} of {pluralize(applied + rejected, 'manifest')} rejected", err=True)
     return int(rejected > 0)

@@ -1,4 +1,4 @@
-"""`dns-api delete`: deletes objects and waits until they are gone, telling what holds them."""
+"""`dns-api delete`: delete objects and wait for their finalizers."""
 
 from __future__ import annotations
 
@@ -36,16 +36,14 @@ MAX_CONCURRENT_DELETES: Final = 16
 
 
 class DeleteResult(Enum):
-    """What came of a deletion that nothing holds."""
+    """The outcome of a delete request that requires no waiting."""
 
-    DELETED = "gone"
-    REJECTED = "refused"
+    DELETED = "deleted"
+    REJECTED = "rejected"
 
 
 @dataclass(frozen=True, slots=True)
 class DeleteRequest:
-    """What to delete, by manifests or by words."""
-
     documents: Sequence[Document]
     args: Sequence[str]
     namespace: str
@@ -57,7 +55,6 @@ class DeleteRequest:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("delete")(delete_command)
 
 
@@ -65,29 +62,35 @@ def delete_command(
     args: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="TYPE[,TYPE…] NAME… | TYPE/NAME…", autocompletion=complete_resource_type, help="What to delete."
+            metavar="TYPE[,TYPE…] NAME… | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to delete."
         ),
     ] = None,
     filenames: Annotated[
         list[str] | None,
-        typer.Option("--filename", "-f", metavar="FILE|DIR|-", help="Delete what these manifests describe."),
+        typer.Option("--filename", "-f", metavar="FILE|DIR|-", help="Delete the objects defined in these manifests."),
     ] = None,
     selector: SelectorOption = None,
-    all_of_kind: Annotated[bool, typer.Option("--all", help="Every object of the type in the namespace.")] = False,
-    ignore_not_found: Annotated[bool, typer.Option("--ignore-not-found", help="What is absent is no fault.")] = False,
-    wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait until everything is gone.")] = True,
+    all_of_kind: Annotated[
+        bool, typer.Option("--all", help="Delete all objects of the type in the namespace.")
+    ] = False,
+    ignore_not_found: Annotated[
+        bool, typer.Option("--ignore-not-found", help="Treat missing objects as deleted.")
+    ] = False,
+    wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True,
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m",
     namespace: NamespaceOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Delete objects and wait until they are gone.
+    """Delete objects and wait for deletion to complete.
 
-    An object goes when nothing holds it: a Zone goes after its RecordSets, a RecordSet when it is no longer served. What an object
-    waits for is told. Exit code 1 when something is absent or not gone in time.
+    A Zone is removed after its RecordSets, and a RecordSet after its records are no longer served. Progress
+    messages show what is blocking each object.
+
+    Exit codes: 0 success; 1 an object was not found or not deleted before the timeout; 2 usage error.
     """
     if bool(args) is bool(filenames):
-        raise typer.BadParameter("give either TYPE and names, or -f with manifests")
+        raise typer.BadParameter("specify either TYPE and names, or manifests with -f")
     timeout_s = parse_duration(timeout, "--timeout")
     documents, load_errors = read_documents(filenames or ())
     for error in load_errors:
@@ -108,7 +111,7 @@ def delete_command(
     try:
         run_with_client(connection, lambda client: _delete(client, request, failed=bool(load_errors)))
     except KeyboardInterrupt:
-        typer.echo("what was asked to be deleted goes all the same: nobody can take that back", err=True)
+        typer.echo("interrupted; deletions that were already requested will continue", err=True)
         raise
 
 
@@ -126,25 +129,21 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
             client, list(terminating), DeletionGoal(), max(0.0, deadline - time.monotonic()), terminating
         )
         if remaining:
-            print_unmet(remaining, "is not gone yet")
-            needed = sum(map(len, stages[number:]))
-            rest = f"; {needed:,} more stay until then" if needed else ""
-            print_error(
-                f"{len(remaining):,} not gone after {request.timeout_s:g}s, though their deletion goes on{rest}"
-            )
+            print_unmet(remaining, "is still terminating")
+            skipped = sum(map(len, stages[number:]))
+            rest = f"; deletion of {skipped:,} more was not requested" if skipped else ""
+            print_error(f"timed out after {request.timeout_s:g}s with {len(remaining):,} still terminating{rest}")
             return 1
     return int(failed)
 
 
 async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteRequest) -> list[list[ObjectRef]]:
-    """Return what to delete: what needs others before these."""
+    """Group the objects into stages, with dependents before their dependencies."""
     if not request.documents:
         args = parse_resource_args(kinds, request.args)
         bare = [resource_arg.kind.ref.plural for resource_arg in args if not resource_arg.name]
         if bare and not request.all_of_kind and not request.selector:
-            raise CommandError(
-                f"{bare[0]}: give the names of the objects to delete, or -l, or --all for all in the namespace"
-            )
+            raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
         return [await resolve_objects(client, args, request.namespace, request.selector)]
     ordered = sorted(request.documents, key=lambda each: -each.stage)
     return [
@@ -174,7 +173,7 @@ async def _delete_all(
 
 
 async def _delete_one(client: Client, request: DeleteRequest, target: ObjectRef) -> DeleteResult | str:
-    """Delete one object; returns its uid when something holds it still."""
+    """Delete one object. Return its UID if it is still terminating."""
     ref, (namespace, name) = target.kind.ref, target.key
     try:
         response = await client.delete(ref, namespace=namespace, name=name, propagation=PropagationPolicy.BACKGROUND)
@@ -186,7 +185,7 @@ async def _delete_one(client: Client, request: DeleteRequest, target: ObjectRef)
     except KubeError as error:
         if isinstance(error, RetryableError) and not error.code:
             raise
-        print_error("\n  ".join([f"{target} is not deleted:", *format_api_error(error)]))
+        print_error("\n  ".join([f"cannot delete {target}:", *format_api_error(error)]))
         return DeleteResult.REJECTED
     metadata = response.get("metadata") or {}
     if response.get("kind") == "Status" or not metadata.get("deletionTimestamp"):

@@ -1,9 +1,4 @@
-"""An object described for people: what it is, what it asks for, how that stands, what it waits for, what happened.
-
-Pure: manifests in, lines out. Never shows what a Secret holds.
-
-`dns-api describe`: objects for people, with their conditions, what they wait for, and their events.
-"""
+"""`dns-api describe`: show an object's spec, conditions and events. Secret values are redacted."""
 
 from __future__ import annotations
 
@@ -48,28 +43,28 @@ MAX_EVENTS: Final = 20
 MAX_VALUE_CHARS: Final = 300
 _CONDITION_HEADERS: Final = ("TYPE", "STATUS", "REASON", "SINCE", "GENERATION", "MESSAGE")
 _EVENT_HEADERS: Final = ("LAST SEEN", "TYPE", "REASON", "FROM", "MESSAGE")
-_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"  # the spec once more, for kubectl's own use
+_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"  # Hidden because it duplicates the spec.
 _NON_SPEC_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "status"})
 
 
 def format_description(
     kind: ApiResource, obj: Manifest, events: Sequence[Event], now: datetime, claims: Sequence[Manifest] = ()
 ) -> list[str]:
-    """Return the lines; `events` are those about the object, `claims` the RecordSets of a Zone."""
+    """Format an object. For a Zone, `claims` are its RecordSets."""
     lines = [f"{kind.label}/{obj['metadata']['name']}", *_indent(_metadata_rows(obj, now))]
     name = f"{kind.ref.plural} {obj['metadata']['name']}"
-    lines += _section("Spec", _limit_rows(_spec_rows(obj), f"dns-api get {name} -o yaml shows all"))
+    lines += _section("Spec", _limit_rows(_spec_rows(obj), f"see dns-api get {name} -o yaml"))
     lines += _section("Conditions", _condition_rows(obj, now))
     status = obj.get("status") or {}
     lines += _section("Name servers", [(str(each),) for each in status.get("nameServers") or ()])
     data = (status.get("provider") or {}).get("data")
     lines += _section("Provider data", _limit_rows(list(_flatten("", data)), "") if data else [])
     lines += _section(
-        "Record sets", _limit_rows(_record_set_rows(claims), "dns-api get recordsets -A shows all") if claims else []
+        "Record sets", _limit_rows(_record_set_rows(claims), "see dns-api get recordsets -A") if claims else []
     )
     pending = pending_reasons(obj)
     if pending or get_conditions(obj):
-        lines += _section("Waits for", [(text,) for text in pending or ["nothing: all is as declared"]])
+        lines += _section("Waiting for", [(text,) for text in pending or ["nothing (up to date)"]])
     lines += _section("Events", _event_rows(events, now) or [("none",)])
     return lines
 
@@ -80,9 +75,9 @@ def _metadata_rows(obj: Manifest, now: datetime) -> Rows:
     created = metadata.get("creationTimestamp")
     rows = [
         ("Namespace", metadata.get("namespace")),
-        ("Type", f"{obj.get('kind')} of {obj.get('apiVersion')}"),
+        ("Type", f"{obj.get('kind')} ({obj.get('apiVersion')})"),
         ("Created", f"{created} ({format_age(created, now)} ago)" if created else None),
-        ("Deleted", f"{deleted} ({format_age(deleted, now)} ago), see what it waits for" if deleted else None),
+        ("Deleted", f"{deleted} ({format_age(deleted, now)} ago), terminating" if deleted else None),
         ("Generation", metadata.get("generation")),
         ("UID", metadata.get("uid")),
         ("Labels", _format_pairs(metadata.get("labels"))),
@@ -98,7 +93,7 @@ def _without_last_applied(annotations: Mapping[str, str] | None) -> Mapping[str,
 
 
 def _spec_rows(obj: Manifest) -> Rows:
-    """What the object asks for: its spec, or the fields of a kind that has none."""
+    """Return rows for the spec, or for the top-level fields of a kind without a spec."""
     if "spec" in obj:
         return list(_flatten("", obj["spec"]))
     fields = {name: value for name, value in obj.items() if name not in _NON_SPEC_FIELDS}
@@ -110,13 +105,13 @@ def _spec_rows(obj: Manifest) -> Rows:
 
 
 def _flatten(path: str, value: object) -> Iterator[tuple[str, ...]]:
-    """Yield a row for each value: mappings by path, lists of plain values in one, of mappings one row for each."""
+    """Yield (field path, value) rows. A list of scalars takes one row; other lists take one row per item."""
     if isinstance(value, dict) and value:
         for name, inner in value.items():
             yield from _flatten(f"{path}.{name}" if path else str(name), inner)
     elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
-        for at, each in enumerate(value):
-            yield f"{path}[{at}]", _truncate(_format_inline(each))
+        for index, each in enumerate(value):
+            yield f"{path}[{index}]", _truncate(_format_inline(each))
     elif isinstance(value, list):
         yield path, _truncate(", ".join(map(_format_scalar, value)) or "none")
     else:
@@ -130,7 +125,7 @@ def _format_inline(value: object) -> str:
 
 
 def _format_scalar(value: object) -> str:
-    """A text as it is unless its ends would be lost to the eye; anything else as JSON."""
+    """Format a value as JSON, leaving strings unquoted when that is unambiguous."""
     if isinstance(value, str) and value and value == " ".join(value.split()) and "," not in value:
         return value
     return json.dumps(value, ensure_ascii=False)
@@ -162,10 +157,10 @@ def _condition_rows(obj: Manifest, now: datetime) -> Rows:
 
 
 def _record_set_rows(claims: Sequence[Manifest]) -> Rows:
-    """How many there are, and those that are not as declared."""
+    """Return a summary row and one row for each RecordSet that is not ready."""
     pending = [(each, reasons) for each in claims if (reasons := pending_reasons({**each, "kind": "RecordSet"}))]
-    good = len(claims) - len(pending)
-    rows: Rows = [(f"{pluralize(len(claims), 'record set')}: {good:,} as declared, {len(pending):,} not",)]
+    ready = len(claims) - len(pending)
+    rows: Rows = [(f"{pluralize(len(claims), 'record set')}: {ready:,} ready, {len(pending):,} not ready",)]
     rows += [
         (f"{each['metadata']['namespace']}/{each['metadata']['name']}: {'; '.join(reasons)}",)
         for each, reasons in pending
@@ -174,7 +169,7 @@ def _record_set_rows(claims: Sequence[Manifest]) -> Rows:
 
 
 def _format_generation(obj: Manifest, condition: Manifest) -> str:
-    """Which generation was judged, with the present one where that is another."""
+    """Format the observed generation, adding the current generation if it differs."""
     observed, now = observed_generation(obj, condition), obj["metadata"].get("generation")
     if observed is None or observed == now:
         return "" if observed is None else str(observed)
@@ -202,7 +197,6 @@ def _indent(rows: Rows) -> list[str]:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("describe")(describe_command)
 
 
@@ -210,7 +204,9 @@ def describe_command(
     args: Annotated[
         list[str],
         typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="What to describe."
+            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…",
+            autocompletion=complete_resource_type,
+            help="Objects to describe.",
         ),
     ],
     namespace: NamespaceOption = None,
@@ -219,7 +215,7 @@ def describe_command(
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Show what an object is, what it asks for, its conditions, what it waits for, and its events."""
+    """Show an object's metadata, spec, conditions and events."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
     request = GetRequest(args, where, GetFormat.JSON, selector)
@@ -253,24 +249,23 @@ async def _describe_objects(client: Client, request: GetRequest) -> int:
 
 
 async def _list_events(client: Client, obj: dict[str, Any]) -> list[Event]:
-    """Return the events about an object; who may not read events gets a note in their place."""
     selector = f"involvedObject.uid={obj['metadata']['uid']}"
     namespace = obj["metadata"].get("namespace") or ""
     try:
         return [*(await client.list(EVENTS, namespace=namespace, field_selector=selector)).items]
     except Forbidden as error:
-        print_error(f"events are left out: {error.message}")
+        print_error(f"cannot list events: {error.message}")
         return []
 
 
 async def _list_record_sets(client: Client, zones: ApiResource) -> dict[tuple[str, str], list[dict[str, Any]]]:
-    """Return all RecordSets by their Zones; who may not read those of every namespace gets a note in their place."""
+    """List the RecordSets in all namespaces, grouped by Zone."""
     results = defaultdict(list)
     try:
         for item in (await client.list(replace(zones.ref, plural="recordsets", kind="RecordSet"))).items:
             results[zone_ref_key(item)].append(item)
     except Forbidden as error:
-        print_error(f"record sets are left out: {error.message}")
+        print_error(f"cannot list RecordSets: {error.message}")
     return results
 
 

@@ -1,9 +1,4 @@
-"""Events of core/v1 as rows of a table, the latest last.
-
-Pure. Owns which of an event's many timestamps counts.
-
-`dns-api events`: what controllers tell about objects, the latest last, once or as it happens.
-"""
+"""`dns-api events`: list and watch Kubernetes Events."""
 
 from __future__ import annotations
 
@@ -38,12 +33,12 @@ _NEVER: Final = datetime.min.replace(tzinfo=UTC)
 
 
 def sort_events(events: Iterable[Event]) -> list[Event]:
-    """Return events in the order in which they were last seen."""
+    """Sort events by last occurrence, oldest first."""
     return sorted(events, key=lambda event: (parse_time(last_seen(event)) or _NEVER, event["metadata"]["name"]))
 
 
 def last_seen(event: Event) -> str | None:
-    """Return when the event happened last, as the API wrote it."""
+    """Return the timestamp of the event's last occurrence."""
     series = event.get("series") or {}
     times = (series.get("lastObservedTime"), event.get("lastTimestamp"), event.get("eventTime"))
     created = event["metadata"].get("creationTimestamp")
@@ -51,15 +46,15 @@ def last_seen(event: Event) -> str | None:
 
 
 def event_row(event: Event, now: datetime) -> tuple[str, ...]:
-    """Return the cells below HEADERS."""
-    about = event.get("involvedObject") or {}
-    name = f"{str(about.get('kind', '')).lower()}/{about.get('name', '')}"
+    """Return one cell for each column in HEADERS."""
+    involved = event.get("involvedObject") or {}
+    name = f"{str(involved.get('kind', '')).lower()}/{involved.get('name', '')}"
     message = " ".join(str(event.get("message") or "").split())
     return format_last_seen(event, now), event.get("type") or "", event.get("reason") or "", name, message
 
 
 def format_last_seen(event: Event, now: datetime) -> str:
-    """Return how long ago it happened last, and how often since when if more than once: `5s (x3 over 2m)`."""
+    """Format the event's age and repeat count, such as `5s (x3 over 2m)`."""
     ago = format_age(last_seen(event), now)
     count = (event.get("series") or {}).get("count") or event.get("count") or 1
     if count < 2:
@@ -69,7 +64,6 @@ def format_last_seen(event: Event, now: datetime) -> str:
 
 
 def event_source(event: Event) -> str:
-    """Return the component that told it."""
     return (event.get("source") or {}).get("component") or event.get("reportingComponent") or ""
 
 
@@ -78,7 +72,7 @@ EVENTS: Final = ResourceRef("", "v1", "events", "Event")
 
 @dataclass(frozen=True, slots=True)
 class EventsRequest:
-    """Which events; an empty namespace means all."""
+    """Event filters. An empty namespace means all namespaces."""
 
     namespace: str
     involved_object: str | None
@@ -86,21 +80,20 @@ class EventsRequest:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("events")(events_command)
 
 
 def events_command(
     involved_object: Annotated[
-        str | None, typer.Option("--for", metavar="TYPE/NAME", help="Events of one object.")
+        str | None, typer.Option("--for", metavar="TYPE/NAME", help="Show only events for this object.")
     ] = None,
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
-    watch: Annotated[bool, typer.Option("--watch", "-w", help="Go on with every new event, until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", "-w", help="Watch for new events after listing.")] = False,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """List events, the latest last."""
+    """List events, oldest first."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
     request = EventsRequest(where, involved_object, watch)
@@ -127,10 +120,10 @@ async def _build_scope(client: Client, request: EventsRequest) -> WatchScope:
     if request.involved_object is None:
         return WatchScope(EVENTS, request.namespace)
     if "/" not in request.involved_object:
-        raise CommandError(f"--for: found {request.involved_object!r}, allowed is TYPE/NAME, such as zone/example")
+        raise CommandError(f"--for: must be TYPE/NAME, such as zone/example, got {request.involved_object!r}")
     (resource_arg, *_) = parse_resource_args(await ResourceMapper.discover(client), [request.involved_object])
     fields = f"involvedObject.kind={resource_arg.kind.ref.kind},involvedObject.name={resource_arg.name}"
-    # events about what has no namespace are kept in `default`
+    # Events for cluster-scoped objects are stored in `default`, so search all namespaces.
     namespace = request.namespace if resource_arg.kind.ref.namespaced else ""
     return WatchScope(EVENTS, namespace, field_selector=fields)
 
@@ -140,7 +133,7 @@ def _print_events(layout: TableWriter, request: EventsRequest, events: Sequence[
     rows = [_row(event, now, with_namespace=not request.namespace) for event in events]
     if first and not rows and not request.watch:
         where = f" in namespace {request.namespace}" if request.namespace else ""
-        involved_object = f" about {request.involved_object}" if request.involved_object else ""
+        involved_object = f" for {request.involved_object}" if request.involved_object else ""
         typer.echo(f"no events found{involved_object}{where}", err=True)
         return
     if first:

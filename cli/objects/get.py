@@ -1,9 +1,4 @@
-"""What `get` reads: whole kinds or named objects, as Tables or as they are.
-
-Owns which faults keep nothing else back. Never prints, save these faults.
-
-`dns-api get`: lists objects as the server prints them, or whole, once or as they change.
-"""
+"""`dns-api get`: list and watch objects."""
 
 from __future__ import annotations
 
@@ -41,8 +36,6 @@ MAX_CONCURRENT_READS: Final = 16
 
 
 class GetFormat(StrEnum):
-    """The forms of `-o`."""
-
     TABLE = "table"
     WIDE = "wide"
     YAML = "yaml"
@@ -52,7 +45,7 @@ class GetFormat(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class GetRequest:
-    """What is asked for; an empty namespace means all."""
+    """The arguments of `get`. An empty namespace means all namespaces."""
 
     args: Sequence[str]
     namespace: str = ""
@@ -62,17 +55,16 @@ class GetRequest:
 
     @property
     def tabular(self) -> bool:
-        """Whether the server prints."""
+        """Whether to request a server-side Table."""
         return self.output in (GetFormat.TABLE, GetFormat.WIDE)
 
     def namespace_for(self, kind: ApiResource) -> str:
-        """The namespace to read a kind from."""
         return self.namespace if kind.ref.namespaced else ""
 
 
 @dataclass(frozen=True, slots=True)
 class GetResult:
-    """The answers for one kind, one for each name or one list, and where a watch goes on."""
+    """The responses for one resource type: one per name, or a single list."""
 
     kind: ApiResource
     names: tuple[str, ...]
@@ -81,14 +73,14 @@ class GetResult:
     failed: bool
 
     def objects(self) -> Iterator[dict[str, Any]]:
-        """Yield the objects, each with its type and without the bookkeeping of field managers; not for Tables."""
+        """Yield the objects in the responses. Not valid for Table responses."""
         for response in self.responses:
             for obj in [response] if self.names else response["items"]:
                 yield with_type_meta(self.kind, obj)
 
 
 async def fetch_all(client: Client, request: GetRequest) -> list[GetResult]:
-    """Read everything that is asked for. Raises CommandError and, when the API itself is in trouble, KubeError."""
+    """Fetch all requested resource types concurrently. Raises CommandError or KubeError."""
     selected: dict[ApiResource, list[str]] = {}
     for resource_arg in parse_resource_args(await ResourceMapper.discover(client), request.args):
         selected.setdefault(resource_arg.kind, []).extend([resource_arg.name] if resource_arg.name else [])
@@ -98,7 +90,7 @@ async def fetch_all(client: Client, request: GetRequest) -> list[GetResult]:
 
 
 async def fetch(client: Client, request: GetRequest, kind: ApiResource, names: Sequence[str]) -> GetResult:
-    """Read a kind, or its named objects; tells at once what cannot be read."""
+    """Fetch one resource type. Permanent errors are printed, and retryable errors are raised."""
     semaphore = asyncio.Semaphore(MAX_CONCURRENT_READS)
 
     async def one(name: str) -> dict[str, Any]:
@@ -119,7 +111,7 @@ async def fetch(client: Client, request: GetRequest, kind: ApiResource, names: S
 
 
 def with_type_meta(kind: ApiResource, obj: dict[str, Any]) -> dict[str, Any]:
-    """Return an object with its type, which items of a list need not carry, and without `managedFields`."""
+    """Add apiVersion and kind, which list items may omit, and remove `managedFields`."""
     metadata = {name: value for name, value in obj["metadata"].items() if name != "managedFields"}
     return {"apiVersion": kind.ref.api_version, "kind": kind.ref.kind, **obj, "metadata": metadata}
 
@@ -136,15 +128,14 @@ async def _fetch_one(client: Client, request: GetRequest, kind: ApiResource, nam
 
 def _validate_request(request: GetRequest, kind: ApiResource, names: Sequence[str]) -> None:
     if names and request.selector:
-        raise CommandError(f"found the name {names[0]!r} and the selector {request.selector!r}: give one of them")
+        raise CommandError(f"cannot combine the name {names[0]!r} with the selector {request.selector!r}")
     if names and not request.namespace and kind.ref.namespaced:
-        raise CommandError(f"{kind.ref.plural} {names[0]!r}: a name is looked up in one namespace: give -n, not -A")
+        raise CommandError(f"{kind.ref.plural} {names[0]!r}: a name requires a single namespace; use -n instead of -A")
     if request.watch and len(names) > 1:
-        raise CommandError(f"{kind.ref.plural}: -w follows one name, or all of them without names")
+        raise CommandError(f"{kind.ref.plural}: -w accepts at most one name")
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("get")(get_command)
 
 
@@ -152,14 +143,14 @@ def get_command(
     args: Annotated[
         list[str],
         typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="What to list."
+            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to list."
         ),
     ],
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
-    output: Annotated[GetFormat, typer.Option("--output", "-o", help="Form of the output.")] = GetFormat.TABLE,
+    output: Annotated[GetFormat, typer.Option("--output", "-o", help="Output format.")] = GetFormat.TABLE,
     selector: SelectorOption = None,
-    watch: Annotated[bool, typer.Option("--watch", "-w", help="Go on with every change, until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", "-w", help="Watch for changes after listing.")] = False,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -171,7 +162,7 @@ def get_command(
 
 
 class ResourcePrinter:
-    """The output for one kind: rows below one header, or objects."""
+    """A printer for one resource type that keeps columns aligned across watch events."""
 
     def __init__(self, request: GetRequest, found: GetResult, *, show_kind: bool) -> None:
         self.result = found
@@ -181,7 +172,7 @@ class ResourcePrinter:
         self._columns: Columns | None = None
 
     def format_lines(self, responses: Sequence[dict[str, Any]]) -> list[str]:
-        """Return answers that are Tables as lines, the first ones below the headers."""
+        """Format Table responses. The header is included only with the first rows."""
         now = datetime.now(UTC)
         tables = [as_table(response, now) for response in responses]
         rows = [row for table in tables for row in self._get_columns(table).rows(table)]
@@ -190,7 +181,7 @@ class ResourcePrinter:
         return self._layout.format_rows(rows if self._layout.widths else [self._columns.headers, *rows])
 
     def print_change(self, obj: dict[str, Any]) -> None:
-        """Print what a watch brings."""
+        """Print the object from a watch event."""
         kind = self.result.kind
         if not self._request.tabular:
             _print(self._request, kind.label, with_type_meta(kind, obj))
@@ -262,7 +253,7 @@ async def _watch(client: Client, request: GetRequest, printer: ResourcePrinter) 
             async with aclosing(watch_from(client, scope, version, as_table=request.tabular)) as events:
                 async for event in events:
                     printer.print_change(event.object)
-        except Gone:  # the server has forgotten what happened meanwhile: show what there is now
+        except Gone:  # The resourceVersion has expired, so relist.
             relisted = await fetch(client, request, found.kind, found.names)
             version = relisted.resource_version
             for obj in relisted.responses if request.tabular else relisted.objects():

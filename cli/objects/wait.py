@@ -1,9 +1,4 @@
-"""Waits until objects reach a goal, and tells meanwhile what they wait for.
-
-Owns deadlines and progress lines. Never changes an object.
-
-`dns-api wait`: until objects are Programmed, Accepted, gone, or whatever a condition says.
-"""
+"""`dns-api wait`: wait for a condition or for deletion."""
 
 from __future__ import annotations
 
@@ -43,8 +38,6 @@ MAX_REPORTED_ERRORS: Final = 20
 
 @dataclass(frozen=True, slots=True)
 class ObjectRef:
-    """One object, called `zone.dns.appthrust.io/example` in messages."""
-
     kind: ApiResource
     key: ObjectKey
 
@@ -55,20 +48,20 @@ class ObjectRef:
 async def resolve_objects(
     client: Client, args: Iterable[ResourceArg], namespace: str, selector: str | None
 ) -> list[ObjectRef]:
-    """Return the named objects, whether they exist or not, and all there are of kinds without names.
+    """Resolve arguments to objects, listing each type that has no name. Named objects need not exist.
 
-    An empty namespace means all. Raises CommandError when a name has no one namespace, or a selector beside it; KubeError.
+    An empty namespace means all namespaces. Raises CommandError or KubeError.
     """
     found: list[ObjectRef] = []
     for kind, name in ((resource_arg.kind, resource_arg.name) for resource_arg in args):
         where = namespace if kind.ref.namespaced else ""
         if name and selector:
-            raise CommandError(f"found the name {name!r} and the selector {selector!r}: give one of them")
+            raise CommandError(f"cannot combine the name {name!r} with the selector {selector!r}")
         if not name:
             listed = await client.list(kind.ref, namespace=where, label_selector=selector)
             found += [ObjectRef(kind, ObjectKey.parse(obj)) for obj in listed.items]
         elif kind.ref.namespaced and not where:
-            raise CommandError(f"{kind.ref.plural} {name!r}: a name is looked up in one namespace: give -n, not -A")
+            raise CommandError(f"{kind.ref.plural} {name!r}: a name requires a single namespace; use -n instead of -A")
         else:
             found.append(ObjectRef(kind, ObjectKey(where, name)))
     return found
@@ -76,7 +69,7 @@ async def resolve_objects(
 
 @dataclass(slots=True)
 class WaitTracker:
-    """The objects that are waited for. `pending` says what each lacks, `failed` why an object can never reach the goal."""
+    """The progress of a wait. `pending` and `failed` map each object to the reason it has not reached the goal."""
 
     goal: Goal
     pending: dict[ObjectRef, str]
@@ -86,7 +79,7 @@ class WaitTracker:
     api_error: str = ""
 
     def observe(self, kind: ApiResource, changes: Iterable[ObjectChange]) -> None:
-        """Judge what objects have become. An object with another uid is another object: the one waited for is gone."""
+        """Evaluate changed objects. A different UID means that the original object was deleted."""
         self.api_error = ""
         for key, obj in changes:
             target = ObjectRef(kind, key)
@@ -94,7 +87,7 @@ class WaitTracker:
                 self._evaluate(target, obj)
 
     def observe_missing(self, kind: ApiResource, seen: set[ObjectKey], namespace: str) -> None:
-        """Take those that a whole listing does not hold as gone."""
+        """Treat pending objects that are missing from a full list as deleted."""
         absent = [
             each
             for each in self.pending
@@ -126,10 +119,10 @@ async def wait_until(
     timeout_s: float,
     uids: Mapping[ObjectRef, str] | None = None,
 ) -> dict[ObjectRef, str]:
-    """Wait for all; return what those lack that have not reached the goal in time, or never can.
+    """Wait for the targets, printing progress, and return a reason for each one that did not reach the goal.
 
-    Prints each object as it reaches the goal, and from the first second on what the others wait for. `uids` fixes which objects are
-    meant, where names may be taken again. Raises the KubeError of the first listing.
+    `uids` distinguishes a target from a recreated object with the same name. Raises KubeError if the initial list
+    fails.
     """
     tracker = WaitTracker(goal, dict.fromkeys(targets, "not seen yet"), uids or {})
     if not targets:
@@ -146,12 +139,12 @@ async def wait_until(
         for task in (progress, ended, *watchers):
             task.cancel()
         await asyncio.gather(progress, ended, *watchers, return_exceptions=True)
-    suffix = f"; the API does not answer: {tracker.api_error}" if tracker.api_error else ""
+    suffix = f"; the API server is unavailable: {tracker.api_error}" if tracker.api_error else ""
     return tracker.failed | {target: missing + suffix for target, missing in tracker.pending.items()}
 
 
 def print_unmet(unmet: Mapping[ObjectRef, str], state: str) -> None:
-    """Tell what the first of many objects lack, `zone.dns.appthrust.io/x is not Programmed: …`, and how many there are more."""
+    """Print why each object did not reach the goal, up to MAX_REPORTED_ERRORS objects."""
     for target, missing in list(unmet.items())[:MAX_REPORTED_ERRORS]:
         print_error(f"{target} {state}: {missing}")
     if len(unmet) > MAX_REPORTED_ERRORS:
@@ -159,7 +152,7 @@ def print_unmet(unmet: Mapping[ObjectRef, str], state: str) -> None:
 
 
 def _watch_scopes(targets: Sequence[ObjectRef]) -> list[tuple[ApiResource, WatchScope]]:
-    """Return what to watch: one object, or all of its kind in its namespace, or in all where there are many namespaces."""
+    """Return the narrowest watches that cover the targets, or cluster-wide watches if there would be too many."""
     groups: dict[tuple[ApiResource, str], list[str]] = {}
     for each in targets:
         groups.setdefault((each.kind, each.key.namespace), []).append(each.key.name)
@@ -185,7 +178,7 @@ async def _watch(client: Client, scope: WatchScope, kind: ApiResource, tracker: 
 
 
 async def _report_progress(tracker: WaitTracker, clock: Callable[[], float] = time.monotonic) -> None:
-    """Print what is waited for when it has changed, at most once a second, and again now and then when it has not."""
+    """Print the progress when it changes, and repeat it every REPEATED_PROGRESS_S."""
     started = printed_at = clock()
     last_text = ""
     while True:
@@ -198,7 +191,7 @@ async def _report_progress(tracker: WaitTracker, clock: Callable[[], float] = ti
 
 def _format_progress(tracker: WaitTracker) -> str:
     if tracker.api_error:
-        return f"the API does not answer, trying again: {tracker.api_error}"
+        return f"the API server is unavailable, retrying: {tracker.api_error}"
     if not tracker.pending:
         return ""
     target, missing = next(iter(tracker.pending.items()))
@@ -208,7 +201,7 @@ def _format_progress(tracker: WaitTracker) -> str:
 
 @dataclass(frozen=True, slots=True)
 class WaitRequest:
-    """What to wait for; an empty namespace means all."""
+    """The arguments of `wait`. An empty namespace means all namespaces."""
 
     args: Sequence[str]
     namespace: str
@@ -218,7 +211,6 @@ class WaitRequest:
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("wait")(wait_command)
 
 
@@ -226,24 +218,29 @@ def wait_command(
     args: Annotated[
         list[str],
         typer.Argument(
-            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="What to wait for."
+            metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…",
+            autocompletion=complete_resource_type,
+            help="Objects to wait for.",
         ),
     ],
     goal: Annotated[
         str,
-        typer.Option("--for", metavar="GOAL", help="Programmed, Accepted, delete, or condition=TYPE[=STATUS]."),
+        typer.Option(
+            "--for", metavar="GOAL", help="State to wait for: Programmed, Accepted, delete or condition=TYPE[=STATUS]."
+        ),
     ] = "Programmed",
-    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long, such as 30s or 5m.")] = "60s",
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "60s",
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     selector: SelectorOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Wait for objects, by default until they are Programmed, that is, served.
+    """Wait until objects reach a condition (Programmed by default) or are deleted.
 
-    Without names every object of the type counts that there is now. Conditions of an older generation do not count.
-    Exit code 1 when the time is up; what is missing is told.
+    Without names, waits for all existing objects of the type. Conditions from older generations are ignored.
+
+    Exit codes: 0 success; 1 timeout or object not found; 2 usage error.
     """
     goal_ = parse_goal(goal)
     timeout_s = parse_duration(timeout, "--timeout")
@@ -254,7 +251,7 @@ def wait_command(
 
 
 def parse_goal(text: str) -> Goal:
-    """Return what `--for` names; raises typer.BadParameter."""
+    """Parse the value of `--for`. Raises typer.BadParameter."""
     if text.lower() == "delete":
         return DeletionGoal()
     kind, equals, rest = text.partition("=")
@@ -264,8 +261,8 @@ def parse_goal(text: str) -> Goal:
     else:
         goal = ConditionGoal(text)
     if not goal.type.isalnum() or goal.status.lower() not in ("true", "false", "unknown"):
-        allowed = "Programmed, Accepted, delete, condition=TYPE or condition=TYPE=STATUS with True, False or Unknown"
-        raise typer.BadParameter(f"found {text!r}, allowed are {allowed}", param_hint="--for")
+        allowed = "Programmed, Accepted, delete or condition=TYPE[=True|False|Unknown]"
+        raise typer.BadParameter(f"must be {allowed}, got {text!r}", param_hint="--for")
     return goal
 
 
@@ -274,7 +271,7 @@ async def _wait(client: Client, request: WaitRequest) -> int:
     targets = await resolve_objects(client, args, request.namespace, request.selector)
     if not targets and not isinstance(request.goal, DeletionGoal):
         where = f" in namespace {request.namespace}" if request.namespace else ""
-        raise CommandError(f"found nothing to wait for{where}")
+        raise CommandError(f"no matching objects found{where}")
     unmet = await wait_until(client, targets, request.goal, request.timeout_s)
     if unmet:
         print_unmet(unmet, f"is not {request.goal.label}")

@@ -1,1 +1,1 @@
-"""Who owns which records of a zone, told and moved."""
+"""Commands that inspect and manage record ownership."""

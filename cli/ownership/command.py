@@ -1,11 +1,4 @@
-"""Where `dns-api ownership` finds a zone: at a name server that takes updates, in a master file, or with a provider.
-
-Owns the options and the making of backends. Reads no zone's ownership.
-
-`dns-api ownership`: who owns which records of a zone, and the moving of markers into snapshots and back.
-
-Owns the commands. What is read, judged and written is decided in the package of the same name.
-"""
+"""`dns-api ownership`: show, verify, migrate, restore and release ownership records."""
 
 from __future__ import annotations
 
@@ -71,44 +64,42 @@ BACKEND_FLAGS: Final = "--server, --zone-file, --route53, --cloudflare"
 
 @dataclass(frozen=True, slots=True)
 class BackendOptions:
-    """One zone, and the way to it."""
+    """The flags that select a zone and its backend."""
 
     zone: Annotated[
         str | None,
-        typer.Option(help="Name of the zone; a master file tells its own.", metavar="NAME", show_default=False),
+        typer.Option(help="Domain name of the zone. Required with --server.", metavar="NAME", show_default=False),
     ] = None
     server: Annotated[
         str | None,
         typer.Option(
-            "--server", "-s", help="Primary server that takes updates of the zone (RFC 2136).", metavar="HOST[:PORT]"
+            "--server", "-s", help="Primary server that accepts dynamic updates (RFC 2136).", metavar="HOST[:PORT]"
         ),
     ] = None
     tsig_keys: Annotated[
-        Path | None, typer.Option(help="File with the TSIG key that the server expects.", metavar="FILE")
+        Path | None, typer.Option(help="File containing the TSIG key for --server.", metavar="FILE")
     ] = None
     tsig_key: Annotated[
-        str | None, typer.Option(help="Name of the key, where the file has several.", metavar="NAME")
+        str | None, typer.Option(help="TSIG key name, if the file contains several keys.", metavar="NAME")
     ] = None
-    zone_file: Annotated[
-        Path | None, typer.Option(help="Master file that holds the zone, instead of a server.", metavar="FILE")
-    ] = None
+    zone_file: Annotated[Path | None, typer.Option(help="Use this zone file instead of a server.", metavar="FILE")] = (
+        None
+    )
     route53: Annotated[
         str | None,
-        typer.Option(
-            help="Hosted zone of Route 53; the credential is the one that the AWS SDK finds.", metavar="HOSTED-ZONE-ID"
-        ),
+        typer.Option(help="Route 53 hosted zone ID. Uses the default AWS credential chain.", metavar="HOSTED-ZONE-ID"),
     ] = None
     cloudflare: Annotated[
         str | None,
-        typer.Option(help=f"Zone at Cloudflare; the token is in {CLOUDFLARE_TOKEN_ENV}.", metavar="ZONE-ID"),
+        typer.Option(help=f"Cloudflare zone ID. Reads the API token from {CLOUDFLARE_TOKEN_ENV}.", metavar="ZONE-ID"),
     ] = None
-    timeout: Annotated[float, typer.Option(min=0.01, help="Seconds to wait for each answer of a server.")] = 5.0
+    timeout: Annotated[float, typer.Option(min=0.01, help="Timeout for each DNS request, in seconds.")] = 5.0
 
 
 def with_backend(options: BackendOptions, work: Callable[[Backend], Awaitable[T]]) -> T:
-    """Return what `work` does with the zone's backend, which lives as long as the work.
+    """Open the selected backend, run `work` and return its result.
 
-    Raises typer.BadParameter, UnavailableError for a file that cannot be read, and whatever `work` raises.
+    Raises typer.BadParameter for invalid flags, and UnavailableError if the zone file cannot be read.
     """
 
     async def run() -> T:
@@ -120,10 +111,9 @@ def with_backend(options: BackendOptions, work: Callable[[Backend], Awaitable[T]
 
 @asynccontextmanager
 async def _open_backend(options: BackendOptions) -> AsyncIterator[Backend]:
-    """Have a backend; those that keep connections close them at the end."""
     locations = (options.zone_file, options.server, options.route53, options.cloudflare)
     if sum(location is not None for location in locations) != 1:
-        raise typer.BadParameter("give one of them: where the zone is", param_hint=BACKEND_FLAGS)
+        raise typer.BadParameter("specify exactly one of these flags", param_hint=BACKEND_FLAGS)
     if options.route53 is not None:
         async with _open_route53(options.route53) as backend:
             yield _check_zone_name(backend, options)
@@ -135,7 +125,7 @@ async def _open_backend(options: BackendOptions) -> AsyncIterator[Backend]:
 
 
 def _open_route53(zone_id: str) -> AbstractAsyncContextManager[Backend]:
-    # Other commands and other places need no SDK of a provider.
+    # Imported lazily because provider SDKs are optional.
     from controllers.providers.route53.ownership_backend import open_route53_backend
 
     return open_route53_backend(zone_id)
@@ -147,24 +137,26 @@ def _open_cloudflare(zone_id: str) -> AbstractAsyncContextManager[Backend]:
     token = os.environ.get(CLOUDFLARE_TOKEN_ENV)
     if not token:
         raise typer.BadParameter(
-            f"the environment variable {CLOUDFLARE_TOKEN_ENV} holds no token", param_hint="--cloudflare"
+            f"the environment variable {CLOUDFLARE_TOKEN_ENV} must be set", param_hint="--cloudflare"
         )
     return open_cloudflare_backend(zone_id, token, os.environ.get(CLOUDFLARE_URL_ENV))
 
 
 def _check_zone_name(backend: Backend, options: BackendOptions) -> Backend:
     if options.zone is not None and options.zone.lower().rstrip(".") != backend.zone:
-        raise typer.BadParameter(f"found {options.zone!r}, the zone there is {backend.zone}", param_hint="--zone")
+        raise typer.BadParameter(
+            f"must match the provider's zone {backend.zone}, got {options.zone!r}", param_hint="--zone"
+        )
     return backend
 
 
 def _build_backend(options: BackendOptions) -> Backend:
     if options.zone is not None and (problem := validate_domain_name(options.zone)) is not None:
-        raise typer.BadParameter(f"found {options.zone!r}: {problem}", param_hint="--zone")
+        raise typer.BadParameter(f"{options.zone!r} {problem}", param_hint="--zone")
     if options.zone_file is not None:
         return open_zone_file(options.zone_file, options.zone)
     if options.server is None or options.zone is None:
-        raise typer.BadParameter("a server needs to be told which zone", param_hint="--zone")
+        raise typer.BadParameter("required with --server", param_hint="--zone")
     try:
         server = resolve_server(options.server, Transport.TCP)
     except QueryError as error:
@@ -179,29 +171,24 @@ def _read_tsig_key(options: BackendOptions) -> dns.tsig.Key | None:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
 
 
-OutputOption = Annotated[OwnershipFormat, typer.Option("--output", "-o", help="Form of what is printed.")]
-OwnerOption = Annotated[
-    str, typer.Option(help="Owner ID; an empty one is the legacy owner, from before there were several.", metavar="ID")
-]
+OutputOption = Annotated[OwnershipFormat, typer.Option("--output", "-o", help="Output format.")]
+OwnerOption = Annotated[str, typer.Option(help="Owner ID. An empty string selects the legacy owner.", metavar="ID")]
 OwnersOption = Annotated[
     list[str] | None,
-    typer.Option("--owner", help="Owner whose own names to look at, too, where names cannot be listed.", metavar="ID"),
+    typer.Option("--owner", help="Also look up this owner if the backend cannot list names. Repeatable.", metavar="ID"),
 ]
 NamesOption = Annotated[
     list[str] | None,
-    typer.Option("--name", help="Name whose markers to look at, instead of all of the zone's.", metavar="NAME"),
+    typer.Option("--name", help="Migrate only the markers for this name. Repeatable.", metavar="NAME"),
 ]
 MarkersOption = Annotated[
-    bool, typer.Option("--markers", help="Look at markers, too, where that takes a transfer of the zone.")
+    bool, typer.Option("--markers", help="Include legacy markers even if that requires a zone transfer.")
 ]
-DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Tell what would be done and write nothing.")]
+DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print the changes without applying them.")]
 
 
 def register(app: typer.Typer) -> None:
-    """Add the commands."""
-    commands = typer.Typer(
-        name="ownership", help="Tell and move who owns which records of a zone.", no_args_is_help=True
-    )
+    commands = typer.Typer(name="ownership", help="Inspect and manage record ownership.", no_args_is_help=True)
     for command in (show, verify, migrate_command, restore_command, release_command):
         commands.command(command.__name__.removesuffix("_command"))(with_option_groups(command))
     app.add_typer(commands)
@@ -211,21 +198,21 @@ def show(
     backend_options: BackendOptions,
     names: Annotated[
         list[str] | None,
-        typer.Argument(help="Show the claims to these names only.", metavar="NAME", show_default=False),
+        typer.Argument(help="Show only the ownership entries for these names.", metavar="NAME", show_default=False),
     ] = None,
     owner: OwnersOption = None,
-    claims: Annotated[bool, typer.Option("--claims", help="Show every claim.")] = False,
+    claims: Annotated[bool, typer.Option("--claims", help="Show every ownership entry.")] = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """Show the owners of a zone, their revisions and what they claim.
+    """Show a zone's owners, their snapshot revisions and the records they own.
 
-    Exit status 0, 1 when the ownership of the zone cannot be told or read, 2 when the command line is wrong.
+    Exit codes: 0 success; 1 ownership is ambiguous or unreadable; 2 usage error.
     """
-    wanted = {name.lower().rstrip(".") for name in names or ()}
+    selected = {name.lower().rstrip(".") for name in names or ()}
 
     async def read(backend: Backend) -> tuple[ZoneState, tuple[LegacyMarker, ...] | None]:
         state = await read_state(backend, _parse_owners(owner))
-        return state, await _load_markers(backend, wanted) if wanted or backend.enumerates else None
+        return state, await _load_markers(backend, selected) if selected or backend.enumerates else None
 
     with _exit_on_error():
         state, markers = with_backend(backend_options, read)
@@ -233,7 +220,7 @@ def show(
         entry
         for each in state.owners.values()
         for entry in each.snapshot.entries
-        if entry.fqdn in wanted or (not wanted and (claims or output is OwnershipFormat.JSON))
+        if entry.fqdn in selected or (not selected and (claims or output is OwnershipFormat.JSON))
     ]
     if output is OwnershipFormat.JSON:
         typer.echo(dump_json(state_to_json(state, sorted(entries), markers)))
@@ -249,9 +236,9 @@ def verify(
     markers: MarkersOption = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """Read everything that tells ownership in a zone, every page of it, and tell what is not as it should be.
+    """Check all ownership records in a zone for consistency.
 
-    Exit status 0, 1 when something is ambiguous or cannot be read, 2 when the command line is wrong.
+    Exit codes: 0 success; 1 ownership is ambiguous or unreadable; 2 usage error.
     """
 
     async def read(backend: Backend) -> tuple[ZoneState, tuple[LegacyMarker, ...]]:
@@ -279,10 +266,12 @@ def migrate_command(
     dry_run: DryRunOption = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """Move an owner's markers into its snapshot: copied, read back, and only then deleted.
+    """Move an owner's legacy per-record markers into its snapshot.
 
-    Markers that do not tell their record stay, and so do those of other owners.
-    Exit status 0, 1 when something is ambiguous, fails or is left, 2 when the command line is wrong.
+    Markers are deleted only after the snapshot has been read back. Ambiguous markers and other owners' markers
+    are kept.
+
+    Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
 
     async def preview(backend: Backend) -> tuple[MigrationPlan, ZoneState]:
@@ -310,9 +299,11 @@ def restore_command(
     dry_run: DryRunOption = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """Write a marker for each of an owner's claims, read all of them back, and only then remove its snapshot.
+    """Convert an owner's snapshot back to legacy per-record markers.
 
-    Exit status 0, 1 when something is ambiguous, fails or is left, 2 when the command line is wrong.
+    The snapshot is deleted only after every marker has been read back.
+
+    Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
 
     async def preview(backend: Backend) -> RestoreResult:
@@ -335,16 +326,18 @@ def release_command(
     owner: OwnerOption,
     to: Annotated[
         str | None,
-        typer.Option(help="Owner ID that claims from then on what this one claims.", metavar="ID", show_default=False),
+        typer.Option(help="Transfer the records to this owner ID.", metavar="ID", show_default=False),
     ] = None,
     markers: MarkersOption = False,
     dry_run: DryRunOption = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """End the claims of an owner that nobody is any more, or hand them to another one; the records themselves stay.
+    """Release a retired owner's records, or transfer them to another owner.
 
-    Whatever still writes as this owner claims again at its next look. Markers that do not tell their record stay.
-    Exit status 0, 1 when something is ambiguous, fails or is left, 2 when the command line is wrong.
+    The DNS records and any ambiguous markers are kept. A controller that still uses this owner ID reclaims its
+    records on the next reconcile.
+
+    Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
 
     async def found(backend: Backend) -> tuple[LegacyMarker, ...]:
@@ -360,19 +353,20 @@ def release_command(
     with _exit_on_error():
         owner_id, new_owner = parse_owner_id(owner), parse_owner_id(to) if to is not None else None
         if owner_id == new_owner:
-            raise typer.BadParameter("found the owner itself, allowed is another one", param_hint="--to")
+            raise typer.BadParameter("must differ from --owner", param_hint="--to")
         result = with_backend(backend_options, preview if dry_run else work)
         print_release(result, new_owner, output, dry_run=dry_run)
 
 
 async def _load_markers(backend: Backend, names: Iterable[str]) -> tuple[LegacyMarker, ...]:
-    """Return the markers about some names, or all of the zone when none is given. Raises FormatError for a name of elsewhere."""
-    wanted = [Fqdn(name.lower().rstrip(".")) for name in names]
-    for name in wanted:
+    """Load the markers for `names`, or all markers if it is empty. Raises FormatError for names outside the zone."""
+    selected = [Fqdn(name.lower().rstrip(".")) for name in names]
+    for name in selected:
         if not fits_zone(name, backend.zone):
-            allowed = f"allowed are full names in {backend.zone}, such as www.{backend.zone}"
-            raise FormatError(f"found the name {quote(name)}, {allowed}")
-    return await fetch_markers(backend, wanted) if wanted else parse_markers(await backend.list_markers())
+            raise FormatError(
+                f"name must be fully qualified and within {backend.zone}, such as www.{backend.zone}, got {quote(name)}"
+            )
+    return await fetch_markers(backend, selected) if selected else parse_markers(await backend.list_markers())
 
 
 def _parse_owners(texts: Iterable[str] | None) -> list[OwnerID]:
@@ -381,7 +375,6 @@ def _parse_owners(texts: Iterable[str] | None) -> list[OwnerID]:
 
 @contextmanager
 def _exit_on_error() -> Iterator[None]:
-    """Turn what cannot be told or done into a line on standard error and its exit code."""
     try:
         yield
     except OwnershipError as error:

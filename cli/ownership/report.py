@@ -1,19 +1,4 @@
-"""What `dns-api ownership` tells: tables for people, one JSON document for programs.
-
-Owns words and fields. Decides nothing.
-
-What `dns-api ownership verify` finds: ambiguities, and what is only worth knowing.
-
-Pure. Owns the judging of a zone's state as a whole.
-
-How commands on ownership end: what they print of what was done, or would be, and their exit status.
-
-Owns the telling. Decides nothing, and reads no zone.
-
-How far long work has come: a bar on a terminal, a line now and then elsewhere; always on standard error.
-
-Owns the showing only.
-"""
+"""Consistency findings, output formatting and progress display for `dns-api ownership`."""
 
 from __future__ import annotations
 
@@ -44,15 +29,13 @@ from zonemodel.name import Fqdn
 
 
 class OwnershipFormat(StrEnum):
-    """The forms of `-o`."""
-
     TABLE = "table"
     JSON = "json"
 
 
 @dataclass(frozen=True, slots=True)
 class OwnershipFinding:
-    """Something about a zone that is not as it should be; `ambiguous` when it keeps ownership from being told."""
+    """A problem in a zone's ownership records. `ambiguous` means that ownership cannot be determined."""
 
     ambiguous: bool
     reason: str
@@ -61,14 +44,13 @@ class OwnershipFinding:
 
 
 def format_owner(owner: OwnerID | None) -> str:
-    """Return an owner ID as people see it: the empty one and the unknown one have words."""
     if owner is None:
         return "(unknown)"
     return owner or "(legacy)"
 
 
 def format_state(state: ZoneState) -> list[str]:
-    """Return the owners of a zone as lines, then what is ambiguous."""
+    """Format the table of owners, followed by any ambiguities."""
     rows: list[tuple[str, ...]] = [("OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST")]
     for owner, each in sorted(state.owners.items()):
         manifest = each.chain.selected.manifest
@@ -77,12 +59,11 @@ def format_state(state: ZoneState) -> list[str]:
             for number in (manifest.revision, manifest.entries, len(manifest.pages), len(each.chain.predecessors))
         )
         rows.append((format_owner(owner), *counts, each.chain.selected.digest[:12]))
-    lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: no owner has published"]
+    lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: no ownership snapshots"]
     return [*lines, *(format_ambiguity(ambiguity) for ambiguity in state.ambiguities)]
 
 
 def format_entries(entries: Iterable[Entry]) -> list[str]:
-    """Return claims as lines, none when there are none."""
     rows = [("NAME", "TYPE", "OWNER", "TARGET")]
     rows += [
         (entry.fqdn, entry.type, format_owner(entry.owner), format_target(entry.marker.member)) for entry in entries
@@ -91,7 +72,6 @@ def format_entries(entries: Iterable[Entry]) -> list[str]:
 
 
 def format_markers(markers: Iterable[LegacyMarker]) -> list[str]:
-    """Return markers as lines: what each claims, or why that cannot be told."""
     rows = []
     for marker in markers:
         claim = marker.entry
@@ -105,22 +85,20 @@ def format_markers(markers: Iterable[LegacyMarker]) -> list[str]:
                 )
             )
         else:
-            rows.append(("unclear", marker.record.name, format_owner(claim.owner), claim.reason))
+            rows.append(("ambiguous", marker.record.name, format_owner(claim.owner), claim.reason))
     return TableWriter().format_rows(rows)
 
 
 def format_ambiguity(ambiguity: Ambiguity) -> str:
-    """Return an ambiguity as a line."""
     return f"ambiguous: {ambiguity}"
 
 
 def format_finding(finding: OwnershipFinding) -> str:
-    """Return a finding as a line."""
     return f"{'ambiguous' if finding.ambiguous else 'note'}: {finding.reason}: owner {format_owner(finding.owner)}: {finding.detail}"
 
 
 def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[LegacyMarker] | None) -> dict[str, Any]:
-    """Return a zone's state as JSON values; `markers` is absent where nobody looked for any."""
+    """Convert a zone's state to JSON. The `markers` key is omitted if markers were not read."""
     document: dict[str, Any] = {
         "zone": state.zone,
         "mayDelete": state.may_delete,
@@ -134,7 +112,6 @@ def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[
 
 
 def entry_to_json(entry: Entry) -> dict[str, Any]:
-    """Return a claim as JSON values."""
     member = entry.marker.member
     return {
         "name": entry.fqdn,
@@ -146,7 +123,6 @@ def entry_to_json(entry: Entry) -> dict[str, Any]:
 
 
 def marker_to_json(marker: LegacyMarker) -> dict[str, Any]:
-    """Return a marker as JSON values."""
     found: dict[str, Any] = {"at": marker.record.name, "owner": marker.owner}
     if isinstance(marker.entry, Entry):
         return found | {"claim": entry_to_json(marker.entry)}
@@ -154,7 +130,6 @@ def marker_to_json(marker: LegacyMarker) -> dict[str, Any]:
 
 
 def finding_to_json(finding: OwnershipFinding) -> dict[str, Any]:
-    """Return a finding as JSON values."""
     return {
         "ambiguous": finding.ambiguous,
         "reason": finding.reason,
@@ -164,7 +139,7 @@ def finding_to_json(finding: OwnershipFinding) -> dict[str, Any]:
 
 
 def format_target(member: Member) -> str:
-    """Return the data of a record as a master file has them, as far as the marker tells."""
+    """Format the record data stored in a marker, in zone file syntax."""
     if member.srv is not None:
         return f"{member.srv.priority} {member.srv.weight} {member.srv.port} {member.target}"
     if member.https is not None:
@@ -174,7 +149,6 @@ def format_target(member: Member) -> str:
 
 
 def dump_json(document: dict[str, Any]) -> str:
-    """Return JSON values as text."""
     return json.dumps(document, indent=2, ensure_ascii=False)
 
 
@@ -199,32 +173,34 @@ SHARED: Final = "Shared"
 
 
 def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Iterator[OwnershipFinding]:
-    """Yield everything that is not as it should be, ambiguities first."""
+    """Yield all findings for a zone, ambiguities first."""
     for ambiguity in state.ambiguities:
         yield OwnershipFinding(True, ambiguity.reason, ambiguity.owner, ambiguity.detail)
-    clear = []
+    marker_entries = []
     for marker in markers:
         if isinstance(marker.entry, Entry):
-            clear.append(marker.entry)
+            marker_entries.append(marker.entry)
         else:
             yield OwnershipFinding(True, UNCLEAR_MARKER, marker.owner, f"{marker.record.name}: {marker.entry.reason}")
-    for claim in sorted((*clear, *(entry for each in state.owners.values() for entry in each.snapshot.entries))):
+    for claim in sorted(
+        (*marker_entries, *(entry for each in state.owners.values() for entry in each.snapshot.entries))
+    ):
         member = claim.marker.member
         if not member.is_valid:
-            detail = f"{claim.fqdn} {claim.type} is claimed to be {quote(member.target)}, which no such record can be"
+            detail = f"the entry for {claim.fqdn} {claim.type} has an invalid target {quote(member.target)}"
             yield OwnershipFinding(True, UNCLEAR_CLAIM, claim.owner, detail)
     for owner, each in sorted(state.owners.items()):
         if each.chain.predecessors:
             revisions = ", ".join(str(sealed.manifest.revision) for sealed in each.chain.predecessors)
-            yield OwnershipFinding(False, SUPERSEDED, owner, f"revisions still to be cleaned up: {revisions}")
+            yield OwnershipFinding(False, SUPERSEDED, owner, f"revisions awaiting cleanup: {revisions}")
         for entry in each.snapshot.entries:
             if not fits_zone(Fqdn(entry.name), state.zone):
                 yield OwnershipFinding(
-                    False, OUTSIDE_ZONE, owner, f"{entry.fqdn} has no room for a marker in {state.zone}"
+                    False, OUTSIDE_ZONE, owner, f"the marker name for {entry.fqdn} is too long or outside {state.zone}"
                 )
-    for claim in sorted(clear):
+    for claim in sorted(marker_entries):
         yield OwnershipFinding(
-            False, NOT_MIGRATED, claim.owner, f"{claim.name} marks {claim.type} in a record of its own"
+            False, NOT_MIGRATED, claim.owner, f"{claim.name} is a legacy marker for type {claim.type}"
         )
     yield from _find_shared(state)
 
@@ -238,7 +214,7 @@ def _find_shared(state: ZoneState) -> Iterator[OwnershipFinding]:
         if len(found) > 1:
             first, *others = sorted(found)
             yield OwnershipFinding(
-                False, SHARED, first, f"{fqdn} {kind} is claimed by {', '.join(map(format_owner, others))} too"
+                False, SHARED, first, f"{fqdn} {kind} is also claimed by {', '.join(map(format_owner, others))}"
             )
 
 
@@ -248,7 +224,7 @@ EXIT_AMBIGUOUS: Final = 1
 def print_migration(
     migration: MigrationPlan, state: ZoneState | None, result: MigrationResult | None, output: OwnershipFormat
 ) -> None:
-    """Print what was done or, without `done`, what would be; raises typer.Exit when something is ambiguous or left."""
+    """Print a migration, as a dry run if `result` is None. Raises typer.Exit if it is ambiguous or incomplete."""
     errors = state.ambiguities if state is not None else ()
     incomplete_reason = result.incomplete_reason if result is not None else ""
     deleted = result.deleted if result is not None else 0
@@ -266,10 +242,10 @@ def print_migration(
         verb = "would move" if result is None else "moved"
         print_lines(
             [
-                f"{verb} {pluralize(len(migration.moved), 'marker')} into the snapshot, {len(migration.ambiguous)} unclear stay"
+                f"{verb} {pluralize(len(migration.moved), 'marker')} into the snapshot, {len(migration.ambiguous)} skipped as ambiguous"
             ]
         )
-        print_lines([f"left: {incomplete_reason}"] if incomplete_reason else [])
+        print_lines([f"incomplete: {incomplete_reason}"] if incomplete_reason else [])
     print_lines(map(format_ambiguity, errors), err=True)
     if incomplete_reason or errors or migration.ambiguous:
         raise typer.Exit(EXIT_AMBIGUOUS)
@@ -283,7 +259,7 @@ def print_restoration(result: RestoreResult, output: OwnershipFormat, *, dry_run
         print_lines(format_entries(result.entries))
         verb = "would restore" if dry_run else "restored"
         print_lines([f"{verb} {pluralize(len(result.entries), 'marker')}"])
-        print_lines([f"left: {result.incomplete_reason}"] if result.incomplete_reason else [])
+        print_lines([f"incomplete: {result.incomplete_reason}"] if result.incomplete_reason else [])
     if result.incomplete_reason:
         raise typer.Exit(EXIT_AMBIGUOUS)
 
@@ -304,7 +280,7 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFo
     else:
         print_lines([*format_entries(plan.entries), *format_markers((*plan.markers, *plan.ambiguous))])
         print_lines(
-            [f"left: {result.incomplete_reason}"]
+            [f"incomplete: {result.incomplete_reason}"]
             if result.incomplete_reason
             else [_format_release(plan, to, dry_run=dry_run)]
         )
@@ -313,10 +289,11 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFo
 
 
 def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> str:
-    verb = ("end" if dry_run else "ended") if to is None else ("hand over" if dry_run else "handed over")
+    verb = ("release" if dry_run else "released") if to is None else ("transfer" if dry_run else "transferred")
     new_owner = f" to {format_owner(to)}" if to is not None else ""
     claims, markers = pluralize(len(plan.entries), "claim"), pluralize(len(plan.markers), "marker")
-    return f"{'would ' * dry_run}{verb} {claims} and {markers}{new_owner}, {len(plan.ambiguous)} unclear stay; no record is deleted"
+    skipped = f"{len(plan.ambiguous)} skipped as ambiguous"
+    return f"{'would ' * dry_run}{verb} {claims} and {markers}{new_owner}, {skipped}; DNS records are unchanged"
 
 
 def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:
@@ -325,7 +302,7 @@ def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str
         for owner, each in sorted(state.owners.items())
     )
     ambiguous = sum(finding.ambiguous for finding in results)
-    return f"{state.zone}: {owners or 'no owner has published'}; {ambiguous} ambiguous, {pluralize(len(results) - ambiguous, 'note')}"
+    return f"{state.zone}: {owners or 'no ownership snapshots'}; {ambiguous} ambiguous, {pluralize(len(results) - ambiguous, 'note')}"
 
 
 def _format_entry_count(entries: Sequence[Entry]) -> str:
@@ -333,7 +310,7 @@ def _format_entry_count(entries: Sequence[Entry]) -> str:
 
 
 def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Write lines; what others have put into the zone neither ends a line nor moves the cursor."""
+    """Print lines with control characters escaped, because zone data is untrusted."""
     for line in lines:
         typer.echo("".join(each if each.isprintable() else ascii(each)[1:-1] for each in line), err=err)
 
@@ -341,12 +318,12 @@ def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
 _LINE_PERIOD_S: Final = 5.0
 
 ProgressCallback = Callable[[str, int, int], None]
-"""Takes what is done, how much of it, and how much there is."""
+"""Called with (description, completed, total)."""
 
 
 @contextmanager
 def show_progress() -> Iterator[ProgressCallback]:
-    """Show progress while the block runs."""
+    """Show progress on standard error: a bar on a terminal, otherwise periodic lines."""
     if not sys.stderr.isatty():
         yield _line_progress()
         return

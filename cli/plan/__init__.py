@@ -1,1 +1,1 @@
-"""What manifests would do to zones, told without writing."""
+"""Read-only preview of the changes that manifests would make."""

@@ -1,4 +1,4 @@
-"""`dns-api plan`: what manifests would do to zones, without writing anything."""
+"""`dns-api plan`: preview the result of `dns-api apply`."""
 
 from __future__ import annotations
 
@@ -27,37 +27,38 @@ from kube.timestamp import format_time, utc_now
 FilenamesOption = Annotated[
     list[str],
     typer.Option(
-        "--filename", "-f", metavar="FILE|DIR|-", help="Manifests: a file, a folder's files, or standard input."
+        "--filename",
+        "-f",
+        metavar="FILE|DIR|-",
+        help="Manifest file or directory, or - for standard input. Repeatable.",
     ),
 ]
 
 
 class PlanFormat(StrEnum):
-    """Lines for people, or one JSON document for programs."""
-
     TEXT = "text"
     JSON = "json"
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("plan")(plan_command)
 
 
 def plan_command(
     filenames: FilenamesOption,
-    output: Annotated[PlanFormat, typer.Option("--output", "-o", help="Form of the output.")] = PlanFormat.TEXT,
-    force: Annotated[bool, typer.Option("--force", help="As for apply: take over fields of other managers.")] = False,
+    output: Annotated[PlanFormat, typer.Option("--output", "-o", help="Output format.")] = PlanFormat.TEXT,
+    force: Annotated[bool, typer.Option("--force", help="Preview the result of `apply --force`.")] = False,
     namespace: NamespaceOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Tell what `dns-api apply` with these manifests would create, change, delete and refuse in each zone.
+    """Preview what `dns-api apply` would create, change, delete or reject in each zone.
 
-    Reads what the API holds and writes nothing. What a provider will say of a zone is not known before it is asked, nor is what
-    a conversion webhook will: claims that need one are told as waiting, with the webhook's name. Of withdrawals it tells which
-    RecordSets still give the address; whether servers do is for their provider to see.
-    Exit code 0 when nothing would change, 2 when something would, 1 when anything would be refused.
+    The command only reads from the API server. It does not contact providers, name servers or conversion
+    webhooks, so objects that need conversion are shown as pending. For each RecordWithdrawal, it lists the
+    RecordSets that still publish the address.
+
+    Exit codes: 0 no changes; 1 a manifest would be rejected; 2 changes found.
     """
     documents, load_errors = read_documents(filenames)
     connection = connect(kubeconfig, context)
@@ -75,8 +76,8 @@ async def _plan(
     dry_run = DryRun(await _list_objects(client), settings, format_time(utc_now()))
     for ref, message in dry_run.unreadable:
         if ref is ZONE_UNITS:
-            raise CommandError(f"{message}; without a whole ledger nobody can tell what would change")
-        typer.echo(f"warning: {message}; controllers leave it out as well", err=True)
+            raise CommandError(f"{message}; cannot compute a plan without this ZoneUnit")
+        typer.echo(f"warning: {message}; the controllers also ignore this object", err=True)
     unserved = [each async for each in _find_unserved(client, documents)]
     report = await _build_report(dry_run, documents, load_errors, unserved, settings.namespace)
     if output is PlanFormat.JSON:
@@ -88,7 +89,7 @@ async def _plan(
 
 
 async def _list_objects(client: Client) -> Objects:
-    """List everything that zones are composed of, in all namespaces."""
+    """List every kind that affects zone composition, in all namespaces."""
 
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
         return {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
@@ -98,7 +99,7 @@ async def _list_objects(client: Client) -> Objects:
 
 
 async def _find_unserved(client: Client, documents: list[Document]) -> AsyncIterator[DocumentError]:
-    """Yield a refusal for each manifest of a kind that neither the API serves nor a definition among the manifests brings."""
+    """Yield an error for each manifest whose kind is neither served nor defined by a CRD in `documents`."""
     discovery = Discovery(client)
     known: dict[tuple[str, str], ResourceNotServed | None] = {(ref.api_version, ref.kind): None for ref in PARSERS}
     known |= {kind: None for document in documents for kind in _crd_kinds(document)}
@@ -119,7 +120,7 @@ async def _check_served(discovery: Discovery, api_version: str, kind: str) -> Re
 
 
 def _crd_kinds(document: Document) -> list[tuple[str, str]]:
-    """Return what a definition brings; one of another shape brings nothing."""
+    """Return the (apiVersion, kind) pairs that a document defines, if it is a well-formed CRD."""
     spec = document.content.get("spec")
     if document.kind != "CustomResourceDefinition" or not isinstance(spec, Mapping):
         return []
@@ -158,7 +159,7 @@ async def _build_report(
 
 
 def _zone_key(document: Document, namespace: str) -> ObjectKey | None:
-    """Return the Zone that a refused manifest is about, as far as it says so."""
+    """Return the Zone that a rejected manifest refers to, if that can be determined."""
     metadata, spec = document.content["metadata"], document.content.get("spec")
     own = metadata.get("namespace") or namespace
     if document.kind == ZONES.kind:

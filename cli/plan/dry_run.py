@@ -1,11 +1,7 @@
-"""What an API holds against an object that is to be written: its metadata, its content under the schema, and admission.
+"""A local simulation of `dns-api apply` on a copy of the cluster's objects.
 
-Owns how these are told together, as `field: what is wrong`. Never merges and never stores.
-
-What an API would make of manifests, without asking it to: `dns-api apply` on a copy of what the API holds.
-
-Owns the order of judgement: field ownership, schema, admission, as in the API. Never writes to an API; what admission looks up is what
-has been taken so far.
+Checks run in the API server's order: field ownership, schema, admission. Unlike in a server-side dry run, each
+manifest sees the effects of the previous ones.
 """
 
 from __future__ import annotations
@@ -49,14 +45,14 @@ Manifest = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class ObjectValidator:
-    """What an API holds against the objects of a kind before it asks admission; without `schema` any content will do."""
+    """Metadata and schema validation for one kind. If `schema` is None, only the metadata is validated."""
 
     target: RequestTarget
     schema: StructuralSchema | None
 
     @classmethod
     def for_resource(cls, ref: ResourceRef) -> ObjectValidator:
-        """Return the judge of a kind, with the schema of its definition if it is one of ours."""
+        """Create a validator, using the bundled CRD's schema if there is one."""
         name = f"{ref.plural}.{ref.group}"
         schemas = [
             StructuralSchema.parse(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
@@ -69,11 +65,11 @@ class ObjectValidator:
         return cls(RequestTarget(resource), schemas[0] if schemas else None)
 
     def check_types(self, applied: Manifest) -> list[str]:
-        """Return what the schema does not have, or has with another type."""
+        """Return errors for unknown fields and type mismatches."""
         return [error.removeprefix(".") for error in validate_types(get_merge_schema(self.schema, applied), applied)]
 
     def prune_and_default(self, obj: Manifest, live: Manifest | None) -> list[str]:
-        """Bring an object into shape; return the fields that the schema does not have."""
+        """Prune and default `obj` in place, and return an error for each pruned field."""
         if self.schema is None:
             return []
         unknown = self.schema.prune(obj, live)
@@ -81,7 +77,7 @@ class ObjectValidator:
         return [f"{path}: unknown field" for path in unknown]
 
     def validate(self, obj: Manifest, live: Manifest | None) -> list[str]:
-        """Return what is wrong with an object's metadata and with its content under the schema."""
+        """Return the metadata and schema errors."""
         metadata = obj["metadata"]
         target = self.target
         found = (
@@ -94,7 +90,7 @@ class ObjectValidator:
 
 
 async def run_admission(hook: AdmissionHook | None, obj: Manifest, live: Manifest | None) -> list[str]:
-    """Return the faults that admission finds; without a hook there are none."""
+    """Call the admission hook, if any, and return its errors."""
     if hook is None:
         return []
     operation = Operation.CREATE if live is None else Operation.UPDATE
@@ -117,7 +113,7 @@ async def run_admission(hook: AdmissionHook | None, obj: Manifest, live: Manifes
 
 
 def merge_errors(first: Iterable[str], second: Iterable[str]) -> list[str]:
-    """Return faults of two judges; a field that the first one tells about is not told again."""
+    """Merge `field: message` errors, dropping those in `second` for fields already reported in `first`."""
     errors = list(dict.fromkeys(first))
     fields = {error.partition(": ")[0] for error in errors}
     return errors + [error for error in dict.fromkeys(second) if error.partition(": ")[0] not in fields]
@@ -135,14 +131,14 @@ PARSERS: Final[Mapping[ResourceRef, Callable[[Mapping[str, Any]], Any]]] = {
     RECORD_WITHDRAWAL_WAIVERS: parse_record_withdrawal_waiver,
     ZONE_UNITS: parse_zone_unit,
 }
-"""The kinds that a plan knows, in the order in which they are applied."""
+"""Parsers for the kinds that affect a plan, in apply order."""
 
 _REFS: Final = {(ref.api_version.rpartition("/")[0], ref.kind): ref for ref in PARSERS}
 
 
 @dataclass(frozen=True, slots=True)
 class AdmittedManifest:
-    """A manifest that the API would take; `changes` are empty when the object is like that already."""
+    """A manifest that passed validation. `changes` is empty if the object is up to date."""
 
     document: Document
     ref: ResourceRef
@@ -153,15 +149,13 @@ class AdmittedManifest:
 
 @dataclass(frozen=True, slots=True)
 class IgnoredManifest:
-    """A manifest of a kind that has no part in zones."""
+    """A manifest whose kind does not affect zones."""
 
     document: Document
 
 
 @dataclass(slots=True)
 class _ParsedObjects:
-    """Objects of the kinds that a plan knows, parsed."""
-
     by_resource: dict[ResourceRef, dict[ObjectKey, Any]] = field(default_factory=lambda: {ref: {} for ref in PARSERS})
 
     def snapshot(self) -> ClusterState:
@@ -179,13 +173,13 @@ class _ParsedObjects:
 
 
 class DryRun:
-    """One run of manifests over the objects of an API; `before` and `after` are the worlds on both sides of it.
+    """One simulated apply, with the cluster state `before` and `after` it.
 
-    `unreadable` tells of the objects, by kind, that are in the API and cannot be parsed: for controllers, too, they are not there.
+    `unreadable` lists existing objects that could not be parsed and were ignored.
     """
 
     def __init__(self, objects: Objects, settings: ApplyOptions, now: str) -> None:
-        """Take the objects as the API lists them; `now` (RFC 3339) is when new ones are created."""
+        """Start from the listed objects. `now` is the RFC 3339 creation timestamp for new objects."""
         self._objects = {ref: dict(objects.get(ref, {})) for ref in PARSERS}
         self._settings = settings
         self._now = now
@@ -201,20 +195,20 @@ class DryRun:
 
     @property
     def after(self) -> ClusterState:
-        """The world with everything that has been taken."""
+        """The cluster state including all admitted manifests."""
         return self._parsed.snapshot()
 
     async def run(self, documents: Sequence[Document]) -> list[AdmittedManifest | IgnoredManifest | DocumentError]:
-        """Return what becomes of each manifest, in the order of application."""
+        """Return the result for each manifest, in apply order."""
         return [await self._admit(document) for document in sorted(documents, key=lambda each: each.stage)]
 
     async def provider(self, name: str) -> Provider | None:
-        """Look a Provider up, as admission does."""
+        """Look up a Provider for the admission handlers."""
         found: Provider | None = self._parsed.by_resource[PROVIDERS].get(ObjectKey("", name))
         return found
 
     async def zone(self, key: ObjectKey) -> Zone | None:
-        """Look a Zone up, as admission does."""
+        """Look up a Zone for the admission handlers."""
         found: Zone | None = self._parsed.by_resource[ZONES].get(key)
         return found
 
@@ -230,7 +224,7 @@ class DryRun:
         key = ObjectKey.parse(content)
         first = self._locations.setdefault((ref, key), document.location)
         if first != document.location:
-            return DocumentError(document.location, (f"describes the same object as {first}: keep one of them",), name)
+            return DocumentError(document.location, (f"defines the same object as {first}; remove one of them",), name)
         live = self._objects[ref].get(key)
         errors, obj = await self._validate(ref, content, live)
         if errors or obj is None:
@@ -243,25 +237,25 @@ class DryRun:
         return AdmittedManifest(document, ref, key, live is None, changes)
 
     def _resolve_namespace(self, ref: ResourceRef, metadata: Manifest) -> list[str]:
-        """Settle the namespace of a manifest; return what stands against it."""
+        """Default the namespace in place and return any errors."""
         if not ref.namespaced:
             found = metadata.pop("namespace", None)
-            return [f"metadata.namespace: {ref.kind} has no namespace, leave it out"] if found else []
+            return [f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped"] if found else []
         settings = self._settings
         namespace = metadata["namespace"] = metadata.get("namespace") or settings.namespace
         if settings.enforce_namespace and namespace != settings.namespace:
-            return [f"metadata.namespace: found {namespace!r}, --namespace allows {settings.namespace!r} only"]
+            return [f"metadata.namespace: must match --namespace {settings.namespace!r}, got {namespace!r}"]
         meta: ObjectMeta | None = self._parsed.by_resource[NAMESPACES].get(ObjectKey("", namespace))
         if meta is None:
-            return [f"metadata.namespace: found {namespace!r}, which does not exist"]
+            return [f"metadata.namespace: namespace {namespace!r} does not exist"]
         if meta.deleting and ObjectKey(namespace, metadata["name"]) not in self._objects[ref]:
-            return [f"metadata.namespace: found {namespace!r}, which is being deleted"]
+            return [f"metadata.namespace: namespace {namespace!r} is being deleted"]
         return []
 
     async def _validate(
         self, ref: ResourceRef, content: Manifest, live: Manifest | None
     ) -> tuple[list[str], Manifest | None]:
-        """Return every objection to a manifest, and the object that it would make."""
+        """Return all errors in a manifest, and the merged object."""
         validator, hook = self._validators[ref], self._hooks.get(ref)
         try:
             obj = self._apply(ref, content, live, validator.schema)
@@ -269,7 +263,7 @@ class DryRun:
             causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
             return list(format_api_error(Conflict(conflict.message, causes=causes))), None
         except ApplyError as error:
-            # The API goes no further than this; the values are worth a word all the same.
+            # The API server would stop here. Run admission anyway to report all errors at once.
             undeclared = validator.check_types(content) or [error.message]
             return merge_errors(undeclared, await run_admission(hook, content, live)), None
         found = merge_errors(validator.prune_and_default(obj, live), validator.validate(obj, live))
@@ -303,7 +297,7 @@ class DryRun:
         try:
             self._parsed.by_resource[ref][key] = PARSERS[ref](obj)
         except ValueError as error:
-            self.unreadable.append((ref, f"{ref.kind} {key} cannot be read: {' '.join(str(error).split())}"))
+            self.unreadable.append((ref, f"cannot parse {ref.kind} {key}: {' '.join(str(error).split())}"))
             return False
         return True
 

@@ -1,11 +1,4 @@
-"""How a plan tells of withdrawals: what becomes of each claim, and what still stands between it and its proof.
-
-Owns words, and the marks that plans have for all claims. Decides nothing.
-
-How a plan is told: as lines for people, as one JSON document for programs, and as an exit code.
-
-Owns words, marks and counts. Decides nothing.
-"""
+"""Text and JSON output for `dns-api plan`."""
 
 from __future__ import annotations
 
@@ -38,17 +31,15 @@ MAX_LISTED_RECORD_SETS: Final = 5
 
 
 def withdrawal_lines(plan: WithdrawalPlan) -> Iterator[str]:
-    """Yield a withdrawal for people."""
     symbol = SYMBOLS[withdrawal_effect(plan)] if plan.acceptance.accepted else REJECTED_SYMBOL
     yield f"  {symbol} {plan.owner} withdrawn from {plan.address}, RecordWithdrawal {plan.key}"
     if plan.release_status is None:
-        yield f"      refused: {plan.acceptance.reason}: {plan.acceptance.message}"
+        yield f"      rejected: {plan.acceptance.reason}: {plan.acceptance.message}"
     else:
         yield f"      {plan.release_status}: {_describe_release_status(plan)}"
 
 
 def withdrawal_to_json(plan: WithdrawalPlan) -> dict[str, Any]:
-    """Return a withdrawal as JSON."""
     acceptance = plan.acceptance
     return {
         **key_to_json(plan.key),
@@ -67,19 +58,18 @@ def withdrawal_to_json(plan: WithdrawalPlan) -> dict[str, Any]:
 
 
 def withdrawal_effect(plan: WithdrawalPlan) -> PlanAction:
-    """Return what happens to the claim itself."""
+    """Return the action on the RecordWithdrawal object itself."""
     return PlanAction.CREATE if plan.created else PlanAction.CHANGE if plan.changed else PlanAction.NONE
 
 
 def key_to_json(key: ObjectKey) -> dict[str, str]:
-    """Return the name of an object as JSON."""
     return {"namespace": key.namespace, "name": key.name} if key.namespace else {"name": key.name}
 
 
 def _describe_release_status(plan: WithdrawalPlan) -> str:
     more = len(plan.published_by) - MAX_LISTED_RECORD_SETS
     names = ", ".join(map(str, plan.published_by[:MAX_LISTED_RECORD_SETS])) + (f" and {more} more" if more > 0 else "")
-    published_by = f"given by RecordSet {names}"
+    published_by = f"published by RecordSet {names}"
     match plan.release_status:
         case ReleaseStatus.IN_USE:
             return published_by
@@ -88,22 +78,25 @@ def _describe_release_status(plan: WithdrawalPlan) -> str:
                 f", though {published_by}" if plan.published_by else ""
             )
         case ReleaseStatus.VERIFIED:
-            return "its servers have been seen without the address"
+            return "the name servers no longer return the address"
         case _:
-            return "no RecordSet gives the address; every server has to be seen without it twice, a TTL apart"
+            return (
+                "no RecordSet publishes the address; its absence must be confirmed twice on every server, one TTL apart"
+            )
 
 
 EXIT_UNCHANGED, EXIT_REJECTED, EXIT_CHANGED = 0, 1, 2
 PENDING_SYMBOL: Final = "?"
 MIN_GROUP_SIZE: Final = 4
-"""So many record sets that are refused or wait for the same reason are told in one line."""
+"""Minimum number of record sets with the same condition that are collapsed into one line."""
 
+_JSON_SUMMARY_KEYS: Final = {"rejected": "refused", "pending": "waiting", "unchanged": "untouched"}
 _UNQUOTED: Final = re.compile(r"[!-~]+")
 
 
 @dataclass(frozen=True, slots=True)
 class Rejection:
-    """A manifest that is refused before it is composed; `zone` is the Zone that it is about, where that can be told."""
+    """A manifest that failed validation, and the Zone that it refers to, if known."""
 
     error: DocumentError
     zone: ObjectKey | None = None
@@ -111,8 +104,6 @@ class Rejection:
 
 @dataclass(frozen=True, slots=True)
 class PlanReport:
-    """Everything that there is to tell."""
-
     plan: DryRunPlan
     admitted: Sequence[AdmittedManifest]
     ignored: Sequence[IgnoredManifest]
@@ -120,28 +111,24 @@ class PlanReport:
 
     @property
     def counts(self) -> Counter[str]:
-        """Counts by `create`, `change`, `delete`, `refused`, `waiting` and `untouched`.
-
-        Zones count when something happens to themselves.
-        """
-        found = Counter({"refused": len(self.rejections)})
+        """Object counts by outcome. A Zone is counted only if the Zone object itself is affected."""
+        found = Counter({"rejected": len(self.rejections)})
         for zone in self.plan.zones:
             parts: list[ZoneDiff | RecordSetDiff] = [zone, *zone.record_sets]
             found.update(_acceptance_label(each.result) or each.action.value for each in parts)
             found.update(
-                "refused" if not each.acceptance.accepted else withdrawal_effect(each).value
+                "rejected" if not each.acceptance.accepted else withdrawal_effect(each).value
                 for each in zone.withdrawals
             )
         found.pop(PlanAction.NONE.value, None)
         found.update(_effect(each).value for each in self._other_objects())
-        found["untouched"] = found.pop(PlanAction.NONE.value, 0) + sum(zone.unchanged for zone in self.plan.zones)
+        found["unchanged"] = found.pop(PlanAction.NONE.value, 0) + sum(zone.unchanged for zone in self.plan.zones)
         return found
 
     @property
     def exit_code(self) -> int:
-        """0 when nothing changes, 2 when something does, 1 when anything is refused."""
         counts = self.counts
-        if counts["refused"]:
+        if counts["rejected"]:
             return EXIT_REJECTED
         changing = any(each.created or each.changes for each in self.admitted)
         return (
@@ -151,7 +138,6 @@ class PlanReport:
         )
 
     def format_lines(self) -> Iterator[str]:
-        """Yield the plan for people."""
         for other in self._other_objects():
             yield f"{SYMBOLS[_effect(other)]} {other.ref.kind} {other.key}"
             yield from _change_lines(other.changes, _effect(other), "    ")
@@ -162,14 +148,13 @@ class PlanReport:
             if rejection.zone not in known:
                 yield from _error_lines(rejection.error, "")
         for each in self.plan.assumed:
-            first = f", which waits for {each.pending_conversion}" if each.pending_conversion else ""
+            first = f" after conversion by {each.pending_conversion}" if each.pending_conversion else ""
             yield f"assumed: {ZONE_CLASSES.kind} {each.zone_class} is accepted by its controller{first}"
-        for left in self.ignored:
-            yield f"left out: {left.document.location}, {left.document.kind}: it has no part in zones"
+        for manifest in self.ignored:
+            yield f"ignored: {manifest.document.location}, {manifest.document.kind}: this kind does not affect zones"
         yield _format_summary(self.counts)
 
     def to_json(self) -> dict[str, Any]:
-        """Return the plan as JSON."""
         zones = {zone.key: _zone_to_json(zone) for zone in self.plan.zones}
         rejected: list[dict[str, Any]] = []
         for rejection in self.rejections:
@@ -177,18 +162,18 @@ class PlanReport:
             entry = {"place": error.location, "object": error.display_name, "faults": list(error.messages)}
             owner = zones.get(rejection.zone) if rejection.zone is not None else None
             (owner["refused"] if owner is not None else rejected).append(entry)
-        names = ("create", "change", "delete", "refused", "waiting", "untouched")
+        names = ("create", "change", "delete", "rejected", "pending", "unchanged")
         return {
             "objects": [_object_to_json(each) for each in self._other_objects()],
             "zones": list(zones.values()),
             "refused": rejected,
             "assumedAccepted": [key_to_json(each.zone_class) for each in self.plan.assumed],
             "leftOut": [each.document.location for each in self.ignored],
-            "summary": {name: self.counts[name] for name in names},
+            "summary": {_JSON_SUMMARY_KEYS.get(name, name): self.counts[name] for name in names},
         }
 
     def _other_objects(self) -> list[AdmittedManifest]:
-        """Objects beside Zones and their claims, which are told as what becomes of zones."""
+        """Return the admitted objects that are not listed under a zone."""
         return [each for each in self.admitted if each.ref not in (ZONES, RECORD_SETS, RECORD_WITHDRAWALS)]
 
 
@@ -197,17 +182,16 @@ def _effect(admitted: AdmittedManifest) -> PlanAction:
 
 
 def _acceptance_label(result: ConditionResult | None) -> str:
-    """`refused` or `waiting`, nothing for a claim that is accepted."""
     if result is None or result.accepted:
         return ""
-    return "refused" if result.status is ConditionStatus.FALSE else "waiting"
+    return "rejected" if result.status is ConditionStatus.FALSE else "pending"
 
 
 def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError]) -> Iterator[str]:
-    yield f"{_symbol(zone)} Zone {zone.key} ({zone.domain_name or 'which does not exist'})"
+    yield f"{_symbol(zone)} Zone {zone.key} ({zone.domain_name or 'not found'})"
     yield from _condition_lines(zone.result, "    ")
     if zone.guard_result is not None:
-        yield f"    held: {zone.guard_result.message}"
+        yield f"    blocked: {zone.guard_result.message}"
     yield from _change_lines(zone.changes, zone.action, "    ")
     by_result: dict[ConditionResult, list[RecordSetDiff]] = defaultdict(list)
     for each in sorted(zone.record_sets, key=lambda each: (each.owner, each.type, each.key)):
@@ -227,7 +211,7 @@ def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError]) -> Iterator[s
     for error in rejected:
         yield from _error_lines(error, "  ")
     if zone.unchanged:
-        yield f"  {zone.unchanged:,} untouched"
+        yield f"  {zone.unchanged:,} unchanged"
 
 
 def _record_lines(record_set: RecordSetDiff) -> Iterator[str]:
@@ -238,7 +222,7 @@ def _record_lines(record_set: RecordSetDiff) -> Iterator[str]:
 
 def _symbol(plan: ZoneDiff | RecordSetDiff) -> str:
     state = _acceptance_label(plan.result)
-    return {"": SYMBOLS[plan.action], "refused": REJECTED_SYMBOL, "waiting": PENDING_SYMBOL}[state]
+    return {"": SYMBOLS[plan.action], "rejected": REJECTED_SYMBOL, "pending": PENDING_SYMBOL}[state]
 
 
 def _condition_lines(result: ConditionResult | None, indent: str) -> Iterator[str]:
@@ -247,13 +231,13 @@ def _condition_lines(result: ConditionResult | None, indent: str) -> Iterator[st
 
 
 def _error_lines(error: DocumentError, indent: str) -> Iterator[str]:
-    about = f", {error.display_name}" if error.display_name else ""
-    yield f"{indent}{REJECTED_SYMBOL} {error.location}{about}"
-    yield from (f"{indent}    refused: {message}" for message in error.messages)
+    suffix = f", {error.display_name}" if error.display_name else ""
+    yield f"{indent}{REJECTED_SYMBOL} {error.location}{suffix}"
+    yield from (f"{indent}    rejected: {message}" for message in error.messages)
 
 
 def _change_lines(changes: Sequence[FieldChange], effect: PlanAction, indent: str) -> Iterator[str]:
-    """Yield one line for each field; fields of what is deleted are no news."""
+    """Yield one line per changed field, or nothing for a deletion."""
     if effect is PlanAction.DELETE:
         return
     for change in changes:
@@ -268,13 +252,13 @@ def _change_lines(changes: Sequence[FieldChange], effect: PlanAction, indent: st
 def _format_list_change(before: list[Any], after: list[Any]) -> str:
     removed = [f"-{_format_value(each)}" for each in before if each not in after]
     added = [f"+{_format_value(each)}" for each in after if each not in before]
-    return " ".join(removed + added) or f"in another order: {_format_value(after)}"
+    return " ".join(removed + added) or f"reordered: {_format_value(after)}"
 
 
 def _format_value(value: Any) -> str:
-    """Return a value on one line; whatever a terminal might take for something else is escaped."""
+    """Format a value on one line, escaping control characters."""
     if value is None:
-        return "nothing"
+        return "<none>"
     if isinstance(value, str) and _UNQUOTED.fullmatch(value):
         return value
     if isinstance(value, list) and value:
@@ -284,7 +268,7 @@ def _format_value(value: Any) -> str:
 
 def _format_summary(counts: Counter[str]) -> str:
     parts = [f"{counts[name]:,} to {name}" for name in ("create", "change", "delete")]
-    parts += [f"{counts[name]:,} {name}" for name in ("refused", "waiting", "untouched") if counts[name]]
+    parts += [f"{counts[name]:,} {name}" for name in ("rejected", "pending", "unchanged") if counts[name]]
     return "Plan: " + ", ".join(parts)
 
 

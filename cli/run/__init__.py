@@ -1,1 +1,1 @@
-"""Commands that run until they are stopped: the whole product, the manager, the name server."""
+"""The long-running commands: up, manager and server."""

@@ -1,4 +1,4 @@
-"""Log output of the long-running commands: one line an event, to standard error, also of what libraries log."""
+"""Logging setup for the long-running commands."""
 
 from __future__ import annotations
 
@@ -14,8 +14,6 @@ from kube.log_stream import nonblocking_stderr
 
 
 class LogLevel(StrEnum):
-    """From where on events are written."""
-
     DEBUG = "debug"
     INFO = "info"
     WARNING = "warning"
@@ -23,18 +21,16 @@ class LogLevel(StrEnum):
 
 
 class LogFormat(StrEnum):
-    """Aligned text is for people, JSON lines are for machines."""
-
     TEXT = "text"
     JSON = "json"
 
 
-LogLevelOption = Annotated[LogLevel, typer.Option("--log-level", help="From where on events are logged.")]
-LogFormatOption = Annotated[LogFormat, typer.Option("--log-format", help="Text for people, JSON lines for machines.")]
+LogLevelOption = Annotated[LogLevel, typer.Option("--log-level", help="Minimum log level.")]
+LogFormatOption = Annotated[LogFormat, typer.Option("--log-format", help="Log output format.")]
 
 
 def configure_logging(*, log_format: LogFormat, level: LogLevel) -> None:
-    """Write logs in a form, from `level` on."""
+    """Send structlog and standard library logs to standard error."""
     renderer: structlog.types.Processor = (
         structlog.processors.JSONRenderer()
         if log_format is LogFormat.JSON
@@ -56,7 +52,7 @@ def configure_logging(*, log_format: LogFormat, level: LogLevel) -> None:
 
 
 class _LibraryHandler(logging.Handler):
-    """Has what libraries log go the same way."""
+    """A handler that forwards standard library log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
         structlog.get_logger(record.name).log(record.levelno, record.getMessage(), exc_info=record.exc_info)

@@ -1,4 +1,4 @@
-"""`dns-api manager`: options of the controllers alone. An explicit option wins over its environment variable."""
+"""`dns-api manager`: run the controller manager."""
 
 from __future__ import annotations
 
@@ -40,17 +40,18 @@ CERTIFICATE_FILE: Final = "tls.crt"
 KEY_FILE: Final = "tls.key"
 
 Namespace = Annotated[
-    str, typer.Option(envvar="POD_NAMESPACE", help="The manager's own namespace: Lease and server Service.")
+    str,
+    typer.Option(envvar="POD_NAMESPACE", help="Namespace of the leader election Lease and the name server Service."),
 ]
 Identity = Annotated[
-    str | None, typer.Option(envvar="POD_NAME", help="Unique name of this process, by default the host name.")
+    str | None, typer.Option(envvar="POD_NAME", help="Unique identity for leader election. Default: the host name.")
 ]
 LeaseDuration = Annotated[
     int,
     typer.Option(
         envvar="LEASE_DURATION_SECONDS",
         min=15,
-        help="How long a leader that has vanished is waited for; a third of it passes between two renewals of the Lease.",
+        help="Leader election Lease duration. The leader renews the Lease three times per duration.",
     ),
 ]
 WebhookListen = Annotated[
@@ -58,7 +59,7 @@ WebhookListen = Annotated[
     typer.Option(
         envvar="WEBHOOK_LISTEN",
         metavar="[HOST]:PORT",
-        help=f"Where admission, /healthz and /readyz are served over TLS, by default :{DEFAULT_PORT}; with --webhook-cert-dir only.",
+        help=f"HTTPS address for webhooks, /healthz and /readyz. Requires --webhook-cert-dir. Default: :{DEFAULT_PORT}.",
     ),
 ]
 WebhookCertDir = Annotated[
@@ -66,7 +67,7 @@ WebhookCertDir = Annotated[
     typer.Option(
         envvar="WEBHOOK_CERT_DIR",
         metavar="DIR",
-        help=f"Folder of {CERTIFICATE_FILE} and {KEY_FILE}, read again when they change; without it admission is not served.",
+        help=f"Directory containing {CERTIFICATE_FILE} and {KEY_FILE}, which are reloaded on change. Webhooks are disabled if unset.",
     ),
 ]
 DrainDelay = Annotated[
@@ -82,7 +83,7 @@ MetricsListen = Annotated[
     typer.Option(
         envvar="METRICS_LISTEN",
         metavar="[HOST]:PORT",
-        help="Where /metrics, /healthz and /readyz are served over plain HTTP; without it nothing is.",
+        help="HTTP address for /metrics, /healthz and /readyz. Disabled if unset.",
     ),
 ]
 TracesEndpoint = Annotated[
@@ -90,20 +91,19 @@ TracesEndpoint = Annotated[
     typer.Option(
         envvar="OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
         metavar="URL",
-        help="Collector that is sent spans by OTLP over HTTP, such as http://collector:4318/v1/traces; without it nobody is.",
+        help="OTLP/HTTP endpoint for traces, such as http://collector:4318/v1/traces. Tracing is disabled if unset.",
     ),
 ]
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("manager", cls=BooleanFlagCommand)(with_manager_options(manager_command))
 
 
 def manager_command(
     providers: ProviderFactory,
     apps: AppsConfig,
-    kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API.")] = None,
+    kubeconfig: Annotated[Path | None, typer.Option(help="Path to the kubeconfig file.")] = None,
     namespace: Namespace = "dns-api-system",
     identity: Identity = None,
     lease_duration_seconds: LeaseDuration = 15,
@@ -115,7 +115,7 @@ def manager_command(
     log_level: LogLevelOption = LogLevel.INFO,
     log_format: LogFormatOption = LogFormat.JSON,
 ) -> None:
-    """Run the controllers until told to stop; several managers elect one that works, and all of them answer webhooks."""
+    """Run the controller manager. The elected leader reconciles, and every replica serves webhooks."""
     configure_logging(log_format=log_format, level=log_level)
     config = ManagerConfig(
         identity=identity or socket.gethostname(),
@@ -137,7 +137,7 @@ def manager_command(
 
 @contextlib.contextmanager
 def _tracing(endpoint: str | None) -> Iterator[None]:
-    """Send spans meanwhile, if anybody is to have them; the last ones at the end."""
+    """Export spans if an endpoint is set, and flush them on exit."""
     try:
         stop = start_otlp_export(endpoint) if endpoint else None
     except MissingTracingError as error:
@@ -152,8 +152,8 @@ def _tracing(endpoint: str | None) -> Iterator[None]:
 def _build_webhook_config(listen: str | None, cert_dir: Path | None, drain_delay_s: float) -> WebhookConfig | None:
     if cert_dir is None:
         if listen is not None:
-            needed = f"admission is served over TLS only: a folder with {CERTIFICATE_FILE} and {KEY_FILE} is needed"
-            raise typer.BadParameter(needed, param_hint="--webhook-cert-dir")
+            message = f"webhooks require TLS; specify a directory containing {CERTIFICATE_FILE} and {KEY_FILE}"
+            raise typer.BadParameter(message, param_hint="--webhook-cert-dir")
         return None
     host, port = parse_listen_address(listen or f":{DEFAULT_PORT}", "--webhook-listen")
     try:
@@ -182,7 +182,7 @@ def _metrics_server(listen: tuple[str | None, int] | None, manager: Manager) -> 
 
 
 def _exit_on_known_error(error: KubeError | MetricsListenError | ExceptionGroup[Exception]) -> None:
-    """Tell about failures that have an explanation; raises all others."""
+    """Print expected errors and exit. Re-raise unexpected ones."""
     causes = list(flatten_exceptions(error))
     if not all(isinstance(cause, KubeError | ListenError | MetricsListenError) for cause in causes):
         raise error

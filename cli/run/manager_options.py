@@ -1,11 +1,4 @@
-"""Options that choose and bind providers, made from their registrations: every provider has the same ones.
-
-`dns-api manager` has, for a provider `x`: `--x-controller-enabled`, `--x-controller-name`, `--x-provider-name`, `--x-provider-version`,
-`--x-endpoint-conversion-enabled` and the provider's own settings, each with its environment variable. `dns-api up` has the switch
-`--x`, the conversion's and the settings. An explicit option wins over its environment variable.
-
-Options of the apps that publish endpoints: the same ones for `dns-api manager` and `dns-api up`.
-"""
+"""Provider and source flags for `manager` and `up`, generated from the registrations."""
 
 from __future__ import annotations
 
@@ -31,10 +24,10 @@ from controllers.registry import REGISTRATIONS
 
 CONVERSION: Final = "endpoint_conversion_enabled"
 UP_DEFAULT_PROVIDERS: Final = frozenset({"hosted"})
-"""What `dns-api up` runs unless told otherwise: that process has a name server, and no account anywhere."""
+"""Providers that `dns-api up` enables by default, because they need no credentials."""
 
 ProviderFactory = Callable[[str], tuple[EnabledProvider, ...]]
-"""Gives the chosen providers to a manager in the namespace; ends the command with a message when one of them cannot be had."""
+"""Builds the enabled providers for a manager namespace, or prints an error and exits."""
 OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 
@@ -66,7 +59,7 @@ def _with_options(command: Callable[..., None], build_options: OptionFactory) ->
         command(**kwargs, providers=functools.partial(_enable_providers, values))
 
     parameters = [*others, *options]
-    with_providers.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # what typer looks at
+    with_providers.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]  # Read by Typer.
     with_providers.__annotations__ = {each.name: each.annotation for each in parameters}
     return with_providers
 
@@ -102,7 +95,7 @@ def _is_conversion_enabled(registration: ProviderRegistration, values: Mapping[s
 
 def _conversion_options(registration: ProviderRegistration) -> Iterator[inspect.Parameter]:
     if registration.endpoint is not None:
-        text = f"Serve the conversion of endpoints for {registration.title}; only while the provider runs."
+        text = f"Serve the endpoint conversion API for the {registration.title} provider when it is enabled."
         yield _option(f"{registration.name}_{CONVERSION}", True, text)
 
 
@@ -110,7 +103,9 @@ def _manager_options(registration: ProviderRegistration) -> Iterator[inspect.Par
     name, title, binding = registration.name, registration.title, registration.binding
     yield _option(f"{name}_controller_enabled", registration.enabled, f"Run the {title} provider.")
     yield _option(
-        f"{name}_controller_name", binding.controller_name, f"Controller name of the ZoneClasses that {title} serves."
+        f"{name}_controller_name",
+        binding.controller_name,
+        f"ZoneClass controllerName handled by the {title} controller.",
     )
     yield _option(f"{name}_provider_name", binding.provider_name, f"Provider that the {title} controller is bound to.")
     yield _option(

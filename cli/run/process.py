@@ -1,7 +1,4 @@
-"""What went wrong in parts that run beside one another: they fail as a group, people want to know of each.
-
-How the process of a long-running command is set up before its event loop starts.
-"""
+"""Process-level helpers for the long-running commands."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from typing import Final
 
 
 def flatten_exceptions(error: Exception) -> Iterator[Exception]:
-    """Yield what a group holds, however deep, or the error itself."""
+    """Yield the leaf exceptions of nested exception groups."""
     if isinstance(error, ExceptionGroup):
         for each in error.exceptions:
             yield from flatten_exceptions(each)
@@ -19,12 +16,12 @@ def flatten_exceptions(error: Exception) -> Iterator[Exception]:
         yield error
 
 
-# Decoding one large object makes tens of thousands of containers and no cycles. With the interpreter's thresholds each of them
-# makes the collector walk everything the caches hold, which takes longer than the decoding itself.
+# Decoding a large object allocates tens of thousands of containers. With the default thresholds, this triggers
+# collections that scan all informer caches and take longer than the decoding.
 GC_THRESHOLDS: Final = (100_000, 50, 100)
 
 
 def tune_gc() -> None:
-    """Leave what is loaded so far out of collections, and make collections rare."""
+    """Exclude existing objects from garbage collection and collect less often."""
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

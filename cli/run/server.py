@@ -32,72 +32,68 @@ _DEFAULT_CHAOS: Final = ChaosConfig()
 
 @dataclass(frozen=True, slots=True)
 class ZoneOptions:
-    """Where zones come from."""
-
     zonefile: Annotated[
         list[str] | None,
         typer.Option(
-            help="Master file to serve, with its origin unless its SOA tells; may be repeated.", metavar="PATH[,ORIGIN]"
+            help="Zone file to serve. ORIGIN defaults to the owner name of the SOA record. Repeatable.",
+            metavar="PATH[,ORIGIN]",
         ),
     ] = None
-    namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Serve this namespace only.")] = None
+    namespace: Annotated[
+        str | None, typer.Option("--namespace", "-n", help="Serve only HostedZones in this namespace.")
+    ] = None
 
     @property
     def zone_files(self) -> tuple[ZoneFile, ...]:
-        """The master files."""
         return tuple(map(_parse_zone_file_option, self.zonefile or ()))
 
 
 @dataclass(frozen=True, slots=True)
 class ListenOptions:
-    """Where the server is reached."""
-
     listen: Annotated[
         list[str] | None,
         typer.Option(
-            help="Where to listen, over UDP and TCP, without HOST on all addresses; may be repeated.",
+            help="UDP and TCP listen address. Omit HOST for all addresses. Repeatable. Default: 127.0.0.1:5353.",
             metavar="[HOST]:PORT",
         ),
     ] = None
     tls_listen: Annotated[
         list[str] | None,
         typer.Option(
-            help="Where to listen for DNS over TLS, without HOST on all addresses; may be repeated.",
+            help="DNS over TLS listen address. Omit HOST for all addresses. Repeatable.",
             metavar="[HOST]:PORT",
         ),
     ] = None
     tls_certificate: Annotated[
-        Path | None, typer.Option(help="Certificate chain for TLS, PEM; read again when it is replaced.")
+        Path | None, typer.Option(help="PEM certificate chain for DNS over TLS. Reloaded on change.")
     ] = None
-    tls_key: Annotated[Path | None, typer.Option(help="Private key for TLS, PEM, without a passphrase.")] = None
+    tls_key: Annotated[Path | None, typer.Option(help="Unencrypted PEM private key for DNS over TLS.")] = None
     http: Annotated[
         str | None,
         typer.Option(
-            help="Where /healthz, /readyz and /metrics listen, without HOST on all addresses.", metavar="[HOST]:PORT"
+            help="HTTP address for /healthz, /readyz and /metrics. Omit HOST for all addresses.", metavar="[HOST]:PORT"
         ),
     ] = None
-    udp_sockets: Annotated[int, typer.Option(min=1, max=64, help="UDP sockets for each address.")] = 1
+    udp_sockets: Annotated[int, typer.Option(min=1, max=64, help="Number of UDP sockets per listen address.")] = 1
     proxy_from: Annotated[
         list[str] | None,
         typer.Option(
-            help="Peers that speak for others and must begin with a PROXY header, version 2; may be repeated.",
+            help="Network of trusted proxies, which must send a PROXY protocol v2 header. Repeatable.",
             metavar="NETWORK",
         ),
     ] = None
 
     @property
     def addresses(self) -> tuple[Address, ...]:
-        """The addresses for UDP and TCP."""
         return parse_addresses(self.listen or ["127.0.0.1:5353"], "--listen")
 
     @property
     def http_addresses(self) -> tuple[Address, ...]:
-        """The addresses of health and metrics."""
         return () if self.http is None else parse_addresses([self.http], "--http")
 
     @property
     def tls(self) -> TlsConfig | None:
-        """What TLS needs; raises typer.BadParameter for a part of it."""
+        """The TLS configuration. Raises typer.BadParameter if only some of the TLS flags are set."""
         values = (self.tls_listen, self.tls_certificate, self.tls_key)
         if not any(values):
             return None
@@ -106,34 +102,33 @@ class ListenOptions:
         names = ("--tls-listen", "--tls-certificate", "--tls-key")
         missing = ", ".join(name for name, value in zip(names, values, strict=True) if not value)
         raise typer.BadParameter(
-            f"TLS needs {', '.join(names)} together; missing: {missing}", param_hint="--tls-listen"
+            f"TLS requires all of {', '.join(names)}; missing: {missing}", param_hint="--tls-listen"
         )
 
     @property
     def proxies(self) -> NetworkSet:
-        """The peers that speak for others."""
         return parse_networks(self.proxy_from, "--proxy-from", NetworkSet())
 
 
 @dataclass(frozen=True, slots=True)
 class IdentityOptions:
-    """What the server tells about itself."""
-
     chaos_version: Annotated[
-        str, typer.Option(help="Told for version.bind and version.server, class CHAOS; empty for nothing.")
+        str, typer.Option(help="Answer to CHAOS queries for version.bind and version.server. Empty disables it.")
     ] = _DEFAULT_CHAOS.version
     chaos_identity: Annotated[
         str | None,
-        typer.Option(help="Told for id.server and hostname.bind, by default the name; empty for nothing."),
+        typer.Option(
+            help="Answer to CHAOS queries for id.server and hostname.bind. Empty disables it. Default: the server name."
+        ),
     ] = None
     chaos_allow: Annotated[
         list[str] | None,
-        typer.Option(help="Who is told, by default this machine; may be repeated.", metavar="NETWORK"),
+        typer.Option(help="Network allowed to send CHAOS queries. Repeatable. Default: loopback.", metavar="NETWORK"),
     ] = None
-    nsid: Annotated[str, typer.Option(help="Told to all who ask for it in EDNS (RFC 5001); empty for nothing.")] = ""
+    nsid: Annotated[str, typer.Option(help="EDNS name server identifier (RFC 5001). Empty disables it.")] = ""
 
     def chaos(self, name: str) -> ChaosConfig:
-        """What is told in class CHAOS by the server of that name; raises typer.BadParameter."""
+        """Build the CHAOS configuration, with `name` as the default identity. Raises typer.BadParameter."""
         identity = name if self.chaos_identity is None else self.chaos_identity
         try:
             return ChaosConfig(
@@ -145,19 +140,18 @@ class IdentityOptions:
 
 @dataclass(frozen=True, slots=True)
 class LimitOptions:
-    """What clients can make the server do."""
-
-    udp_payload: Annotated[int, typer.Option(min=512, max=4096, help="Longest reply over UDP, octets.")] = (
+    udp_payload: Annotated[int, typer.Option(min=512, max=4096, help="Maximum UDP response size, in bytes.")] = (
         _DEFAULT_LIMITS.udp_payload_bytes
     )
     rate_limit: Annotated[
-        int, typer.Option(min=0, help="Replies of one kind to one network over UDP in a second, 0 for any number.")
+        int,
+        typer.Option(
+            min=0, help="Maximum similar UDP responses per second to each client network. 0 disables the limit."
+        ),
     ] = _DEFAULT_RATE_LIMIT.responses_per_s
     rate_limit_slip: Annotated[
         int,
-        typer.Option(
-            min=0, help="Of the replies past the limit, shorten one in so many, 0 for none, and drop the others."
-        ),
+        typer.Option(min=0, help="Truncate every Nth rate-limited response instead of dropping it. 0 drops them all."),
     ] = _DEFAULT_RATE_LIMIT.slip
     rate_limit_exempt: Annotated[
         list[str] | None,
@@ -169,25 +163,22 @@ class LimitOptions:
     cookie_secrets: Annotated[
         Path | None,
         typer.Option(
-            help="File of cookie secrets that servers share: 32 hexadecimal digits a line, the one in use first."
+            help="File of shared DNS cookie secrets, 32 hex digits per line. The first secret signs new cookies."
         ),
     ] = None
-    tcp_idle: Annotated[float, typer.Option(min=0.1, help="Seconds of silence after which a connection is closed.")] = (
-        _DEFAULT_LIMITS.tcp_idle_s
-    )
-    tcp_connections: Annotated[int, typer.Option(min=1, help="Most open connections.")] = (
+    tcp_idle: Annotated[float, typer.Option(min=0.1, help="TCP idle timeout, in seconds.")] = _DEFAULT_LIMITS.tcp_idle_s
+    tcp_connections: Annotated[int, typer.Option(min=1, help="Maximum number of TCP connections.")] = (
         _DEFAULT_LIMITS.tcp_connections
     )
-    tcp_connections_per_client: Annotated[int, typer.Option(min=1, help="Most open connections of one address.")] = (
-        _DEFAULT_LIMITS.tcp_connections_per_client
-    )
+    tcp_connections_per_client: Annotated[
+        int, typer.Option(min=1, help="Maximum TCP connections per client address.")
+    ] = _DEFAULT_LIMITS.tcp_connections_per_client
     drain_delay: Annotated[
-        float, typer.Option(min=0, help="Seconds to answer on after SIGTERM, while /readyz says no.")
+        float, typer.Option(min=0, help="Seconds to keep serving after SIGTERM while /readyz fails.")
     ] = _DEFAULT_LIMITS.linger_s
 
     @property
     def limits(self) -> Limits:
-        """The bounds on what is held."""
         return Limits(
             udp_payload_bytes=self.udp_payload,
             tcp_idle_s=self.tcp_idle,
@@ -198,28 +189,26 @@ class LimitOptions:
 
     @property
     def rate(self) -> RateLimitConfig:
-        """The bounds on what is sent."""
         exempt = parse_networks(self.rate_limit_exempt, "--rate-limit-exempt", _DEFAULT_RATE_LIMIT.exempt)
         return RateLimitConfig(responses_per_s=self.rate_limit, slip=self.rate_limit_slip, exempt=exempt)
 
 
 @dataclass(frozen=True, slots=True)
 class QueryLogOptions:
-    """Who is told about queries."""
-
-    query_log: Annotated[int, typer.Option(min=0, help="Log one query in so many, 0 for none.", metavar="N")] = 0
+    query_log: Annotated[
+        int, typer.Option(min=0, help="Log every Nth query. 0 disables query logging.", metavar="N")
+    ] = 0
     dnstap: Annotated[
-        Path | None, typer.Option(help="Unix socket of a dnstap collector that is sent all queries and replies.")
+        Path | None, typer.Option(help="Send all queries and responses to the dnstap collector on this Unix socket.")
     ] = None
 
     @property
-    def observation(self) -> ObservabilityConfig:
-        """Who is told."""
+    def observability(self) -> ObservabilityConfig:
         return ObservabilityConfig(self.query_log, self.dnstap)
 
 
 def parse_addresses(texts: Iterable[str], option: str) -> tuple[Address, ...]:
-    """Return what the values of an option stand for, all addresses where no one is named; raises typer.BadParameter."""
+    """Parse listen addresses, expanding `:PORT` to the wildcard addresses. Raises typer.BadParameter."""
     listeners = [parse_listen_address(text, option) for text in texts]
     return tuple(
         address
@@ -229,7 +218,6 @@ def parse_addresses(texts: Iterable[str], option: str) -> tuple[Address, ...]:
 
 
 def parse_networks(texts: list[str] | None, option: str, default: NetworkSet) -> NetworkSet:
-    """Return the networks of a repeated option; raises typer.BadParameter, which names it."""
     if texts is None:
         return default
     try:
@@ -245,39 +233,37 @@ def _parse_zone_file_option(text: str) -> ZoneFile:
 
 @dataclass(frozen=True, slots=True)
 class TransferOptions:
-    """Who may have zones, who is told of changes, and which zones come from elsewhere."""
-
     secondary: Annotated[
         list[str] | None,
         typer.Option(
-            help="Zone to pull from a primary server; repeated for a zone, its further primaries.",
+            help="Serve a zone as a secondary of this primary. Repeat for more zones or primaries.",
             metavar="ORIGIN=ADDRESS[:PORT][#KEY]",
         ),
     ] = None
     allow_transfer: Annotated[
         list[str] | None,
         typer.Option(
-            help="Who may transfer zones that do not come from the API, or the one of them that is named; may be repeated.",
+            help="Network or TSIG key allowed to transfer file-based and secondary zones, or only ORIGIN. Repeatable.",
             metavar="[ORIGIN=]NETWORK|key:NAME",
         ),
     ] = None
     notify: Annotated[
         list[str] | None,
         typer.Option(
-            help="Whom to tell of changes of these zones; may be repeated.", metavar="[ORIGIN=]ADDRESS[:PORT][#KEY]"
+            help="Server to NOTIFY of changes to file-based and secondary zones, or only ORIGIN. Repeatable.",
+            metavar="[ORIGIN=]ADDRESS[:PORT][#KEY]",
         ),
     ] = None
     tsig_keys: Annotated[
         list[Path] | None,
         typer.Option(
             metavar="FILE|DIR",
-            help="File of TSIG keys, or folder of such files; read again when it changes; may be repeated.",
+            help="TSIG key file or directory. Reloaded on change. Repeatable.",
         ),
     ] = None
 
     @property
     def transfer(self) -> TransferConfig:
-        """What the server is told; raises typer.BadParameter."""
         allowed = _group_by_origin(self.allow_transfer, "--allow-transfer", lambda text: TransferAcl.parse((text,)))
         notified = _group_by_origin(self.notify, "--notify", parse_peer)
         transfers = {
@@ -296,9 +282,7 @@ class TransferOptions:
         for text in self.secondary or ():
             origin, _, address = text.partition("=")
             if not origin or not address:
-                raise typer.BadParameter(
-                    f"found {text!r}, allowed is ORIGIN=ADDRESS[:PORT][#KEY]", param_hint="--secondary"
-                )
+                raise typer.BadParameter(f"must be ORIGIN=ADDRESS[:PORT][#KEY], got {text!r}", param_hint="--secondary")
             try:
                 primaries.setdefault(_parse_origin(origin), []).append(parse_peer(address))
             except ValueError as error:
@@ -309,7 +293,7 @@ class TransferOptions:
 def _group_by_origin(
     texts: list[str] | None, option: str, check: Callable[[str], object]
 ) -> dict[WireName | None, list[str]]:
-    """Return the entries of a repeated option by the zone that they name, None for all zones."""
+    """Group `[ORIGIN=]VALUE` arguments by origin. The key None applies to all zones."""
     found: dict[WireName | None, list[str]] = {}
     for text in texts or ():
         origin, equals, entry = text.rpartition("=")
@@ -352,30 +336,32 @@ class ServerOptions:
             cookie_secrets=self.limits.cookie_secrets,
             rate_limit=self.limits.rate,
             proxies=self.listeners.proxies,
-            observability=self.logging.observation,
+            observability=self.logging.observability,
             transfer=self.transfers.transfer,
         )
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("server")(with_option_groups(server_command))
 
 
 def server_command(
     options: ServerOptions,
-    kubeconfig: Annotated[Path | None, typer.Option(help="Configuration of the API to serve zones from.")] = None,
-    name: Annotated[str | None, typer.Option(help="Name in HostedZone status, by default the host name.")] = None,
-    cache_dir: Annotated[Path | None, typer.Option(help="Folder that keeps the last good snapshots.")] = None,
+    kubeconfig: Annotated[
+        Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
+    ] = None,
+    name: Annotated[str | None, typer.Option(help="Server name in HostedZone status. Default: the host name.")] = None,
+    cache_dir: Annotated[Path | None, typer.Option(help="Directory for caching the last valid zone snapshots.")] = None,
     ready_fd: Annotated[
         int | None, typer.Option(metavar="FD", help="Write the listen addresses to this file descriptor after startup.")
     ] = None,
     log_level: LogLevelOption = LogLevel.INFO,
     log_format: LogFormatOption = LogFormat.TEXT,
 ) -> None:
-    """Answer DNS queries until told to stop. SIGHUP reads master files, keys, certificate and cookie secrets again.
+    """Run the authoritative name server.
 
-    Zones come from the master files and the primary servers given; without any, from the HostedZone objects of the API.
+    Serves the zones from --zonefile and --secondary. Serves HostedZone objects if neither flag is set, or if
+    --kubeconfig is set. SIGHUP reloads zone files, TSIG keys, the TLS certificate and cookie secrets.
     """
     configure_logging(log_format=log_format, level=log_level)
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
@@ -389,5 +375,5 @@ def _connect(kubeconfig: Path | None) -> Client:
     try:
         return connect(kubeconfig, field_manager="dns-api-server")
     except ConfigError as error:
-        typer.echo(f"error: {error.message}; or give --zonefile to serve master files", err=True)
+        typer.echo(f"error: {error.message}; or use --zonefile to serve zone files", err=True)
         raise typer.Exit(1) from error

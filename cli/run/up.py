@@ -1,4 +1,4 @@
-"""`dns-api up`: options and exit codes of the one-process mode."""
+"""`dns-api up`: run all components in one process."""
 
 from __future__ import annotations
 
@@ -33,7 +33,6 @@ EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, TimeoutError)
 
 
 def register(app: typer.Typer) -> None:
-    """Add the command."""
     app.command("up")(with_option_groups(with_up_options(up_command)))
 
 
@@ -47,10 +46,10 @@ def up_command(
             "--filename",
             "-f",
             metavar="FILE|DIR",
-            help="Manifests to apply at the start, and again whenever one changes.",
+            help="Manifests to apply at startup and whenever they change. Repeatable.",
         ),
     ] = None,
-    data_dir: Annotated[Path, typer.Option(metavar="DIR", help="Folder that keeps everything.")] = Path(".dns-api"),
+    data_dir: Annotated[Path, typer.Option(metavar="DIR", help="Directory for persistent state.")] = Path(".dns-api"),
     dns: Annotated[
         str | None,
         typer.Option(help="DNS listen address, like --listen. Default: 127.0.0.1:5353.", metavar="[HOST]:PORT"),
@@ -58,20 +57,21 @@ def up_command(
     api: Annotated[
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
     ] = "127.0.0.1:6443",
-    demo: Annotated[bool, typer.Option("--demo", help="Seed a small zone, demo.test.")] = False,
+    demo: Annotated[bool, typer.Option("--demo", help="Create the example zone demo.test.")] = False,
     log_level: LogLevelOption = LogLevel.WARNING,
     log_format: LogFormatOption = LogFormat.TEXT,
 ) -> None:
-    """Run API server, manager and name server in one process until Ctrl-C.
+    """Run the API server, manager and name server in one process.
 
-    A manifest that is broken or refused is told and keeps nothing else back; it is applied when its file is mended.
+    An invalid manifest is reported and retried when its file changes; the others are still applied. SIGHUP
+    reloads zone files, TSIG keys, the DNS over TLS certificate and cookie secrets.
     """
     for path in manifests or ():
         if not path.exists():
-            raise typer.BadParameter(f"found nothing at {path}, allowed are files and folders", param_hint="-f")
-    with suppress(OSError):  # a place that nobody lets us look at is told when it is opened
+            raise typer.BadParameter(f"{path}: no such file or directory", param_hint="-f")
+    with suppress(OSError):  # Permission errors are reported when the directory is opened.
         if data_dir.exists() and not data_dir.is_dir():
-            raise typer.BadParameter(f"{data_dir} is a file, a folder is needed", param_hint="--data-dir")
+            raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
     server = server_options.build_config(SERVER_NAME)
     if dns is not None:
         others = server.listen if server_options.listeners.listen else ()
@@ -100,13 +100,13 @@ def up_command(
 
 
 def _format_error(error: Exception) -> str:
-    """Return what to tell about an expected failure, nothing for any other one."""
+    """Format an expected error, or return an empty string for an unexpected one."""
     match error:
         case DnsListenError():
-            return f"{error}; the options are --dns, --listen, --tls-listen and --http"
+            return f"{error}; check --dns, --listen, --tls-listen and --http"
         case KubeError():
-            return f"the API did not take what the installation needs: {error.message}"
+            return f"cannot install the built-in resources: {error.message}"
         case TimeoutError():
-            return "the API did not establish the definitions in time; is the machine overloaded? Start again"
+            return "timed out waiting for the CRDs to be established; check the system load and try again"
         case _:
             return str(error) if isinstance(error, EXPECTED_ERRORS) else ""

@@ -1,1 +1,1 @@
-"""Master files in, as manifests, and out again."""
+"""Conversion between zone files and manifests."""

@@ -1,17 +1,4 @@
-"""Names for imported objects: readable, the same at each import, and never the same for two records.
-
-Owns names only. A name that cannot be told from another one's by reading gets a digest of what it stands for.
-
-Options that name objects of the API; what cannot be one is a typer.BadParameter that tells option, finding and what is allowed.
-
-The apex of a zone, SOA and NS, in its two homes: records of a master file, parameters of a hosted ZoneClass.
-
-Owns the way between them. Never says what a RecordSet holds.
-
-The manifests that an import makes: ZoneClass, Zone and RecordSets, with the fields in the order in which people read them.
-
-Owns shape and references. Never judges what they hold.
-"""
+"""Construction of ZoneClass, Zone and RecordSet manifests with stable, unique names."""
 
 from __future__ import annotations
 
@@ -40,7 +27,7 @@ from zonemodel.rrset import RRset, ZoneData
 
 MAX_OBJECT_NAME: Final = 253
 MAX_ZONE_NAME: Final = 180
-"""Leaves room for the names that are made from a zone's: those of its records, its ledger's parts and its pages."""
+"""Short enough for the derived names of RecordSets, ZoneUnit parts and pages."""
 
 _DIGEST_DIGITS: Final = 8
 _ZONE_UNIT_PART_SUFFIX: Final = re.compile(r"\.part-[0-9]+\Z")
@@ -49,17 +36,17 @@ _WILDCARD_LABEL: Final = "wildcard"
 
 
 def zone_object_name(domain: Fqdn) -> str:
-    """Return the object name for a zone: its domain name, shortened with a digest where that is no name for a Zone."""
+    """Return the domain as a Zone name, adding a digest if it is too long or has a reserved suffix."""
     if len(domain) <= MAX_ZONE_NAME and not _ZONE_UNIT_PART_SUFFIX.search(domain):
         return domain
     return f"{_truncate(domain, MAX_ZONE_NAME - _DIGEST_DIGITS - 1)}-{_digest(domain)}"
 
 
 def record_set_object_name(zone_name: str, owner: OwnerName, record_type: RecordType) -> str:
-    """Return the object name for a record set of the Zone object `zone_name`: `www-a.example.com`, `apex-mx.example.com`.
+    """Return a RecordSet name such as `www-a.example.com` or `apex-mx.example.com`.
 
-    The label that ends in the type divides owner and zone. A digest is added when another label ends alike, and when the
-    owner had to be rewritten to be an object name.
+    A digest is added if the name would be ambiguous or too long, or if sanitizing the owner name lost
+    information.
     """
     readable = _readable_name(owner)
     kind = record_type.field
@@ -80,7 +67,7 @@ def _readable_name(owner: OwnerName) -> str:
 
 
 def _is_reversible(owner: OwnerName, readable: str) -> bool:
-    """Say whether the owner can be told from the readable form, the words for the apex and for a wildcard included."""
+    """Return whether the owner name can be recovered from its readable form."""
     if owner == APEX:
         return True
     if owner.startswith("*"):
@@ -98,7 +85,7 @@ def _fits(name: str) -> bool:
 
 
 def _truncate(text: str, limit: int) -> str:
-    """Return the beginning of a name whose last label stays short enough for what is added to it."""
+    """Truncate a name so that a type and digest still fit in its last label."""
     labels = text[:limit].rstrip(".").split(".")
     labels[-1] = labels[-1][: MAX_LABEL_OCTETS - _DIGEST_DIGITS - len("-cname-")]
     return ".".join(labels).rstrip(".-")
@@ -109,17 +96,17 @@ def _digest(*parts: str) -> str:
 
 
 def parse_object_name(text: str, option: str) -> str:
-    """Return the value of `option` when it can be the name of an object."""
+    """Validate a Kubernetes object name. Raises typer.BadParameter."""
     if not is_subdomain(text):
-        raise typer.BadParameter(f"found {text!r}, allowed is {EXPECTED_OBJECT_NAME}", param_hint=option)
+        raise typer.BadParameter(f"must be {EXPECTED_OBJECT_NAME}, got {text!r}", param_hint=option)
     return text
 
 
 def parse_provider_ref(text: str, example: str) -> ProviderRef:
-    """Return the Provider and version that `--provider` names; `example` shows the form, NAME/VERSION."""
+    """Parse the NAME/VERSION value of `--provider`. Raises typer.BadParameter."""
     name, _, version = text.partition("/")
     if not is_subdomain(name) or not is_subdomain(version):
-        message = f"found {text!r}, allowed is the name of a Provider and a version, such as {example}"
+        message = f"must be a Provider name and version, such as {example}, got {text!r}"
         raise typer.BadParameter(message, param_hint="--provider")
     return ProviderRef(name=name, version=version)
 
@@ -128,19 +115,18 @@ _SOA: Final = 6
 
 
 class ApexError(ValueError):
-    """Values that make no SOA or NS set; the message says which."""
+    """Invalid SOA or NS parameters."""
 
 
 @dataclass(frozen=True, slots=True)
 class Apex:
-    """What a master file says at its apex that belongs to no RecordSet."""
+    """A zone's serial, and its SOA and apex NS records as hosted ZoneClass parameters."""
 
     serial: int
     parameters: Mapping[str, Any]
 
 
 def read_apex(zone: ZoneData) -> Apex:
-    """Return the SOA and NS sets of a zone's apex as parameters of a hosted ZoneClass, the serial apart."""
     rrsets = {(rrset.owner, rrset.rdtype): rrset for rrset in zone.rrsets}
     soa = rrsets[zone.origin, _SOA]
     values = cast(
@@ -166,7 +152,7 @@ def read_apex(zone: ZoneData) -> Apex:
 
 
 def _name_server_entry(wire: bytes, rrsets: Mapping[tuple[WireName, int], RRset]) -> dict[str, Any]:
-    """Return a name server, with its addresses when the zone has them."""
+    """Build a `nameServers` entry, including any in-zone addresses."""
     owner = WireName(wire.lower())
     packed = [each for rtype in (RecordType.A, RecordType.AAAA) for each in _rdatas(rrsets, owner, rtype)]
     addresses = {"addresses": [str(ip_address(each)) for each in packed]} if packed else {}
@@ -179,7 +165,7 @@ def _rdatas(rrsets: Mapping[tuple[WireName, int], RRset], owner: WireName, rtype
 
 
 def head_from_parameters(parameters: Mapping[str, Any], domain: Fqdn) -> ZoneHeader:
-    """Return what a hosted ZoneClass makes the head of a zone; raises ApexError with every fault of the parameters."""
+    """Build a zone header from hosted ZoneClass parameters. Raises ApexError."""
     parsed = parse_parameters(parameters)
     if isinstance(parsed, tuple):
         raise ApexError("; ".join(str(each) for each in parsed))
@@ -187,7 +173,7 @@ def head_from_parameters(parameters: Mapping[str, Any], domain: Fqdn) -> ZoneHea
 
 
 def head_from_server_names(names: Sequence[str], domain: Fqdn) -> ZoneHeader:
-    """Return the head that a class with these servers and nothing else would make; raises ApexError."""
+    """Build a zone header with the given name servers and default SOA values. Raises ApexError."""
     return head_from_parameters({"nameServers": [{"name": name} for name in names]}, domain)
 
 
@@ -195,15 +181,14 @@ Manifest = dict[str, Any]
 
 
 class ZoneImportError(ValueError):
-    """A zone that no Zone object can stand for; the message says why."""
+    """A zone that cannot be represented as manifests."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImportTarget:
-    """What the manifests are called and refer to.
+    """The names and references used in generated manifests.
 
-    `zone_name` is the Zone's object name; an absent namespace is left to whoever applies. `with_class` asks for the ZoneClass
-    too, which only the hosted provider's parameters can be made for.
+    A namespace of None is omitted. `with_class` also generates the ZoneClass, for the hosted provider only.
     """
 
     zone_name: str
@@ -215,7 +200,7 @@ class ImportTarget:
 
 @dataclass(frozen=True, slots=True)
 class ImportedRecordSet:
-    """A record set of a file that has a body; `rejoined` as in `Body`."""
+    """An importable record set. `resplit` means that its TXT strings will be split at different boundaries."""
 
     owner: OwnerName
     type: RecordType
@@ -226,7 +211,7 @@ class ImportedRecordSet:
 
 
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:
-    """Yield the ZoneClass when it is asked for, and the Zone; raises ImportRefusedError when no such class can be made."""
+    """Yield the ZoneClass, if requested, and the Zone. Raises ZoneImportError."""
     if target.with_class:
         yield _build_zone_class(domain, apex, target)
     spec = {
@@ -244,13 +229,11 @@ def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iter
 
 def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifest:
     if target.provider.name != PROVIDER_NAME:
-        raise ZoneImportError(
-            f"a ZoneClass can be made for the provider {PROVIDER_NAME}, not for {target.provider.name}"
-        )
+        raise ZoneImportError(f"--with-zone-class requires the provider {PROVIDER_NAME}, got {target.provider.name}")
     try:
         head_from_parameters(apex.parameters, domain)
     except ApexError as error:
-        raise ZoneImportError(f"SOA and NS of {domain} make no ZoneClass: {error}") from error
+        raise ZoneImportError(f"cannot build a ZoneClass from the SOA and NS records of {domain}: {error}") from error
     spec = {
         "provider": target.provider.dump(),
         "controllerName": CONTROLLER_NAME,
@@ -261,7 +244,6 @@ def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifes
 
 
 def build_record_set(record_set: ImportedRecordSet, target: ImportTarget) -> Manifest:
-    """Return the RecordSet for what it is to hold."""
     spec = {
         "zoneRef": {"name": target.zone_name},
         "provider": target.provider.dump(),

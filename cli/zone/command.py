@@ -1,11 +1,4 @@
-"""What `zone export` needs to know of a Zone, read from an API server.
-
-Owns which objects belong together. Never writes, never interprets a spec beyond its references.
-
-`dns-api zone`: master files in, as manifests, and out again.
-
-Owns options, files and exit codes. What is imported and exported is decided elsewhere.
-"""
+"""`dns-api zone`: import and export zone files."""
 
 from __future__ import annotations
 
@@ -33,7 +26,7 @@ from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_
 
 @dataclass(frozen=True, slots=True)
 class ZoneQuery:
-    """The Zone whose objects are wanted, and the API to ask, found as by every daily command when it is not named."""
+    """The Zone to export and the connection flags."""
 
     name: str
     namespace: str | None
@@ -42,10 +35,7 @@ class ZoneQuery:
 
 
 def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
-    """Return the Zone, its RecordSets of every namespace, its ZoneClass and its HostedZone, those that exist.
-
-    Ends the command with a message when the API cannot be asked or has no such Zone.
-    """
+    """Fetch a Zone with its RecordSets, ZoneClass and HostedZone, or print an error and exit."""
     connection = connect(query.kubeconfig, query.context)
     found: list[Manifest] = []
 
@@ -61,7 +51,7 @@ def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
 
 
 async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
-    """Return the objects of a Zone; raises KubeError, NotFound when there is no such Zone."""
+    """Fetch a Zone and its related objects. Raises NotFound if the Zone does not exist."""
     zone = await client.get(ZONES, name=name, namespace=namespace)
     reference = zone["spec"]["zoneClassRef"]
     zone_class = await _get_optional(client, ZONE_CLASSES, reference["name"], reference.get("namespace", namespace))
@@ -82,7 +72,7 @@ async def _get_optional(client: Client, ref: ResourceRef, name: str, namespace: 
 
 
 def _type_meta(ref: ResourceRef) -> dict[str, str]:
-    """Objects of a list need not say what they are."""
+    """Return apiVersion and kind, which list items may omit."""
     return {"apiVersion": ref.api_version, "kind": ref.kind}
 
 
@@ -92,48 +82,52 @@ EXIT_ERROR: Final = 1
 EXIT_SKIPPED: Final = 3
 
 _IMPORT_HELP: Final = (
-    "Turn a master file (RFC 1035) into a Zone and its RecordSets.\n\n"
-    "Everything that RecordSets cannot hold is listed on standard error with its reason. SOA and apex NS belong to the ZoneClass: "
-    "they are printed as its parameters, in a comment of the YAML and on standard error.\n\n"
-    "Exit codes: 0 everything is held; 1 the file or the zone is refused; 2 wrong options; 3 some record sets are left out. "
-    "With --strict nothing is written when a record set is left out or changed."
+    "Convert a zone file (RFC 1035) to Zone and RecordSet manifests.\n\n"
+    "Unsupported records are skipped and listed on standard error. The SOA and apex NS records are configured in the ZoneClass, "
+    "so they are printed as ZoneClass parameters, on standard error and in a YAML comment.\n\n"
+    "Exit codes: 0 success; 1 invalid file or zone; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
 )
 _EXPORT_HELP: Final = (
-    "Write a Zone and its RecordSets as a master file (RFC 1035).\n\n"
-    "Name servers and SOA come from --name-server, else from the HostedZone, the ZoneClass's parameters or the Zone's status.\n\n"
-    "Exit codes: 0 everything is written; 1 the manifests are refused; 2 wrong options; 3 some objects are no part of the file."
+    "Export a Zone and its RecordSets as a zone file (RFC 1035).\n\n"
+    "The SOA and NS records come from the first available of --name-server, the HostedZone, the ZoneClass and the Zone status.\n\n"
+    "Exit codes: 0 success; 1 invalid manifests; 2 usage error; 3 some objects were skipped."
 )
 
 
 ReadObjects = Callable[[ZoneQuery], Sequence[Manifest]]
-"""Returns a Zone and what belongs to it; raises ManifestError."""
+"""Fetches a Zone and its related objects."""
 
 
 def register(app: typer.Typer) -> None:
-    """Add the commands."""
     app.add_typer(build_zone_app(read_zone_objects))
 
 
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
-    """Return the commands; `read_objects` is where export finds a Zone that it is given no manifests of."""
-    commands = typer.Typer(name="zone", help="Turn master files into manifests, and back.", no_args_is_help=True)
+    """Build the command group. `export` calls `read_objects` when no manifest files are given."""
+    commands = typer.Typer(name="zone", help="Import and export zone files.", no_args_is_help=True)
     commands.command("import", help=_IMPORT_HELP)(import_command)
 
     @commands.command("export", help=_EXPORT_HELP)
     def export_command(
         sources: Annotated[
             list[str] | None,
-            typer.Argument(help="Files or folders of manifests, - for standard input.", metavar="FILE|DIR|-"),
+            typer.Argument(
+                help="Manifest files or directories, or - for standard input. Default: read from the API server.",
+                metavar="FILE|DIR|-",
+            ),
         ] = None,
         zone: Annotated[
-            str | None, typer.Option(help="Name of the Zone; needed for the API, and among several.")
+            str | None, typer.Option(help="Name of the Zone. Required unless the manifests contain exactly one.")
         ] = None,
         namespace: NamespaceOption = None,
         name_server: Annotated[
-            list[str] | None, typer.Option(help="Name server of the zone instead of those that the objects tell.")
+            list[str] | None, typer.Option(help="Override the zone's name servers. Repeatable.")
         ] = None,
         serial: Annotated[
-            int | None, typer.Option(min=0, max=2**32 - 1, help="SOA serial, by default the served one or the time.")
+            int | None,
+            typer.Option(
+                min=0, max=2**32 - 1, help="SOA serial. Default: the HostedZone's serial, or the current Unix time."
+            ),
         ] = None,
         output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
         kubeconfig: KubeconfigOption = None,
@@ -145,31 +139,32 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
             result = export_zone(manifests, options, int(time.time()))
             _write(format_zone_file(result.zone), output)
         for line in result.skipped:
-            typer.echo(f"left out: {line}", err=True)
+            typer.echo(f"skipped: {line}", err=True)
         raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
 
     return commands
 
 
 def import_command(
-    file: Annotated[Path, typer.Argument(help="Master file.", metavar="FILE")],
-    origin: Annotated[str | None, typer.Option(help="Apex of the zone, by default the owner of its SOA.")] = None,
-    zone_class: Annotated[str, typer.Option(help="ZoneClass that provides the zone.")] = "hosted",
+    file: Annotated[Path, typer.Argument(help="Zone file to import.", metavar="FILE")],
+    origin: Annotated[str | None, typer.Option(help="Zone origin. Default: the owner name of the SOA record.")] = None,
+    zone_class: Annotated[str, typer.Option(help="Name of the ZoneClass to reference.")] = "hosted",
     zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None,
     with_zone_class: Annotated[
-        bool, typer.Option("--with-zone-class", help="Write the ZoneClass too, made from SOA and NS (hosted provider).")
+        bool, typer.Option("--with-zone-class", help="Also generate a hosted ZoneClass from the SOA and NS records.")
     ] = False,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
-    name: Annotated[str | None, typer.Option(help="Name of the Zone object, by default the domain name.")] = None,
+    name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None,
     provider: Annotated[str, typer.Option(help="Provider and version.", metavar="NAME/VERSION")] = HOSTED_PROVIDER,
     output_format: Annotated[
-        ManifestFormat, typer.Option("--format", "-o", help="Form of the manifests.")
+        ManifestFormat, typer.Option("--format", "-o", help="Output format.")
     ] = ManifestFormat.YAML,
     output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
-    limit: Annotated[int | None, typer.Option(min=1, help="At most this many RecordSets, the first ones.")] = None,
-    strict: Annotated[bool, typer.Option("--strict", help="Write nothing unless everything is held as it is.")] = False,
+    limit: Annotated[int | None, typer.Option(min=1, help="Import only the first N record sets.")] = None,
+    strict: Annotated[
+        bool, typer.Option("--strict", help="Write no output if any record set would be skipped or changed.")
+    ] = False,
 ) -> None:
-    """Import a master file; the help of the command says what comes out."""
     with _exit_on_error():
         zone = read_zone_file(file, origin)
         zone_name = name or zone_object_name(zone_domain(zone))
@@ -184,7 +179,7 @@ def import_command(
         for line in (*zone.warnings, *format_apex(result, target.zone_class), *format_report(result)):
             typer.echo(line, err=True)
         if strict and not result.is_exact:
-            typer.echo("nothing is written because of --strict", err=True)
+            typer.echo("no manifests written because of --strict", err=True)
             raise typer.Exit(EXIT_SKIPPED)
         _write(
             dump_manifests(
@@ -199,7 +194,7 @@ def _read_api(
     options: ExportOptions, kubeconfig: Path | None, context: str | None, read_objects: ReadObjects
 ) -> Sequence[Manifest]:
     if options.zone_name is None:
-        raise typer.BadParameter("give the files of the manifests, or --zone to read from the API", param_hint="FILE")
+        raise typer.BadParameter("specify manifest files, or --zone to read from the API server", param_hint="FILE")
     return read_objects(ZoneQuery(options.zone_name, options.namespace, kubeconfig, context))
 
 
@@ -212,7 +207,6 @@ def _write(text: str, output: Path | None) -> None:
 
 @contextmanager
 def _exit_on_error() -> Iterator[None]:
-    """Turn refusals into a line on standard error and their exit code."""
     try:
         yield
     except (ZoneFileError, ZoneImportError, ManifestError, ZoneExportError) as error:

@@ -1,8 +1,4 @@
-"""A Zone and its RecordSets as a master file: the way back from manifests, and out of the product.
-
-Pure: manifests in, a zone and reports out. Never guesses: a claim that no server would serve is named, and claims that
-contradict one another are refused.
-"""
+"""Conversion of Zone and RecordSet manifests to zone data."""
 
 from __future__ import annotations
 
@@ -28,12 +24,12 @@ _KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOST
 
 
 class ZoneExportError(ValueError):
-    """Manifests that make no zone; each line of the message names one fault."""
+    """Manifests that do not form a valid zone. The message has one error per line."""
 
 
 @dataclass(frozen=True, slots=True)
 class ExportOptions:
-    """Which Zone to export and what to take instead of what the manifests say."""
+    """The Zone to export, with optional name server and serial overrides."""
 
     zone_name: str | None = None
     namespace: str | None = None
@@ -43,7 +39,7 @@ class ExportOptions:
 
 @dataclass(frozen=True, slots=True)
 class ZoneExport:
-    """A zone, and a line for each object that is not in it."""
+    """An exported zone, with a message for each skipped object."""
 
     zone: ZoneData
     record_sets: int
@@ -51,16 +47,15 @@ class ZoneExport:
 
 
 def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: int) -> ZoneExport:
-    """Return the zone of the chosen Zone, or of the only one.
+    """Export the selected Zone. Raises ZoneExportError.
 
-    The apex comes from the choice, else from the HostedZone, the ZoneClass's parameters or the Zone's status; the serial
-    from the choice, else from the HostedZone, else it is the time. Raises ExportRefusedError.
+    `now_s` is used as the serial if neither the options nor a HostedZone provide one.
     """
     zone = _select_zone(manifests, options)
     domain = Fqdn(_text(zone, "spec.domainName"))
     if problem := validate_domain_name(domain):
         raise ZoneExportError(f"{_label(zone)}: spec.domainName {domain!r} {problem}")
-    head = _find_head(manifests, zone, domain, options)
+    header = _find_header(manifests, zone, domain, options)
     skipped = [line for manifest in manifests if (line := _skip_reason(manifest, zone)) is not None]
     members = [
         manifest for manifest in manifests if _belongs_to_zone(manifest, zone) and _skip_reason(manifest, zone) is None
@@ -69,9 +64,9 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     snapshot = Snapshot(
         domain,
         _serial(manifests, zone, options, now_s),
-        head.soa,
-        head.name_servers,
-        head.transfer,
+        header.soa,
+        header.name_servers,
+        header.transfer,
         "",
         {"": record_sets},
     )
@@ -89,11 +84,13 @@ def _select_zone(manifests: Sequence[Manifest], options: ExportOptions) -> Manif
     if len(found) == 1:
         return found[0]
     names = ", ".join(sorted(_label(each) for each in zones)) or "none"
-    wanted = "one Zone" if options.zone_name is None else f"the Zone {options.zone_name}"
-    raise ZoneExportError(f"wanted {wanted}, the manifests hold: {names}; choose one with --zone and --namespace")
+    expected = "one Zone" if options.zone_name is None else f"the Zone {options.zone_name}"
+    raise ZoneExportError(
+        f"expected {expected}, but the manifests contain: {names}; select one with --zone and --namespace"
+    )
 
 
-def _find_head(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, options: ExportOptions) -> ZoneHeader:
+def _find_header(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, options: ExportOptions) -> ZoneHeader:
     try:
         if options.server_names:
             return head_from_server_names(options.server_names, domain)
@@ -109,7 +106,7 @@ def _find_head(manifests: Sequence[Manifest], zone: Manifest, domain: Fqdn, opti
     except ApexError as error:
         raise ZoneExportError(f"{_label(zone)}: {error}") from error
     raise ZoneExportError(
-        f"{_label(zone)}: nothing names its servers; add its ZoneClass to the manifests or give --name-server"
+        f"{_label(zone)}: no name servers found; add its ZoneClass to the manifests or use --name-server"
     )
 
 
@@ -126,7 +123,7 @@ def _serial(manifests: Sequence[Manifest], zone: Manifest, options: ExportOption
 
 
 def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecordSet, ...]:
-    """Return the record sets of claims; raises ExportRefusedError with every fault of every claim."""
+    """Validate and convert RecordSet manifests. Raises ZoneExportError."""
     errors = [
         f"{_label(member)}: {field_error}"
         for member in members
@@ -138,20 +135,20 @@ def _record_sets(members: Sequence[Manifest], domain: Fqdn) -> tuple[HostedRecor
     for member in members:
         siblings = by_name.setdefault(_text(member, "spec.name"), [])
         if (other := next((claim for claim in siblings if _conflicts(claim, member)), None)) is not None:
-            what = f"{_text(other, 'spec.type')} and {_text(member, 'spec.type')} at {_text(member, 'spec.name')}"
-            raise ZoneExportError(f"{_label(other)} and {_label(member)} contradict one another: {what}")
+            detail = f"{_text(other, 'spec.type')} and {_text(member, 'spec.type')} at {_text(member, 'spec.name')}"
+            raise ZoneExportError(f"{_label(other)} and {_label(member)} conflict: {detail}")
         siblings.append(member)
     return tuple(HostedRecordSet.model_validate(member["spec"]) for member in members)
 
 
 def _conflicts(one: Manifest, other: Manifest) -> bool:
-    """Say whether two claims to one name cannot both be served: one type twice, or a CNAME beside other data."""
+    """Return whether two RecordSets at the same name have the same type or include a CNAME."""
     types = _text(one, "spec.type"), _text(other, "spec.type")
     return types[0] == types[1] or RecordType.CNAME in types
 
 
 def _validate_spec(spec: Field, domain: Fqdn) -> Iterator[FieldError]:
-    """Judge as admission does, but for characters in TXT values, which some Providers allow."""
+    """Apply the admission rules, except the TXT character check, which some Providers disable."""
     name, kind = spec.child("name"), spec.child("type")
     yield from require_string(name, "a name relative to the zone")
     yield from validate_owner_field(name, kind.text)
@@ -168,10 +165,10 @@ def _validation_toggle(validation: CoreValidation) -> ToggleState:
 
 
 def _skip_reason(manifest: Manifest, zone: Manifest) -> str | None:
-    """Say why an object is no part of the export though somebody might look for it there, or None."""
+    """Return the reason to report for skipping an object, if any."""
     kind = str(manifest.get("kind"))
     if kind not in _KINDS:
-        return f"{_label(manifest)}: no kind that a master file holds"
+        return f"{_label(manifest)}: this kind cannot be exported"
     if kind != RECORD_SETS.kind:
         return None
     if not _belongs_to_zone(manifest, zone):
@@ -215,5 +212,5 @@ def _label(manifest: Manifest) -> str:
 
 
 def _text(manifest: Manifest, path: str) -> str:
-    """Return the text at a dotted path, empty when there is none."""
+    """Return the string at a dotted path, or an empty string."""
     return Field("", manifest).at(path).text or ""

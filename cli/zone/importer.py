@@ -1,15 +1,4 @@
-"""Which records of a zone no query reaches: what lies below a zone cut or a DNAME (RFC 1034 section 4.2.1, RFC 6672).
-
-Addresses of name servers below a cut are no shadowed data but the glue that referrals need. Judges visibility only.
-
-A master file as one Zone and its RecordSets, with a reason for everything that RecordSets cannot hold.
-
-Pure: a zone in, manifests and reports out. The rules for records are those of admission. Never drops a record without a word.
-
-What an import tells people: the lines for the terminal and the comment on top of the manifests.
-
-Owns words only.
-"""
+"""Conversion of zone data to manifests. Records are validated with the admission rules, and every skip is reported."""
 
 from __future__ import annotations
 
@@ -49,7 +38,7 @@ _PARENT_SIDE_TYPES: Final = frozenset({RecordType.NS.code, _DS})
 
 
 class OcclusionIndex:
-    """The cuts and DNAMEs of a zone."""
+    """An index of the zone cuts and DNAMEs that occlude other records (RFC 1034 section 4.2.1, RFC 6672)."""
 
     def __init__(self, zone: ZoneData) -> None:
         delegations = [each for each in zone.rrsets if each.rdtype == RecordType.NS.code]
@@ -59,7 +48,7 @@ class OcclusionIndex:
         self._servers = {rdata.lower() for each in delegations for rdata in each.rdatas}
 
     def find_occlusion(self, rrset: RRset) -> str | None:
-        """Return what hides a set from queries, such as `below the delegation of sub.example.com`, or None."""
+        """Describe what occludes an RRset, or return None if it is visible or is glue."""
         glue = rrset.rdtype in _ADDRESS_TYPES and rrset.owner in self._servers
         for ancestor in _ancestors(rrset.owner, self._apex):
             if ancestor in self._dnames:
@@ -85,23 +74,19 @@ _SOA: Final = 6
 
 
 class SkipReason(StrEnum):
-    """Why a record set is left out."""
-
-    TYPE = "type that a RecordSet has no body for"
-    OCCLUDED = "data below a delegation or DNAME, which no query reaches"
-    NAME = "name that a RecordSet cannot have"
+    TYPE = "unsupported record type"
+    OCCLUDED = "occluded by a delegation or DNAME"
+    NAME = "unsupported owner name"
     WILDCARD_DELEGATION = "NS at a wildcard"
     APEX_CNAME = "CNAME at the apex"
-    CNAME_COEXISTENCE = "CNAME beside other data"
+    CNAME_COEXISTENCE = "CNAME and other data"
     TTL = "TTL of 0"
-    TEXT = "TXT that is not 1 to 4000 octets of printable ASCII"
-    VALUE = "value that a RecordSet cannot hold"
+    TEXT = "TXT value is not 1 to 4000 bytes of printable ASCII"
+    VALUE = "unsupported value"
 
 
 @dataclass(frozen=True, slots=True)
 class SkippedRecordSet:
-    """A record set that has no manifest."""
-
     name: str
     type: str
     records: int
@@ -111,14 +96,14 @@ class SkippedRecordSet:
 
 @dataclass(frozen=True, slots=True)
 class ResplitTxt:
-    """A TXT set whose strings a name server will split elsewhere than the file does; what they spell together is the same."""
+    """A TXT record set whose string boundaries change on import. The concatenated value is unchanged."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneImport:
-    """The manifests of a zone, and everything that is not in them. `over_limit` counts sets that only the limit kept out."""
+    """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit."""
 
     domain: Fqdn
     zone_manifests: tuple[Manifest, ...]
@@ -130,27 +115,27 @@ class ZoneImport:
 
     @property
     def manifests(self) -> tuple[Manifest, ...]:
-        """The ZoneClass when it was asked for, the Zone, the RecordSets."""
+        """All manifests, in apply order."""
         return self.zone_manifests + self.record_sets
 
     @property
     def is_exact(self) -> bool:
-        """Whether every record of the file that the limit allows is held as it is."""
+        """Whether no record set was skipped or changed."""
         return not (self.skipped or self.resplit)
 
 
 def zone_domain(zone: ZoneData) -> Fqdn:
-    """Return a zone's domain name; raises ImportRefusedError when no Zone can have it."""
+    """Return the zone's domain name. Raises ZoneImportError if it is not a valid `spec.domainName`."""
     domain = name_text(zone.origin)
     if problem := validate_domain_name(domain):
-        raise ZoneImportError(f"the zone {domain} {problem}; a Zone cannot have this spec.domainName")
+        raise ZoneImportError(f"cannot import zone {domain}: spec.domainName {problem}")
     return Fqdn(domain)
 
 
 def import_zone(zone: ZoneData, target: ImportTarget, limit: int | None = None) -> ZoneImport:
-    """Return the manifests for a zone, record sets in the order of the file and at most `limit` of them.
+    """Convert a zone to manifests, with at most `limit` RecordSets in file order.
 
-    Raises ImportRefusedError when the zone's name is none for a Zone, or a ZoneClass is asked for that cannot be made.
+    Raises ZoneImportError if the domain name is invalid or the requested ZoneClass cannot be built.
     """
     domain = zone_domain(zone)
     apex = read_apex(zone)
@@ -186,11 +171,11 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
 
     record_type = TYPES_BY_CODE.get(rrset.rdtype)
     if record_type is None:
-        return skipped(SkipReason.TYPE, f"found {kind}, allowed are {', '.join(RecordType)}")
+        return skipped(SkipReason.TYPE, f"must be one of {', '.join(RecordType)}")
     if (occlusion := occlusions.find_occlusion(rrset)) is not None:
         return skipped(SkipReason.OCCLUDED, occlusion)
     if rrset.ttl_s == 0:
-        return skipped(SkipReason.TTL, "found 0, allowed are 1 to 2147483647 seconds")
+        return skipped(SkipReason.TTL, "must be between 1 and 2147483647 seconds")
     try:
         body = decode_body(record_type, rrset.rdatas)
     except NotTextError as error:
@@ -203,7 +188,7 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
 
 
 def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> Iterator[FieldError]:
-    """Judge as admission does, with every core validation switched on."""
+    """Apply the admission rules with every core validation enabled."""
     spec = Field("spec", {"type": record_type.value, "name": owner, record_type.field: fields})
     yield from validate_owner_field(spec.child("name"), record_type)
     yield from validate_body(spec, lambda validation: ToggleState.ON)
@@ -220,14 +205,14 @@ def _skip_reason(field_error: FieldError, owner: OwnerName, record_type: RecordT
 
 
 def _skip_conflicting_cnames(importable: Sequence[ImportedRecordSet]) -> Iterator[ImportedRecordSet | SkippedRecordSet]:
-    """Leave out each CNAME that would not stand alone (RFC 1034 section 3.6.2): the other data stay what they are."""
+    """Skip CNAMEs that share a name with other data (RFC 1034 section 3.6.2), and keep the other data."""
     others: dict[OwnerName, list[str]] = {}
     for each in importable:
         if each.type is not RecordType.CNAME:
             others.setdefault(each.owner, []).append(each.type)
     for each in importable:
         if each.type is RecordType.CNAME and (other_types := others.get(each.owner)):
-            detail = f"beside {', '.join(other_types)}, allowed is a CNAME alone at its name"
+            detail = f"conflicts with {', '.join(other_types)} at the same name"
             yield SkippedRecordSet(each.owner, each.type, each.record_count, SkipReason.CNAME_COEXISTENCE, detail)
         else:
             yield each
@@ -238,37 +223,35 @@ def _owner_text(owner: WireName, apex: dns.name.Name) -> OwnerName:
 
 
 def format_report(result: ZoneImport) -> Iterator[str]:
-    """Yield one line for each record set that is left out or changed, then counts for each reason."""
+    """Yield one line per skipped or changed record set, followed by the summary."""
     for each in result.skipped:
-        yield f"left out: {each.name} {each.type} ({pluralize(each.records, 'record')}): {each.reason}; {each.detail}"
+        yield f"skipped: {each.name} {each.type} ({pluralize(each.records, 'record')}): {each.reason}; {each.detail}"
     for changed in result.resplit:
-        yield f"changed: {changed.name} TXT: its strings will be split every 255 octets; together they spell the same"
+        yield f"changed: {changed.name} TXT: strings will be split every 255 bytes; the concatenated value is unchanged"
     yield from format_summary(result)
 
 
 def format_summary(result: ZoneImport) -> Iterator[str]:
-    """Yield what became of the zone in counts."""
     yield f"{result.domain}: {pluralize(len(result.record_sets), 'record set')} imported"
     if result.skipped:
-        yield f"left out: {pluralize(len(result.skipped), 'record set')}"
+        yield f"skipped: {pluralize(len(result.skipped), 'record set')}"
         for reason, count in sorted(Counter(each.reason for each in result.skipped).items()):
             yield f"  {count:>7,}  {reason}"
     if result.resplit:
-        yield f"changed: {pluralize(len(result.resplit), 'TXT set')}, split into strings anew"
+        yield f"changed: {pluralize(len(result.resplit), 'TXT record set')} with new string boundaries"
     if result.over_limit:
-        yield f"not taken because of --limit: {pluralize(result.over_limit, 'record set')}"
+        yield f"omitted because of --limit: {pluralize(result.over_limit, 'record set')}"
 
 
 def format_apex(result: ZoneImport, zone_class: NamespacedRef) -> Iterator[str]:
-    """Yield where the SOA and the apex NS set went: to the class, which serves them for all of its zones."""
-    yield f"SOA and NS of {result.domain} (serial {result.apex.serial}) belong to the ZoneClass {zone_class.name}."
-    yield "For the hosted provider its parameters would be:"
+    """Format the SOA and apex NS records as ZoneClass parameters."""
+    yield f"The SOA and NS records of {result.domain} (serial {result.apex.serial}) are configured in ZoneClass {zone_class.name}."
+    yield "Equivalent parameters for the hosted provider:"
     text = yaml.safe_dump({"parameters": dict(result.apex.parameters)}, sort_keys=False)
     yield from (f"  {line}" for line in text.splitlines())
 
 
 def format_header_comment(result: ZoneImport, source: str, zone_class: NamespacedRef) -> str:
-    """Return the head of a YAML file of manifests."""
     lines = [
         f"Zone {result.domain}, imported from {source}.",
         "",

@@ -1,9 +1,4 @@
-"""Manifests as text: several YAML documents, or one JSON List, in and out.
-
-Owns syntax and the unfolding of Lists. Never looks into a spec.
-
-Which Zone a RecordSet belongs to. Pure, and known to short commands, which load nothing more for it.
-"""
+"""Reading and writing of manifests as a YAML stream or a JSON List."""
 
 from __future__ import annotations
 
@@ -24,22 +19,20 @@ Manifest = dict[str, Any]
 STDIN: Final = "-"
 _SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 _LINE_WIDTH: Final = 2**20
-"""Wider than any value: a folded TXT value is hard to read and to search."""
+"""Disables line folding, which makes TXT values hard to read and search."""
 
 
 class ManifestFormat(StrEnum):
-    """How manifests are written."""
-
     YAML = "yaml"
     JSON = "json"
 
 
 class ManifestError(ValueError):
-    """Text that holds no manifests; the message names file and, where there is one, line."""
+    """An unreadable or malformed manifest file."""
 
 
 def dump_manifests(manifests: Sequence[Mapping[str, Any]], output_format: ManifestFormat, comment: str = "") -> str:
-    """Return manifests as text; a JSON List carries no comment."""
+    """Serialize manifests. `comment` is included only in YAML output."""
     if output_format is ManifestFormat.JSON:
         items = {"apiVersion": "v1", "kind": "List", "items": manifests}
         return orjson.dumps(items, option=orjson.OPT_INDENT_2).decode() + "\n"
@@ -48,10 +41,7 @@ def dump_manifests(manifests: Sequence[Mapping[str, Any]], output_format: Manife
 
 
 def load_manifests(sources: Iterable[str]) -> list[Manifest]:
-    """Return the manifests of files, of the YAML and JSON files of folders, and of standard input for `-`.
-
-    Raises ManifestError.
-    """
+    """Load manifests from files, directories or standard input (`-`). Raises ManifestError."""
     return [manifest for source in sources for name, text in _read_source(source) for manifest in _parse(text, name)]
 
 
@@ -67,7 +57,7 @@ def _read_source(source: str) -> Iterator[tuple[str, str]]:
     except OSError as error:
         raise ManifestError(f"cannot read {error.filename or source}: {error.strerror}") from error
     except UnicodeDecodeError as error:
-        raise ManifestError(f"cannot read {source}: it is not UTF-8 text (octet {error.start})") from error
+        raise ManifestError(f"cannot read {source}: invalid UTF-8 at byte {error.start}") from error
 
 
 def _parse(text: str, name: str) -> Iterator[Manifest]:
@@ -79,7 +69,7 @@ def _parse(text: str, name: str) -> Iterator[Manifest]:
 
 
 def _load_documents(text: str, name: str) -> list[object]:
-    """JSON is read as such: it may hold characters that YAML has no place for."""
+    """Parse JSON or YAML. JSON is tried first because it allows characters that YAML forbids."""
     try:
         return [orjson.loads(text)]
     except orjson.JSONDecodeError:
@@ -94,14 +84,12 @@ def _require_json(document: object, location: str) -> None:
     try:
         orjson.dumps(document)
     except orjson.JSONEncodeError as error:
-        raise ManifestError(f"{location}: holds what JSON cannot: {error}") from error
+        raise ManifestError(f"{location}: cannot be represented in JSON: {error}") from error
 
 
 def _flatten_lists(document: object, location: str) -> Iterator[Manifest]:
     if not isinstance(document, dict) or not isinstance(document.get("kind"), str):
-        raise ManifestError(
-            f"{location}: found {describe_type(document)} without a kind, allowed are Kubernetes manifests"
-        )
+        raise ManifestError(f"{location}: must be a Kubernetes manifest, got {describe_type(document)} without a kind")
     items = document.get("items")
     if document["kind"].endswith("List") and isinstance(items, list):
         for item in items:
@@ -111,7 +99,7 @@ def _flatten_lists(document: object, location: str) -> Iterator[Manifest]:
 
 
 class _Dumper(yaml.CSafeDumper):
-    """Writes each value in full; anchors would hide that record sets are independent."""
+    """A YAML dumper that never emits anchors or aliases."""
 
     def ignore_aliases(self, data: object) -> bool:
         return True
@@ -122,7 +110,7 @@ _YAML_KEYWORDS: Final = frozenset({"y", "n", "yes", "no", "on", "off", "true", "
 
 
 def _represent_text(dumper: yaml.CSafeDumper, text: str) -> yaml.ScalarNode:
-    """Quote what some YAML reader takes for a number or a truth value: `1e3` is a text here and a number to kubectl."""
+    """Quote strings that other parsers could read as numbers or booleans, such as `1e3` in kubectl."""
     plain = _PLAIN.fullmatch(text) and text.lower() not in _YAML_KEYWORDS
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=None if plain else '"')
 
@@ -131,7 +119,7 @@ _Dumper.add_representer(str, _represent_text)
 
 
 class _Loader(yaml.CSafeLoader):
-    """Leaves texts that look like dates or octal numbers to the fields that they stand in, as Kubernetes does."""
+    """A YAML loader that keeps timestamps as strings, as Kubernetes does."""
 
 
 _Loader.yaml_implicit_resolvers = {
@@ -141,6 +129,6 @@ _Loader.yaml_implicit_resolvers = {
 
 
 def zone_ref_key(record_set: Mapping[str, Any]) -> tuple[str, str]:
-    """Return namespace and name of the Zone that a manifest of a RecordSet refers to."""
+    """Return the (namespace, name) of the Zone that a RecordSet manifest references."""
     reference = record_set["spec"]["zoneRef"]
     return reference.get("namespace") or record_set["metadata"]["namespace"], reference["name"]
