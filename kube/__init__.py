@@ -1,4 +1,1 @@
-"""Everything that talks to a Kubernetes API server: typed verbs, watches, informers, leader election, one error tree.
-
-Knows the API conventions only. Never knows a DNS name, a resource type of ours, or which API server answers.
-"""
+"""An async Kubernetes client library with informers, work queues and leader election. Contains no DNS code."""

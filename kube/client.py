@@ -1,15 +1,4 @@
-"""The watch stream as values: newline-delimited JSON in, `WatchEvent`s out.
-
-Turns in-stream ERROR events into the error tree. Never reconnects and remembers no resourceVersion.
-
-What the log says of requests that fail again and again: once when it begins, rarely while it lasts, once when it is over.
-
-Owns when a failure is news. All who use one client share it: when the API server does not answer at all, one of them says so for all.
-
-Typed verbs of one API server over one pooled session; manifests are plain dicts.
-
-Owns media types, query parameters, paging and decoding. Never caches, never retries, never interprets a manifest.
-"""
+"""A Kubernetes REST client that works with plain dicts. Caching and retries are left to callers."""
 
 from __future__ import annotations
 
@@ -34,8 +23,6 @@ MAX_WATCH_LINE_BYTES: Final = 16 * 1024 * 1024
 
 
 class WatchEventType(StrEnum):
-    """What happened to the object of an event."""
-
     ADDED = "ADDED"
     MODIFIED = "MODIFIED"
     DELETED = "DELETED"
@@ -44,19 +31,19 @@ class WatchEventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class WatchEvent:
-    """One change; for BOOKMARK only `metadata.resourceVersion` of the object has a meaning."""
+    """A watch event. In a BOOKMARK, only the object's `metadata.resourceVersion` is meaningful."""
 
     type: WatchEventType
     object: dict[str, Any]
 
     @property
     def resource_version(self) -> str:
-        """Where a next watch may go on from."""
+        """The resourceVersion from which to resume the watch."""
         return str(self.object["metadata"]["resourceVersion"])
 
 
 class LineSplitter:
-    """Cuts a byte stream into lines, in time linear to its length."""
+    """An incremental, linear-time line splitter for byte streams."""
 
     def __init__(self, limit_bytes: int = MAX_WATCH_LINE_BYTES) -> None:
         self._limit_bytes = limit_bytes
@@ -64,10 +51,7 @@ class LineSplitter:
         self._pending_bytes = 0
 
     def feed(self, chunk: bytes) -> list[bytes]:
-        """The lines that `chunk` completes, without their newline and without empty ones.
-
-        Raises Unavailable when an unfinished line passes the limit.
-        """
+        """Return the non-empty lines completed by `chunk`. Raises Unavailable if a partial line exceeds the limit."""
         if b"\n" not in chunk:
             self._buffer(chunk)
             return []
@@ -85,36 +69,36 @@ class LineSplitter:
         self._pending.append(chunk)
         self._pending_bytes += len(chunk)
         if self._pending_bytes > self._limit_bytes:
-            raise Unavailable(f"watch: an event passes {self._limit_bytes} bytes")
+            raise Unavailable(f"watch: event exceeds {self._limit_bytes} bytes")
 
 
 _EVENT_TYPES: Final[Mapping[str, WatchEventType]] = {kind.value: kind for kind in WatchEventType}
 
 
 def parse_watch_event(line: bytes) -> WatchEvent:
-    """One line of a watch stream. Raises the KubeError of an ERROR event, and Unavailable for what is no event."""
+    """Parse one line of a watch. Raises the KubeError in an ERROR event, or Unavailable for a malformed line."""
     try:
         event = parse_json(line)
         name, obj = event["type"], event["object"]
         if (kind := _EVENT_TYPES.get(name)) is not None:
-            obj["metadata"]["resourceVersion"]  # every event of ours needs it; its absence is a broken stream
+            obj["metadata"]["resourceVersion"]  # Raises KeyError if this required field is missing.
             return WatchEvent(kind, obj)
     except (ValueError, LookupError, TypeError) as error:
-        raise Unavailable(f"watch: found {line[:120]!r}, an event is required") from error
+        raise Unavailable(f"watch: malformed event {line[:120]!r}") from error
     if name == "ERROR" and isinstance(obj, dict):
         raise errors.from_status(obj)
-    raise Unavailable(f"watch: found {line[:120]!r}, allowed event types are {', '.join(_EVENT_TYPES)} and ERROR")
+    raise Unavailable(f"watch: event type must be {', '.join(_EVENT_TYPES)} or ERROR, got {line[:120]!r}")
 
 
 FAILURE_LOG_REPEAT_S: Final = 600.0
-"""After so long the same failure is told once more."""
+"""Interval between warnings for an ongoing failure."""
 FAILURE_LOG_DEBOUNCE_S: Final = 10.0
-"""A failure that comes back sooner, after it was over, is not told another time."""
+"""Minimum interval between warnings for an intermittent failure."""
 _UNREACHABLE_KEY: Final = "the API server"
 
 
 class FailureLog:
-    """Failures that have been told, by what they are about."""
+    """A rate-limited log of request failures. Connection errors for all resources count as one failure."""
 
     def __init__(self) -> None:
         self._logged_at: dict[str, float] = {}
@@ -123,7 +107,7 @@ class FailureLog:
     def record_failure(
         self, log: FilteringBoundLogger, message: str, resource: str, error: KubeError, **fields: Any
     ) -> str:
-        """Log a failure, as a warning when it is news; returns what it is known by, for `over`."""
+        """Log a warning, or a debug message for a recent repeat. Return the key to pass to `record_recovery`."""
         unreachable = isinstance(error, Unavailable) and not error.code
         failure_key = _UNREACHABLE_KEY if unreachable else f"{resource} {type(error).__name__}"
         emit = log.warning if self._should_warn(failure_key) else log.debug
@@ -131,10 +115,10 @@ class FailureLog:
         return failure_key
 
     def record_recovery(self, log: FilteringBoundLogger, failure_key: str) -> None:
-        """Log that what had failed works again, once."""
+        """Log the recovery once, if the failure was logged as a warning."""
         if failure_key in self._active:
             self._active.remove(failure_key)
-            log.info("the api answers again")
+            log.info("API requests recovered")
 
     def _should_warn(self, failure_key: str) -> bool:
         now = asyncio.get_running_loop().time()
@@ -157,7 +141,7 @@ _WATCH_GRACE_S: Final = 15.0
 
 
 class PropagationPolicy(StrEnum):
-    """What happens to the objects that a deleted one owns."""
+    """The garbage collection policy for a deleted object's dependents."""
 
     BACKGROUND = "Background"
     FOREGROUND = "Foreground"
@@ -165,8 +149,6 @@ class PropagationPolicy(StrEnum):
 
 
 class PatchOptions(TypedDict, total=False):
-    """What a patch may be sent with: to which subresource, whether it is stored, by whom, and how strictly fields are looked at."""
-
     subresource: str | None
     dry_run: bool
     field_manager: str | None
@@ -175,17 +157,17 @@ class PatchOptions(TypedDict, total=False):
 
 @dataclass(frozen=True, slots=True)
 class ObjectList:
-    """Objects of one consistent listing; `resource_version` is where a watch goes on from."""
+    """A consistent list of objects and the resourceVersion from which to watch."""
 
     items: list[dict[str, Any]]
     resource_version: str
 
 
 class Client:
-    """Async context manager; every method raises KubeError and nothing else when a request fails.
+    """An API client, used as an async context manager. Failed requests always raise KubeError.
 
-    `namespace` is empty for cluster-scoped resources and for lists over all namespaces. Where a manifest is sent,
-    namespace and name come from its metadata. `dry_run` lets the server do everything but store.
+    `namespace` is empty for cluster-scoped resources and for lists across all namespaces. Methods that take an
+    object read the namespace and name from its metadata.
     """
 
     def __init__(
@@ -204,11 +186,10 @@ class Client:
         self._warn = warn
         self._transport: Transport | None = None
         self.failure_log = FailureLog()
-        """What has been told of requests that fail; all who use this client share it."""
 
     async def __aenter__(self) -> Self:
         if self._transport is not None:
-            raise RuntimeError("the client is open already")
+            raise RuntimeError("the client is already open")
         config = self._config if isinstance(self._config, ClientConfig) else await self._config()
         self._transport = Transport(
             config, connections=self._connections, user_agent=self._field_manager, warn=self._warn
@@ -223,13 +204,13 @@ class Client:
             self._transport = None
 
     async def get_raw(self, path: str, *, accept: str | None = None) -> dict[str, Any]:
-        """The JSON answer to a GET of any path: discovery, `/version`. Raises ResourceNotServed when there is none."""
+        """GET a non-resource path such as `/version`. Raises ResourceNotServed on 404."""
         return await self._send("GET", path, {}, accept=accept)
 
     async def get(
         self, ref: ResourceRef, *, name: str, namespace: str = "", subresource: str | None = None
     ) -> dict[str, Any]:
-        """The object as the server has it now. Raises NotFound."""
+        """Get an object. Raises NotFound."""
         return await self._send("GET", ref.path(namespace, name, subresource), {})
 
     async def list(
@@ -241,7 +222,7 @@ class Client:
         field_selector: str | None = None,
         limit: int = 500,
     ) -> ObjectList:
-        """All objects, fetched in pages of `limit`. Raises Gone when the listing expired between two pages."""
+        """List all objects in pages of `limit`. Raises Gone if the continue token expires."""
         items: list[dict[str, Any]] = []
         version = ""
         async for page in self.list_pages(
@@ -260,7 +241,7 @@ class Client:
         field_selector: str | None = None,
         limit: int = 500,
     ) -> AsyncGenerator[ObjectList]:
-        """The pages of one consistent listing, at least one. `limit` 0 asks for a single page."""
+        """Yield the pages of a list, always at least one. A `limit` of 0 disables pagination."""
         query = _build_query(
             labelSelector=label_selector, fieldSelector=field_selector, limit=str(limit) if limit else None
         )
@@ -281,10 +262,7 @@ class Client:
         label_selector: str | None = None,
         field_selector: str | None = None,
     ) -> dict[str, Any]:
-        """One object, or a whole collection, as the server prints it: a `Table` of meta.k8s.io/v1.
-
-        A server that cannot print the resource answers with the object or list itself.
-        """
+        """Get an object or collection as a meta.k8s.io/v1 Table. Servers without Table support return it as is."""
         query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
         return await self._send("GET", ref.path(namespace, name), query, accept=_TABLE)
 
@@ -299,7 +277,9 @@ class Client:
         field_manager: str | None = None,
         field_validation: str | None = None,
     ) -> dict[str, Any]:
-        """The created object. Raises AlreadyExists, Invalid, Forbidden, TooLarge; NotFound for a missing namespace."""
+        """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing
+        namespace.
+        """
         metadata = obj["metadata"]
         target_namespace = metadata.get("namespace") or "" if namespace is None else namespace
         name = metadata["name"] if subresource else ""
@@ -318,7 +298,7 @@ class Client:
         field_manager: str | None = None,
         field_validation: str | None = None,
     ) -> dict[str, Any]:
-        """The object after replacement. Raises Conflict when `metadata.resourceVersion` is set and stale; NotFound."""
+        """Replace an object. Raises NotFound, or Conflict if `metadata.resourceVersion` is stale."""
         path = ref.path(*ObjectKey.parse(obj), subresource)
         return await self._send(
             "PUT", path, self._build_write_query(dry_run, field_manager, field_validation), obj, _JSON
@@ -333,13 +313,13 @@ class Client:
         namespace: str = "",
         **options: Unpack[PatchOptions],
     ) -> dict[str, Any]:
-        """The object after the operations of RFC 6902. Raises Invalid when a `test` operation fails."""
+        """Apply a JSON Patch (RFC 6902). Raises Invalid if a `test` operation fails."""
         return await self._patch(_JSON_PATCH, ref, ops, namespace, name, **options)
 
     async def patch_merge(
         self, ref: ResourceRef, patch: Manifest, *, name: str, namespace: str = "", **options: Unpack[PatchOptions]
     ) -> dict[str, Any]:
-        """The object after the merge patch (RFC 7386). Raises Conflict when the patch holds a stale resourceVersion."""
+        """Apply a JSON Merge Patch (RFC 7386). Raises Conflict if it contains a stale resourceVersion."""
         return await self._patch(_MERGE_PATCH, ref, patch, namespace, name, **options)
 
     async def apply(
@@ -353,9 +333,9 @@ class Client:
         dry_run: bool = False,
         field_validation: str | None = None,
     ) -> dict[str, Any]:
-        """The object after server-side apply as `manager`; created when missing, save through a subresource.
+        """Create or update an object with server-side apply. Applying to a subresource never creates the object.
 
-        Raises Conflict with one cause for each field that another manager owns, unless `force` takes them over.
+        Unless `force` is set, raises Conflict with one cause per field that another manager owns.
         """
         query = self._build_write_query(dry_run, manager, field_validation)
         query["force"] = "true" if force else "false"
@@ -372,7 +352,10 @@ class Client:
         propagation: PropagationPolicy | str | None = None,
         dry_run: bool = False,
     ) -> dict[str, Any]:
-        """The object while finalizers hold it, else a Status. Raises NotFound; Conflict when a precondition fails."""
+        """Delete an object. Return the object if it has finalizers, otherwise a Status.
+
+        Raises NotFound, or Conflict if the `uid` or `resource_version` precondition fails.
+        """
         preconditions = _build_query(uid=uid, resourceVersion=resource_version)
         options: dict[str, Any] = {"kind": "DeleteOptions", "apiVersion": "v1"}
         if preconditions:
@@ -397,11 +380,14 @@ class Client:
         as_table: bool = False,
         on_open: Callable[[], None] | None = None,
     ) -> AsyncGenerator[WatchEvent]:
-        """Changes after `resource_version`, until the server ends the watch, at the latest after `timeout_s`.
+        """Yield the events after `resource_version` until the server closes the watch, for at most `timeout_s`.
 
-        `opened` is called once the server has accepted the watch. With `as_table` the objects of events are Tables, as
-        those of `table`. Raises Gone when the version has left the history, by status or in the stream; Unavailable when
-        the connection breaks or stays silent for `idle_timeout_s`. Wrap it in `contextlib.aclosing` when leaving early.
+        `on_open` is called when the server accepts the watch. With `as_table`, each event contains a Table. Use
+        `contextlib.aclosing` if you stop iterating early.
+
+        Raises:
+            Gone: The resourceVersion has expired.
+            Unavailable: The connection failed or was idle for `idle_timeout_s`.
         """
         query = _build_query(
             watch="true",
@@ -485,7 +471,7 @@ def _decode_response(body: bytes) -> dict[str, Any]:
     try:
         response = parse_json(body)
     except ValueError as error:
-        raise Unavailable(f"found an answer that begins {body[:60]!r}, JSON is required") from error
+        raise Unavailable(f"response is not valid JSON: {body[:60]!r}") from error
     if not isinstance(response, dict):
-        raise Unavailable(f"found an answer that is a JSON {type(response).__name__}, an object is required")
+        raise Unavailable(f"response must be a JSON object, got {type(response).__name__}")
     return response

@@ -30,7 +30,7 @@ _STATIC_USER_KEYS: Final = frozenset({"token"})
 
 @dataclass(frozen=True, slots=True)
 class KubeconfigFiles:
-    """Kubeconfig files that are merged, the first one first; `origin` says why they count."""
+    """Kubeconfig files to merge, in order of precedence. `origin` describes their source in error messages."""
 
     paths: tuple[Path, ...]
     origin: str
@@ -82,13 +82,13 @@ def find_files(
     """
     if kubeconfig is not None:
         if not _is_file(kubeconfig):
-            raise ConfigError(f"--kubeconfig: found no file at {kubeconfig}")
+            raise ConfigError(f"--kubeconfig: file not found: {kubeconfig}")
         return KubeconfigFiles((kubeconfig,), str(kubeconfig))
     if listed := environ.get("KUBECONFIG", ""):
         named = tuple(Path(path).expanduser() for path in listed.split(os.pathsep) if path)
         existing = tuple(path for path in named if _is_file(path))
         if not existing:
-            raise ConfigError(f"KUBECONFIG: found no file at {listed}; unset it or name one that exists")
+            raise ConfigError(f"KUBECONFIG: file not found: {listed}; correct or unset the variable")
         return KubeconfigFiles(existing, f"KUBECONFIG={listed}")
     if local is not None and all(map(_is_file, local.paths)):
         return local
@@ -98,12 +98,13 @@ def find_files(
     if _is_file(home):
         return KubeconfigFiles((home,), str(home))
     searched = " or ".join(map(str, (*(local.paths if local else ()), home)))
-    hint = "start one here with `dns-api up`, or set --kubeconfig" if local else "set --kubeconfig"
-    raise ConfigError(f"found no API: KUBECONFIG is not set, not in a pod, and no file at {searched}\n  {hint}")
+    hint = "start a local server with `dns-api up`, or set --kubeconfig" if local else "set --kubeconfig"
+    raise ConfigError(
+        f"no API server configured: KUBECONFIG is not set, not in a pod, and no file at {searched}\n  {hint}"
+    )
 
 
 def _is_file(path: Path) -> bool:
-    """Whether there is a file; raises ConfigError where nobody lets us look."""
     try:
         return path.is_file()
     except OSError as error:
@@ -111,19 +112,19 @@ def _is_file(path: Path) -> bool:
 
 
 def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext:
-    """Read the context, by default the current one. Raises ConfigError, which names the file and the field."""
+    """Resolve the named or current context. Raises ConfigError."""
     documents = [_load_file(path) for path in files.paths]
     current = context or next((name for document in documents if (name := document.get("current-context"))), None)
     if not current:
-        raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; name one with --context")
+        raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; select a context with --context")
     selected = _find_entry(documents, "context", current, files)
     cluster = _find_entry(documents, "cluster", selected.get("cluster"), files)
     user = _find_entry(documents, "user", selected["user"], files) if selected.get("user") else {}
     server = cluster.get("server")
     if not isinstance(server, str) or not server.startswith(("http://", "https://")):
-        expected = "http://HOST:PORT or https://HOST:PORT is required"
+        expected = "must be http://HOST:PORT or https://HOST:PORT"
         raise ConfigError(
-            f"kubeconfig {files.origin}: cluster {selected.get('cluster')!r}: server: found {server!r}, {expected}"
+            f"kubeconfig {files.origin}: cluster {selected.get('cluster')!r}: server: {expected}, got {server!r}"
         )
     return ResolvedContext(server, selected.get("namespace") or "default", cluster, user)
 
@@ -134,11 +135,11 @@ def _load_file(path: Path) -> dict[str, Any]:
     except OSError as error:
         raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:
-        raise ConfigError(f"kubeconfig {path}: is not UTF-8 text (octet {error.start})") from error
+        raise ConfigError(f"kubeconfig {path}: invalid UTF-8 at byte {error.start}") from error
     except yaml.YAMLError as error:
-        raise ConfigError(f"kubeconfig {path}: is not YAML: {' '.join(str(error).split())}") from error
+        raise ConfigError(f"kubeconfig {path}: invalid YAML: {' '.join(str(error).split())}") from error
     if not isinstance(content, dict):
-        raise ConfigError(f"kubeconfig {path}: found {describe_type(content)}, a mapping is required")
+        raise ConfigError(f"kubeconfig {path}: must be a mapping, got {describe_type(content)}")
     return content
 
 
@@ -153,7 +154,7 @@ def _find_entry(documents: Sequence[dict[str, Any]], kind: str, name: object, fi
                 return _resolve_paths(body, path.absolute().parent)
             names.append(str(entry.get("name")))
     known = ", ".join(sorted(names)) or "none"
-    raise ConfigError(f"kubeconfig {files.origin}: {kind}s: found no {name!r}, there are: {known}")
+    raise ConfigError(f"kubeconfig {files.origin}: {kind} {name!r} not found; available: {known}")
 
 
 def _resolve_paths(entry: dict[str, Any], directory: Path) -> dict[str, Any]:
@@ -201,5 +202,5 @@ def _build_ssl_context(ca_data: object, files: KubeconfigFiles) -> ssl.SSLContex
         return client_context(cadata=pem)
     except (ValueError, ssl.SSLError) as error:
         raise ConfigError(
-            f"kubeconfig {files.origin}: certificate-authority-data: holds no certificate: {error}"
+            f"kubeconfig {files.origin}: certificate-authority-data: invalid certificate: {error}"
         ) from error

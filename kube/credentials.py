@@ -17,7 +17,7 @@ from kube.errors import ConfigError
 from kube.tls import set_verify_flags
 from kube.transport import ClientConfig
 
-# both modules are untyped
+# Both modules are untyped.
 _in_cluster: Any = incluster_config
 _kubeconfig: Any = kube_config
 
@@ -32,14 +32,14 @@ async def load_in_cluster(environ: Mapping[str, str]) -> ClientConfig:
                 _in_cluster.SERVICE_TOKEN_FILENAME, _in_cluster.SERVICE_CERT_FILENAME, environ=environ
             ).load_and_set(configuration)
         except (ConfigException, OSError) as error:
-            raise ConfigError(f"service account of the pod: {error}") from error
+            raise ConfigError(f"cannot load the pod's service account: {error}") from error
         return configuration
 
     credentials = _Credentials(await load(), load)
     try:
         return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
-        raise ConfigError(f"service account of the pod: {error}") from error
+        raise ConfigError(f"cannot load the pod's service account: {error}") from error
 
 
 async def load_context(read: Callable[[], tuple[dict[str, Any], dict[str, Any]]], origin: str) -> ClientConfig:
@@ -57,7 +57,7 @@ async def load_context(read: Callable[[], tuple[dict[str, Any], dict[str, Any]]]
             loader = _kubeconfig.KubeConfigLoader(document, active_context="current")
             configuration.ca_cert_data = _take_inline_ca(loader)
             await loader.load_and_set(configuration)
-        # the library meets a broken file with whatever its first wrong step raises
+        # The library does not validate its input, so a malformed file can raise any of these.
         except (ConfigException, OSError, ValueError, LookupError, TypeError, AttributeError) as error:
             raise ConfigError(f"kubeconfig {origin}: {error or type(error).__name__}") from error
         _require_plugin_result(loader, configuration, origin)
@@ -67,7 +67,7 @@ async def load_context(read: Callable[[], tuple[dict[str, Any], dict[str, Any]]]
     try:
         return _build_client_config(credentials)
     except OSError as error:  # includes ssl.SSLError
-        raise ConfigError(f"kubeconfig {origin}: certificate files cannot be used: {error}") from error
+        raise ConfigError(f"kubeconfig {origin}: cannot load certificate files: {error}") from error
 
 
 def _take_inline_ca(loader: Any) -> str | None:
@@ -87,18 +87,18 @@ def _take_inline_ca(loader: Any) -> str | None:
 
 
 def _require_plugin_result(loader: Any, configuration: Any, origin: str) -> None:
-    """Refuse silence: the library logs the failure of a credential plugin and goes on without credentials."""
+    """Raise ConfigError if a credential plugin failed. The library would only log it and continue anonymously."""
     user = loader._user
     if "exec" in user and not configuration.api_key and not configuration.cert_file:
         command = user["exec"].safe_get("command")
-        raise ConfigError(f"kubeconfig {origin}: the credential plugin {command!r} gave neither token nor certificate")
+        raise ConfigError(f"kubeconfig {origin}: the credential plugin {command!r} returned no token or certificate")
 
 
 class _Credentials:
-    """The Authorization header of a configuration.
+    """A renewable source of the Authorization header.
 
-    On renewal the token of a pod, or a kubeconfig, is read again, and its plugin run: also before the time at which the
-    library would do so by a clock that may have been set back.
+    `renew` always reloads the token or reruns the plugin. The library's own expiry check uses the wall clock,
+    which can move backwards.
     """
 
     def __init__(self, configuration: Any, reload: Callable[[], Awaitable[Any]]) -> None:

@@ -1,4 +1,4 @@
-"""Which resource a kind is: the server's own word, by API discovery. Never guesses a plural."""
+"""API discovery: the resources that a server offers and their names."""
 
 from __future__ import annotations
 
@@ -16,8 +16,6 @@ _AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=A
 
 @dataclass(frozen=True, slots=True)
 class ApiResource:
-    """One served resource and its names."""
-
     ref: ResourceRef
     singular: str
     short_names: tuple[str, ...] = ()
@@ -26,19 +24,19 @@ class ApiResource:
 
     @property
     def label(self) -> str:
-        """What results call the kind: `zone.dns.appthrust.io`."""
+        """The qualified singular name, such as `zone.dns.appthrust.io`."""
         name = self.singular or self.ref.kind.lower()
         return f"{name}.{self.ref.group}" if self.ref.group else name
 
     def matches_name(self, name: str, names: Iterable[str]) -> bool:
-        """Whether `name` is one of `names`, alone or with the group or version and group behind it."""
+        """Return whether `name` is one of `names`, optionally followed by `.group` or `.version.group`."""
         ref = self.ref
         suffixes = ("", f".{ref.group}", f".{ref.version}.{ref.group}") if ref.group else ("", f".{ref.version}")
         return any(name == each + suffix for each in names if each for suffix in suffixes)
 
 
 class Discovery:
-    """Asks each group version once and again when a kind was not among the answers."""
+    """A discovery client that caches each group version and refreshes it on a miss."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -53,7 +51,7 @@ class Discovery:
                 if resource.ref.kind == kind:
                     return resource.ref
         other_versions = await self._list_versions(api_version.rpartition("/")[0], kind)
-        hint = f"; it serves it in {', '.join(map(repr, other_versions))}" if other_versions else ""
+        hint = f"; available in {', '.join(map(repr, other_versions))}" if other_versions else ""
         raise ResourceNotServed(f"the server does not serve kind {kind!r} in {api_version!r}{hint}")
 
     async def list_preferred_resources(self) -> list[ApiResource]:
@@ -69,7 +67,7 @@ class Discovery:
         return [resource for group in resources for resource in group]
 
     async def _list_versions(self, group: str, kind: str) -> list[str]:
-        """Return the versions of a group that have a kind, in the server's order; the group without a name has only one."""
+        """Return the versions of a named group that serve `kind`, in order of preference."""
         try:
             versions = (await self._client.get_raw(f"/apis/{group}"))["versions"] if group else []
         except ResourceNotServed:
@@ -81,7 +79,7 @@ class Discovery:
         path = f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
         try:
             response = await self._client.get_raw(path)
-        except ResourceNotServed:  # nobody serves the group, or no longer that version
+        except ResourceNotServed:
             return ()
         group, _, version = api_version.rpartition("/")
         return tuple(

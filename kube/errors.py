@@ -1,25 +1,5 @@
-# ruff: noqa: N818  (the names are those that the API and its documentation use)
-"""Error tree of everything that talks to an API server, and the only place where foreign errors become ours.
-
-    KubeError
-    ├── ConfigError          no usable kubeconfig or in-cluster configuration
-    ├── BadRequest           400: the request itself is malformed
-    ├── Unauthorized         401: no valid credentials
-    ├── Forbidden            403: RBAC or an admission handler refuses
-    ├── NotFound             404: the named object does not exist
-    ├── ResourceNotServed    404: the server has no such resource at all; says nothing about any object
-    ├── AlreadyExists        409: create of a name that is taken
-    ├── Conflict             409: stale resourceVersion or uid, or fields owned by another manager
-    ├── Gone                 410: the resourceVersion is too old, list again
-    ├── TooLarge             413: the object passes the server's size limit
-    ├── Invalid              422: refused by validation; every fault is in `causes`
-    └── RetryableError       nothing is wrong with the request, a later attempt may pass
-        ├── TooManyRequests  429: `retry_after_s` says when
-        ├── ServerTimeout    504, or a timeout that the server reports: the write may or may not have happened
-        └── Unavailable      no connection, cut connection, timeout, any other 5xx
-
-A plain KubeError is an answer that fits none of these. Never retries anything.
-"""
+# ruff: noqa: N818  (class names match the Kubernetes StatusReason values)
+"""Kubernetes API errors and their construction from HTTP responses and transport exceptions."""
 
 from __future__ import annotations
 
@@ -39,7 +19,7 @@ _MAX_MESSAGE_LENGTH: Final = 300
 
 @dataclass(frozen=True, slots=True)
 class StatusCause:
-    """One fault in a refused object: `field` is a path such as `spec.ttl`, `reason` a CauseType of the API."""
+    """An entry of `Status.details.causes`. `field` is a path such as `spec.ttl`, and `reason` is a CauseType."""
 
     field: str
     reason: str
@@ -47,7 +27,7 @@ class StatusCause:
 
 
 class KubeError(Exception):
-    """A request failed. `message` is the server's own text, `reason` its StatusReason, `code` the HTTP status or 0."""
+    """The base class for API errors. `reason` is the StatusReason; `code` is the HTTP status, or 0 if there is none."""
 
     def __init__(
         self,
@@ -67,63 +47,63 @@ class KubeError(Exception):
 
 
 class ConfigError(KubeError):
-    """No way to reach an API server is configured; the message lists what was tried."""
+    """A missing or invalid kubeconfig or in-cluster configuration."""
 
 
 class BadRequest(KubeError):
-    """400."""
+    """400: the request is malformed."""
 
 
 class Unauthorized(KubeError):
-    """401."""
+    """401: the credentials are missing or invalid."""
 
 
 class Forbidden(KubeError):
-    """403."""
+    """403: RBAC or admission denied the request."""
 
 
 class NotFound(KubeError):
-    """The server knows the resource and says that the named object (or its namespace) is not there."""
+    """404: the object or its namespace does not exist."""
 
 
 class ResourceNotServed(KubeError):
-    """The server does not serve the resource: whether an object exists is unknown."""
+    """404: the resource type is not served. This does not prove that an object is absent."""
 
 
 class AlreadyExists(KubeError):
-    """The name is taken."""
+    """409: an object with this name already exists."""
 
 
 class Conflict(KubeError):
-    """The object changed meanwhile, is another one than meant, or fields belong to another field manager."""
+    """409: the resourceVersion or UID is stale, or another field manager owns a field."""
 
 
 class Gone(KubeError):
-    """The resourceVersion or continue token has left the server's history."""
+    """410: the resourceVersion or continue token has expired."""
 
 
 class TooLarge(KubeError):
-    """The object passes the server's size limit."""
+    """413: the object exceeds the server's size limit."""
 
 
 class Invalid(KubeError):
-    """Validation refused the object; see `causes`."""
+    """422: validation failed. `causes` lists the field errors."""
 
 
 class RetryableError(KubeError):
-    """The same request may pass later."""
+    """The base class for transient errors."""
 
 
 class TooManyRequests(RetryableError):
-    """Throttled; `retry_after_s` is never None."""
+    """429: the request was throttled. `retry_after_s` is always set."""
 
 
 class ServerTimeout(RetryableError):
-    """The server gave up waiting; a write may have happened."""
+    """504 or another server-side timeout. A write may still have succeeded."""
 
 
 class Unavailable(RetryableError):
-    """No answer that could be used; a write may have happened."""
+    """A connection failure, client timeout or other 5xx response. A write may still have succeeded."""
 
 
 _BY_REASON: Final[Mapping[str, type[KubeError]]] = {
@@ -151,7 +131,7 @@ _ETCD_TOO_LARGE: Final = "etcdserver: request is too large"
 
 
 def from_response(status_code: int, body: bytes, retry_after: str | None = None) -> KubeError:
-    """The error that an HTTP answer of 400 or more stands for; `retry_after` is the header of that name."""
+    """Convert an HTTP error response. `retry_after` is the Retry-After header."""
     try:
         status = parse_json(body)
     except ValueError:
@@ -159,19 +139,19 @@ def from_response(status_code: int, body: bytes, retry_after: str | None = None)
     if isinstance(status, dict) and status.get("kind") == "Status":
         return from_status(status, status_code, retry_after)
     text = body[: 4 * _MAX_MESSAGE_LENGTH].decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
-    message = text or f"the server answered HTTP {status_code} without an explanation"
+    message = text or f"the server returned HTTP {status_code} with no message"
     return from_status({"message": message}, status_code, retry_after)
 
 
 def from_status(status: Mapping[str, Any], status_code: int = 0, retry_after: str | None = None) -> KubeError:
-    """The error that a `Status` object stands for, whether a response body or the object of an ERROR event."""
+    """Convert a Status object from a response body or a watch ERROR event."""
     body_code = status.get("code")
     code = status_code or (body_code if isinstance(body_code, int) else 0)
     reason = str(status.get("reason") or "")
     details = status.get("details")
     if not isinstance(details, dict):
         details = {}
-    message = str(status.get("message") or reason or f"the server answered HTTP {code} without an explanation")
+    message = str(status.get("message") or reason or f"the server returned HTTP {code} with no message")
     error_class = _select_error_class(code, reason, details, message)
     wait_s = parse_retry_after(retry_after)
     if wait_s is None:
@@ -182,11 +162,11 @@ def from_status(status: Mapping[str, Any], status_code: int = 0, retry_after: st
 
 
 def from_transport(error: aiohttp.ClientError | OSError, operation: str) -> Unavailable:
-    """The error for a request that got no usable answer; `doing` names the request without its body."""
+    """Convert a transport exception. `operation` is the request's method and URL."""
     if isinstance(error, TimeoutError):
-        return Unavailable(f"{operation}: no answer in time")
+        return Unavailable(f"{operation}: timed out")
     if isinstance(error, aiohttp.InvalidURL):
-        return Unavailable(f"{operation}: this is no URL")
+        return Unavailable(f"{operation}: invalid URL")
     if isinstance(error, aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError):
         return Unavailable(
             f"{operation}: cannot connect to {error.host}:{error.port}: {_describe_connect_error(error)}"
@@ -195,13 +175,13 @@ def from_transport(error: aiohttp.ClientError | OSError, operation: str) -> Unav
 
 
 def _describe_connect_error(error: aiohttp.ClientConnectorError | aiohttp.ClientConnectorCertificateError) -> str:
-    """Why there is no connection, in the system's words: the library's own tell its settings, too."""
+    """Return the underlying cause, without the connection settings that aiohttp adds to its message."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         return str(error.certificate_error)
     cause = error.os_error
     if isinstance(error, aiohttp.ClientConnectorSSLError) and "WRONG_VERSION" in str(cause):
-        return "what answers there does not speak TLS"
-    errno = cause.errno if type(cause).__module__ == "builtins" else None  # not one of TLS, nor of a resolver
+        return "the server does not use TLS"
+    errno = cause.errno if type(cause).__module__ == "builtins" else None  # TLS and resolver codes are not errnos.
     return os.strerror(errno) if errno and errno > 0 else str(cause.strerror or cause)
 
 
@@ -210,7 +190,7 @@ def _select_error_class(code: int, reason: str, details: Mapping[str, Any], mess
         return NotFound if details.get("name") else ResourceNotServed
     if error_class := _BY_REASON.get(reason) or _BY_CODE.get(code):
         return error_class
-    if _ETCD_TOO_LARGE in message:  # kube-apiserver passes etcd's refusal on as a 500
+    if _ETCD_TOO_LARGE in message:  # kube-apiserver reports this etcd error as a 500.
         return TooLarge
     return Unavailable if code >= HTTPStatus.INTERNAL_SERVER_ERROR else KubeError
 

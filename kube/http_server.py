@@ -1,11 +1,8 @@
-"""The listener behind every HTTP endpoint: connection limit, byte budget and graceful shutdown.
+"""The shared HTTP listener: resource limits, cross-origin protection and graceful shutdown.
 
-Clients are not authenticated at this layer, so a full listener never rejects or queues a new request: that would let an attacker lock
-everyone else out. It evicts the connection that has occupied the most for the longest instead.
-
-Detects HTTP requests that a web page made through the user's browser.
-
-The plain HTTP listener for kubelet probes and Prometheus.
+Clients are not authenticated at this layer, so a full listener never rejects or queues a new request: that would
+let an attacker lock everyone else out. Instead, it evicts the connection with the highest product of usage and
+age.
 """
 
 from __future__ import annotations
@@ -133,9 +130,9 @@ class _Connection(web.RequestHandler):
 
 
 class HttpListener:
-    """Serves an aiohttp application or handler within `HttpLimits`.
+    """An HTTP server that runs an aiohttp application or handler within `HttpLimits`.
 
-    `options` are `handler_cancellation` and `request_factory` of `aiohttp.web.Server`.
+    `options` accepts the `handler_cancellation` and `request_factory` arguments of `aiohttp.web.Server`.
     """
 
     def __init__(
@@ -364,7 +361,7 @@ async def _reject_web_pages(request: web.Request, handler: RequestHandler) -> we
 
 
 class MonitoringServer(HttpListener):
-    """Serves GET requests on the given paths."""
+    """A plain HTTP server for kubelet probes and Prometheus metrics."""
 
     def __init__(self, routes: Mapping[str, RequestHandler]) -> None:
         application = web.Application(middlewares=[_reject_web_pages])

@@ -1,11 +1,7 @@
-"""The decoded objects of one resource in memory, with indexes and a diff against a complete listing.
+"""Informers: indexed in-memory caches that are kept current by list and watch.
 
-Plain synchronous state: every method leaves the store whole. Never performs I/O and never decodes.
-
-`Informer`: a decoded, indexed copy of one resource in memory that follows the API server.
-
-Owns listing, watching, resuming and recovering. Keeps only what `decode` returns. An object that cannot be decoded is
-unknown, not absent; a failed listing changes nothing. Never writes to the API.
+An object that fails to decode is treated as unknown rather than deleted, and a failed list leaves the cache
+unchanged.
 """
 
 from __future__ import annotations
@@ -32,21 +28,21 @@ IndexFunction = Callable[[T], Iterable[Hashable]]
 
 
 class ObjectVersion(NamedTuple):
-    """One state of one object. The uid tells a restored or recreated object with a number that was used before."""
+    """A UID and resourceVersion. The UID is needed because versions can repeat after a restore from backup."""
 
     uid: str
     resource_version: str
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> ObjectVersion:
-        """Version of a manifest. Raises KeyError when it has none."""
+        """Read an object's version. Raises KeyError if it has no resourceVersion."""
         metadata = obj["metadata"]
         return cls(metadata.get("uid") or "", metadata["resourceVersion"])
 
 
 @dataclass(frozen=True, slots=True)
 class Change(Generic[T]):
-    """What happened to one key: `old` is None for a new object, `new` is None for one that is gone."""
+    """A cache update. `old` is None for an addition, and `new` is None for a deletion."""
 
     key: ObjectKey
     old: T | None
@@ -63,7 +59,7 @@ class CacheEntry(Generic[T]):
 
 
 class Indexer(Generic[T]):
-    """Objects by key; reads cost O(1) or are linear in their result."""
+    """An object store with secondary indexes."""
 
     def __init__(self) -> None:
         self._entries: dict[ObjectKey, CacheEntry[T]] = {}
@@ -71,11 +67,11 @@ class Indexer(Generic[T]):
         self._indexes: dict[str, dict[Hashable, dict[ObjectKey, None]]] = {}
 
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
-        """Index by the values of `function`. Raises ValueError when the name is taken or objects are stored already."""
+        """Add an index. Raises ValueError if the name is in use or the store is not empty."""
         if name in self._indexes:
-            raise ValueError(f"index {name!r} exists already")
+            raise ValueError(f"index {name!r} already exists")
         if self._entries:
-            raise ValueError(f"index {name!r}: indexes are added before the first object is stored")
+            raise ValueError(f"index {name!r} must be added before the first object is stored")
         self._index_functions[name] = function
         self._indexes[name] = {}
 
@@ -83,34 +79,29 @@ class Indexer(Generic[T]):
         return len(self._entries)
 
     def get(self, key: ObjectKey) -> T | None:
-        """The object, or None."""
         entry = self._entries.get(key)
         return None if entry is None else entry.value
 
     def items(self) -> Iterator[tuple[ObjectKey, T]]:
-        """All objects with their keys; the store must not change meanwhile."""
+        """Iterate over all objects. The store must not change during iteration."""
         return ((key, entry.value) for key, entry in self._entries.items())
 
     def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
-        """Keys of the objects for which the index function gives `value`."""
         return list(self._indexes[name].get(value, ()))
 
     def by_index(self, name: str, value: Hashable) -> list[T]:
-        """The objects for which the index function gives `value`."""
         return [self._entries[key].value for key in self._indexes[name].get(value, ())]
 
     def version(self, key: ObjectKey) -> ObjectVersion | None:
-        """The version that the object was decoded from."""
         entry = self._entries.get(key)
         return None if entry is None else entry.version
 
     def build_entry(self, value: T, version: ObjectVersion) -> CacheEntry[T]:
-        """What `put` and `replace` take; raises whatever an index function raises, so that those cannot."""
+        """Compute the index values up front, so that a failing index function cannot corrupt the store."""
         indexed = tuple(tuple(dict.fromkeys(function(value))) for function in self._index_functions.values())
         return CacheEntry(value, version, indexed)
 
     def put(self, key: ObjectKey, entry: CacheEntry[T]) -> Change[T]:
-        """Store an object."""
         old = self._entries.get(key)
         if old is None or old.index_values != entry.index_values:
             if old is not None:
@@ -122,7 +113,6 @@ class Indexer(Generic[T]):
         return Change(key, None if old is None else old.value, entry.value)
 
     def remove(self, key: ObjectKey) -> Change[T] | None:
-        """Forget an object; None when it was not there."""
         old = self._entries.pop(key, None)
         if old is None:
             return None
@@ -130,10 +120,9 @@ class Indexer(Generic[T]):
         return Change(key, old.value, None)
 
     def replace(self, listing: Mapping[ObjectKey, CacheEntry[T] | None]) -> list[Change[T]]:
-        """Make the store equal to a complete listing; an entry of None keeps what the store has under that key.
+        """Atomically replace the contents with a full list. An entry of None keeps the stored object.
 
-        Returns removals first, then everything whose version differs. The store is never seen half way: there
-        is no await in here, and callers deliver the changes afterwards.
+        Returns the deletions, followed by the additions and updates.
         """
         removed = [self.remove(key) for key in [key for key in self._entries if key not in listing]]
         changes = [change for change in removed if change is not None]
@@ -163,9 +152,9 @@ _MIN_STABLE_WATCH_S: Final = 1.0
 
 @dataclass(frozen=True, slots=True)
 class WatchPolicy:
-    """How long a watch lasts (drawn between the two), how long it may be silent, and how failures are spaced.
+    """Watch timeouts and retry backoff. Each watch uses a random timeout between the minimum and maximum.
 
-    API servers send a bookmark about once a minute, so a healthy watch is never silent for long.
+    API servers send a bookmark about once a minute, so a healthy watch never reaches `idle_timeout_s`.
     """
 
     min_timeout_s: float = 240.0
@@ -176,10 +165,10 @@ class WatchPolicy:
 
 
 class Informer(Generic[T]):
-    """One resource, in one namespace or in all, optionally narrowed by labels.
+    """A cache of one resource type that stores the result of `decode` for each object.
 
-    Reads are synchronous and never block. Changes of one key arrive in the order in which the API server made them;
-    several of them may be folded into one. Handlers must be quick and only take note: they run inside the watch.
+    Changes to a key are delivered in order but may be coalesced. Handlers run in the watch loop and must not
+    block.
     """
 
     def __init__(
@@ -198,9 +187,9 @@ class Informer(Generic[T]):
         """`on_status` replaces failure logging. It receives each error, or None on success, and may raise to stop `run`."""
         self._on_status = on_status
         self.synced = asyncio.Event()
-        """Set once the first complete listing is stored and delivered; never cleared."""
+        """Set once the initial list has been stored and delivered. Never cleared."""
         self.attempted = asyncio.Event()
-        """Set once the first listing has come or failed; never cleared."""
+        """Set once the initial list has succeeded or failed. Never cleared."""
         self._client = client
         self._ref = ref
         self._decode = decode
@@ -223,55 +212,48 @@ class Informer(Generic[T]):
 
     @property
     def undecodable(self) -> Mapping[ObjectKey, str]:
-        """Objects that exist but could not be decoded, with the reason; `get` gives their last good state, if any."""
+        """Decode errors by key. For these objects, `get` returns the last valid version, if any."""
         return self._undecodable
 
     def __len__(self) -> int:
         return len(self._store)
 
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
-        """Make `by_index(name, value)` work; only before `run`. Raises ValueError otherwise."""
+        """Add an index for `by_index`. Raises ValueError if the informer has already synced."""
         if self._last_contact is not None:
-            raise ValueError(f"index {name!r}: indexes are added before the informer runs")
+            raise ValueError(f"index {name!r} must be added before the informer runs")
         self._store.add_index(name, function)
 
     def subscribe(self, handler: EventHandler[T]) -> Callable[[], None]:
-        """Call `handler` for every change; what is stored already is delivered to it at once.
-
-        Returns the function that ends this.
-        """
+        """Call `handler` for every cached object and every later change. Return a function that unsubscribes."""
         self._handlers.append(handler)
         for key, value in list(self._store.items()):
             self._call_handler(handler, Change(key, None, value))
         return lambda: self._handlers.remove(handler)
 
     def get(self, key: ObjectKey) -> T | None:
-        """The object, or None when there is none (or it could never be decoded: see `undecodable`)."""
+        """Return the cached object, or None if it does not exist or has never been decoded (see `undecodable`)."""
         return self._store.get(key)
 
     def items(self) -> Iterator[tuple[ObjectKey, T]]:
-        """All objects with their keys, in no particular order; iterate without awaiting."""
+        """Iterate over the cache in arbitrary order. Do not await during iteration."""
         return self._store.items()
 
     def by_index(self, name: str, value: Hashable) -> list[T]:
-        """The objects with this value in that index, in no particular order."""
+        """Return the objects with the given index value, in arbitrary order."""
         return self._store.by_index(name, value)
 
     def keys_by_index(self, name: str, value: Hashable) -> list[ObjectKey]:
-        """The keys of the objects with this value in that index, in no particular order."""
         return self._store.keys_by_index(name, value)
 
     def contact_age_s(self) -> float:
-        """Seconds since the API server last proved that this copy is current; infinite before the first listing.
-
-        May be asked from any thread.
-        """
+        """Return the seconds since the cache was last known to be current, or infinity before it syncs. Thread-safe."""
         if self._last_contact is None or self._loop is None:
             return math.inf
         return self._loop.time() - self._last_contact
 
     async def run(self) -> None:
-        """Follow the resource until cancelled; API errors are logged and retried for ever with back-off."""
+        """List and watch until cancelled, retrying API errors with backoff."""
         loop = self._loop = asyncio.get_running_loop()
         failures = 0
         while True:
@@ -290,7 +272,7 @@ class Informer(Generic[T]):
             await asyncio.sleep(delay_s)
 
     async def _list_and_watch(self) -> KubeError | None:
-        """List if there is nothing to resume from, then watch once; the error that ended it, if one did."""
+        """Run one watch, listing first if necessary. Return the error that ended it, if any."""
         try:
             if self._resume_from is None:
                 await self._relist()
@@ -308,18 +290,18 @@ class Informer(Generic[T]):
         if self._on_status is not None:
             self._on_status(error)
         elif isinstance(error, Gone):
-            self._log.info("history expired, listing again", delay_s=round(delay_s, 3))
+            self._log.info("resourceVersion expired; relisting", delay_s=round(delay_s, 3))
         else:
-            message = "following failed, will retry"
+            message = "watch failed; retrying"
             self._failure_key = self._client.failure_log.record_failure(
                 self._log, message, self._resource, error, delay_s=round(delay_s, 3)
             )
 
     async def _relist(self) -> None:
-        """Replace the copy by a complete listing in one step, once all of it has arrived."""
+        """Fetch a full list, then replace the cache atomically."""
         try:
             listing, version, undecodable = await self._list_all(self._policy.page_limit)
-        except Gone:  # the listing was older than the history before its last page came
+        except Gone:  # The continue token expired, so retry without pagination.
             listing, version, undecodable = await self._list_all(0)
         changes = self._store.replace(listing)
         self._undecodable = undecodable
@@ -333,7 +315,7 @@ class Informer(Generic[T]):
         self.attempted.set()
 
     async def _list_all(self, limit: int) -> tuple[dict[ObjectKey, CacheEntry[T] | None], str, dict[ObjectKey, str]]:
-        """Everything there is: None for what is stored already or cannot be decoded, version, and the latter's faults."""
+        """Return (entries, resourceVersion, decode errors). Unchanged and undecodable objects have the entry None."""
         listing: dict[ObjectKey, CacheEntry[T] | None] = {}
         undecodable: dict[ObjectKey, str] = {}
         version = ""
@@ -341,7 +323,7 @@ class Informer(Generic[T]):
             async for page in pages:
                 for index, obj in enumerate(page.items):
                     if index % _DECODE_BATCH_SIZE == 0:
-                        await asyncio.sleep(0)  # others share the loop
+                        await asyncio.sleep(0)  # Yield to the event loop.
                     key, object_version = self._identify(obj)
                     listing[key] = None
                     if self._store.version(key) == object_version:
@@ -377,10 +359,10 @@ class Informer(Generic[T]):
         self._resume_from = event.resource_version
 
     def _check_version_order(self, version: str) -> None:
-        """Raise Gone when versions run backwards: the server was restored, and what it has is not what we have."""
+        """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
         resumed = self._resume_from or ""
         if version.isdecimal() and resumed.isdecimal() and int(version) < int(resumed):
-            raise Gone(f"{self._resource}: found resourceVersion {version} after {resumed}, the history is another one")
+            raise Gone(f"{self._resource}: resourceVersion went backwards from {resumed} to {version}")
 
     def _store_event(self, event: WatchEvent) -> None:
         key, object_version = self._identify(event.object)
@@ -400,20 +382,19 @@ class Informer(Generic[T]):
             self._notify_handlers(change)
 
     def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, ObjectVersion]:
-        """Raises Unavailable for what is no object at all."""
         try:
             return self._key(obj), ObjectVersion.parse(obj)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
-            raise Unavailable(f"{self._resource}: found an object without identity: {error}") from error
+            raise Unavailable(f"{self._resource}: received an object with invalid metadata: {error}") from error
 
     def _decode_entry(self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any]) -> CacheEntry[T] | str:
-        """The decoded entry, or why there is none."""
+        """Return the decoded entry, or an error message."""
         try:
             return self._store.build_entry(self._decode(obj), version)
-        # whatever a decoder meets first in a manifest of another shape than it expects
+        # A decoder can raise any of these for an object with an unexpected structure.
         except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError) as error:
             metrics.DECODE_ERRORS.labels(self._resource).inc()
-            self._log.error("object cannot be decoded, its last good state stays", key=str(key), error=str(error))
+            self._log.error("cannot decode object; keeping its last valid version", key=str(key), error=str(error))
             return str(error) or type(error).__name__
 
     def _notify_handlers(self, change: Change[T]) -> None:
@@ -423,9 +404,9 @@ class Informer(Generic[T]):
     def _call_handler(self, handler: EventHandler[T], change: Change[T]) -> None:
         try:
             handler(change)
-        except Exception:  # noqa: BLE001 - one subscriber's fault must not stop the others from following
+        except Exception:  # noqa: BLE001 - a failing handler must not affect the others
             metrics.SUBSCRIBER_FAILURES.labels(self._resource).inc()
-            self._log.exception("subscriber failed", key=str(change.key))
+            self._log.exception("event handler failed", key=str(change.key))
 
     def _record_contact(self) -> None:
         self._last_contact = asyncio.get_running_loop().time()

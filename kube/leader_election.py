@@ -1,8 +1,8 @@
-"""`LeaseElector`: at most one of many processes runs a body, agreed upon through a coordination.k8s.io/v1 Lease.
+"""Leader election with a coordination.k8s.io/v1 Lease.
 
-Clocks of different machines are never compared: a foreign lease has expired when it has not changed for its duration,
-measured here. A process that was held up for longer than its lease lasts wakes with steps that were due before: `kube.fencing` keeps
-those back that have not gone out yet. What is out is on its way: nobody can call it back.
+Clocks are never compared across machines: a Lease expires when this process has seen it unchanged for its full
+duration. If a leader stalls past its deadline, `kube.fencing` blocks its unsent writes. Requests already sent can
+still complete.
 """
 
 from __future__ import annotations
@@ -35,8 +35,6 @@ _JITTER: Final = 0.2
 
 
 class _AcquireResult(Enum):
-    """What one attempt to hold the lease came to."""
-
     ACQUIRED = auto()
     HELD_BY_OTHER = auto()
     CONFLICT = auto()
@@ -44,7 +42,7 @@ class _AcquireResult(Enum):
 
 @dataclass(frozen=True, slots=True)
 class _ObservedLease:
-    """The lease as last seen, and when (loop time) it was first seen in that state."""
+    """The last observed Lease and the event loop time at which it last changed."""
 
     manifest: Mapping[str, Any]
     since: float
@@ -59,24 +57,26 @@ class _ObservedLease:
 
 
 class _LeaderTerm:
-    """One leadership. Once somebody has found it over it is, though the lease be renewed after that: something was held back by then."""
+    """One period of leadership. A late renewal cannot revive an ended term, because a write may already have been
+    fenced.
+    """
 
     def __init__(self, is_leader: Callable[[], bool]) -> None:
         self._is_leader = is_leader
         self.ended = False
 
     def is_active(self) -> bool:
-        """May be asked by any thread."""
+        """Return whether the term is still active. Thread-safe."""
         self.ended = self.ended or not self._is_leader()
         return not self.ended
 
 
 class LeaderElector:
-    """Competes for one Lease under `identity`, which no other process may share.
+    """A candidate for one Lease. `identity` must be unique among the candidates.
 
-    Everybody looks every `retry_period_s`; the leader renews after `renew_period_s`. A leader that cannot
-    renew for `renew_deadline_s` stops its body; others take over after `lease_duration_s` without a renewal. The
-    difference is the time the body has to stop. Raises ValueError when the four do not fit together.
+    Candidates poll every `retry_period_s`, and the leader renews every `renew_period_s`. The leader cancels its
+    work after `renew_deadline_s` without a renewal, and others take over after `lease_duration_s`. The work must
+    stop between those two times. Raises ValueError if the durations are inconsistent.
     """
 
     def __init__(
@@ -93,12 +93,12 @@ class LeaderElector:
         clock: Callable[[], datetime] = utc_now,
     ) -> None:
         if not identity:
-            raise ValueError("identity: found an empty string, the lease needs one that is unique to this process")
+            raise ValueError("identity must be non-empty and unique to this process")
         latest_renewal_s = renew_period_s + retry_period_s * (1 + _JITTER)
         if not lease_duration_s > renew_deadline_s > latest_renewal_s > renew_period_s >= 0:
             raise ValueError(
                 "lease_duration_s > renew_deadline_s > renew_period_s + 1.2 * retry_period_s > renew_period_s >= 0 is "
-                f"required, found {lease_duration_s}, {renew_deadline_s}, {renew_period_s}, {retry_period_s}"
+                f"required, got {lease_duration_s}, {renew_deadline_s}, {renew_period_s}, {retry_period_s}"
             )
         self._client = client
         self._namespace = namespace
@@ -117,23 +117,22 @@ class LeaderElector:
         self._needs_release = False
         self._renewed_at = -math.inf
         self._valid_until = -math.inf
-        """By `machine_time_s`."""
+        """A deadline on the `boot_time_s` clock."""
 
     @property
     def leading(self) -> bool:
-        """Whether the body may run now."""
         return self._leading
 
     @property
     def leader(self) -> str:
-        """Identity of the holder as last seen; empty when there is none."""
+        """The last observed holder identity, or an empty string."""
         return self._observed.holder if self._observed else ""
 
     async def run(self, on_started: Callable[[], Awaitable[None]]) -> None:
-        """Run the body whenever we lead; returns when the body returns by itself, raises what it raises.
+        """Run `on_started` whenever this process is the leader, until it returns or raises.
 
-        On loss the body is cancelled and awaited, then we compete again. When the body ends, or when we are cancelled,
-        the lease is released, so that another process need not wait for it to expire.
+        If leadership is lost, the callback is cancelled and awaited, and the election resumes. The Lease is
+        released on exit so that another candidate can take over immediately.
         """
         try:
             while True:
@@ -146,7 +145,7 @@ class LeaderElector:
             await self._release()
 
     async def _lead(self, on_started: Callable[[], Awaitable[None]]) -> bool:
-        """Whether the body ended by itself; False after it was stopped because the lease is lost."""
+        """Run one term. Return True if the callback finished, or False if leadership was lost."""
         term = _LeaderTerm(self._is_lease_valid)
         leader_task = asyncio.ensure_future(_run_fenced(on_started, term))
         renewal = asyncio.ensure_future(self._renew_until_lost(term))
@@ -155,7 +154,7 @@ class LeaderElector:
         try:
             await asyncio.wait({leader_task, renewal}, return_when=asyncio.FIRST_COMPLETED)
             if leader_task.cancelled():
-                return False  # it has noticed itself that its time is up
+                return False  # The task was cancelled by a fenced write.
             if not leader_task.done():
                 renewal.result()
                 return False
@@ -182,15 +181,15 @@ class LeaderElector:
                     return
                 if result is _AcquireResult.HELD_BY_OTHER and logged_leader != self.leader:
                     logged_leader = self.leader
-                    self._log.info("waits for the lease", leader=logged_leader)
+                    self._log.info("waiting to acquire the lease", leader=logged_leader)
             except KubeError as error:
                 failure_key = self._client.failure_log.record_failure(
-                    self._log, "competing for the lease failed", self._name, error
+                    self._log, "failed to acquire the lease", self._name, error
                 )
             await self._wait_for_retry()
 
     async def _renew_until_lost(self, term: _LeaderTerm) -> None:
-        """Return once the lease is another process's, or has not been renewed for too long, be that noticed here or by the body."""
+        """Renew the Lease until another candidate holds it or the renew deadline passes."""
         while True:
             try:
                 async with asyncio.timeout_at(self._renewed_at + self._renew_deadline_s):
@@ -200,10 +199,10 @@ class LeaderElector:
             except TimeoutError:
                 return
             except KubeError as error:
-                self._log.warning("renewing the lease failed", error=type(error).__name__, message=error.message)
+                self._log.warning("failed to renew the lease", error=type(error).__name__, message=error.message)
 
     async def _try_acquire_or_renew(self) -> _AcquireResult:
-        """One attempt to take the lease, or to renew it when it is time to. Raises KubeError when the API gives no answer to go by."""
+        """Try once to acquire the Lease, or to renew it if that is due. Raises KubeError."""
         started_at = asyncio.get_running_loop().time()
         valid_until = boot_time_s() + self._renew_deadline_s
         try:
@@ -223,14 +222,14 @@ class LeaderElector:
             else:
                 written = await self._client.update(LEASES, self._build_acquired_lease(lease))
         except (AlreadyExists, Conflict):
-            return _AcquireResult.CONFLICT  # somebody else wrote at the same moment: look again
+            return _AcquireResult.CONFLICT  # Lost a race with another writer.
         self._observed = _ObservedLease(written, started_at)
         self._renewed_at = started_at
         self._valid_until = valid_until
         return _AcquireResult.ACQUIRED
 
     def _can_acquire(self, lease: Mapping[str, Any], now: float) -> bool:
-        """Whether the lease is ours, free, or has not changed for its whole duration."""
+        """Return whether the Lease is unheld, expired or already held by this process."""
         if self._observed is None or self._observed.manifest != lease:
             self._observed = _ObservedLease(lease, now)
         spec = self._observed.spec
@@ -240,7 +239,6 @@ class LeaderElector:
         return now >= self._observed.since + duration_s
 
     def _build_acquired_lease(self, lease: Mapping[str, Any] | None) -> dict[str, Any]:
-        """The lease with us as its holder, now."""
         now = format_micro_time(self._clock())
         old: Mapping[str, Any] = (lease or {}).get("spec") or {}
         spec = {
@@ -263,7 +261,7 @@ class LeaderElector:
         }
 
     async def _release(self) -> None:
-        """Give the lease back if it is ours; a failure only means that others wait until it expires."""
+        """Release the Lease if this process holds it. On failure, other candidates wait for it to expire."""
         if not self._needs_release:
             return
         try:
@@ -277,10 +275,10 @@ class LeaderElector:
                     self._log.info("released the lease")
             self._needs_release = False
         except (KubeError, TimeoutError) as error:
-            self._log.warning("releasing the lease failed", error=type(error).__name__)
+            self._log.warning("failed to release the lease", error=type(error).__name__)
 
     async def _cancel_tasks(self, *tasks: asyncio.Future[None]) -> None:
-        """Cancel all at once, then wait; what they raise meanwhile is logged, since their outcome no longer counts."""
+        """Cancel and await the tasks, logging any exceptions."""
         loop = asyncio.get_running_loop()
         started = loop.time()
         pending = [task for task in tasks if not task.done()]
@@ -290,12 +288,12 @@ class LeaderElector:
             await asyncio.wait(pending)
         for task in pending:
             if not task.cancelled() and (error := task.exception()) is not None:
-                self._log.error("task failed while it was stopped", exc_info=error)
+                self._log.error("leader task failed during cancellation", exc_info=error)
         if (elapsed_s := loop.time() - started) > self._lease_duration_s - self._renew_deadline_s:
-            self._log.error("body stopped too late, another leader may have started", took_s=round(elapsed_s, 3))
+            self._log.error("leader task stopped too late; another leader may have started", took_s=round(elapsed_s, 3))
 
     async def _wait_for_retry(self, due: float = -math.inf) -> None:
-        """Wait for the next look, or until something is due (loop time) before that."""
+        """Sleep until the next poll, or until the event loop time `due` if that is earlier."""
         pause_s = self._retry_period_s * random.uniform(1.0, 1.0 + _JITTER)
         due_in_s = due - asyncio.get_running_loop().time()
         await asyncio.sleep(min(pause_s, due_in_s) if due_in_s > 0 else pause_s)
@@ -307,5 +305,5 @@ async def _run_fenced(on_started: Callable[[], Awaitable[None]], term: _LeaderTe
 
 
 def boot_time_s() -> float:
-    """Return the time of a clock that goes on while the loop stands still and, where there is one, while the machine sleeps."""
+    """Return a monotonic time that includes system suspend, where the platform supports it."""
     return time.clock_gettime(_CLOCK)

@@ -1,7 +1,4 @@
-"""The log of a process as a stream that nothing waits for.
-
-Owns that lines which are not taken at once are left out, and counted. Never knows what they say.
-"""
+"""A log stream that drops lines instead of blocking on a slow reader."""
 
 from __future__ import annotations
 
@@ -12,17 +9,17 @@ import time
 from typing import Final, TextIO, cast
 
 _CHUNK_BYTES: Final = select.PIPE_BUF
-"""What a pipe that is not full takes at once."""
+"""The largest write that cannot block on a writable pipe."""
 
 _MAX_WAIT_S: Final = 0.05
-"""What a reader that was there until now gets to catch up, in one or several waits."""
+"""The maximum time budget for waiting on the reader."""
 
 _WAIT_REFILL_RATE: Final = 0.05
-"""How much patience comes back with time: more than this part of it nobody waits for a slow reader."""
+"""The long-term fraction of time that may be spent waiting on the reader."""
 
 
 class NonBlockingStream:
-    """Lines for a descriptor whose reader may stand still or be gone: then they are left out, and how many is told later."""
+    """A writer that drops lines while the reader is stalled or closed, and reports the count on recovery."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
@@ -34,10 +31,10 @@ class NonBlockingStream:
         self._line_truncated = False
 
     def write(self, line: str) -> int:
-        """Write a line, or nothing of it; of a long one perhaps its beginning only."""
+        """Write or drop a line. Lines longer than PIPE_BUF may be truncated."""
         prefix = "\n" if self._line_truncated else ""
         if self._dropped_lines:
-            prefix += f"{self._dropped_lines} lines of the log were left out\n"
+            prefix += f"{self._dropped_lines} log lines were dropped\n"
         if self._try_write((prefix + line).encode(errors="backslashreplace")):
             self._dropped_lines = 0
         else:
@@ -45,14 +42,14 @@ class NonBlockingStream:
         return len(line)
 
     def flush(self) -> None:
-        """Nothing is held."""
+        """Do nothing: the stream is unbuffered."""
 
     def _try_write(self, data: bytes) -> bool:
         remaining = memoryview(data)
         try:
             while remaining and self._is_writable():
                 remaining = remaining[os.write(self._descriptor, remaining[:_CHUNK_BYTES]) :]
-        except OSError:  # the reader is gone: no reason to stop working
+        except OSError:  # A closed pipe must not stop the process.
             pass
         wrote_any = len(remaining) < len(data)
         self._line_truncated = bool(remaining) if wrote_any else self._line_truncated
@@ -62,7 +59,7 @@ class NonBlockingStream:
         return bool(self._poller.poll(0)) or (not self._dropped_lines and self._wait_writable())
 
     def _wait_writable(self) -> bool:
-        """Wait as long as there is patience."""
+        """Wait for the descriptor to become writable, within the remaining budget."""
         started_s = time.monotonic()
         self._wait_budget_s = min(
             self._wait_budget_s + (started_s - self._last_wait_s) * _WAIT_REFILL_RATE, _MAX_WAIT_S
@@ -74,9 +71,8 @@ class NonBlockingStream:
 
 
 def nonblocking_stderr() -> TextIO:
-    """Return the stream to log to."""
     try:
         descriptor = sys.stderr.fileno()
-    except OSError:  # what stands for it in a test
+    except OSError:  # stderr was replaced by an in-memory stream.
         return sys.stderr
     return cast(TextIO, NonBlockingStream(descriptor))

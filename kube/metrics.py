@@ -1,6 +1,7 @@
-"""Prometheus series of the API client side. Names and labels only; never counts by itself.
+"""Prometheus metrics for the API client.
 
-What the transport counts is read when somebody asks: short commands use it without the Prometheus library."""
+Request counts are collected at scrape time, so that the transport does not need to import prometheus_client.
+"""
 
 from __future__ import annotations
 
@@ -13,24 +14,26 @@ from prometheus_client.registry import REGISTRY, Collector
 
 from kube.transport import REQUEST_COUNTS
 
-RELISTS: Final = Counter("dns_api_informer_relists", "Complete listings that an informer made.", ("resource",))
+RELISTS: Final = Counter("dns_api_informer_relists", "Number of full lists completed by informers.", ("resource",))
 WATCH_FAILURES: Final = Counter(
-    "dns_api_informer_failures", "Listings and watches that ended with an error.", ("resource", "error")
+    "dns_api_informer_failures", "Number of failed list and watch requests.", ("resource", "error")
 )
 DECODE_ERRORS: Final = Counter(
-    "dns_api_informer_undecodable", "Objects that an informer could not decode.", ("resource",)
+    "dns_api_informer_undecodable", "Number of times an informer failed to decode an object.", ("resource",)
 )
 UNDECODABLE_OBJECTS: Final = Gauge(
-    "dns_api_informer_undecodable_objects", "Objects of which only an older state, or none, can be used.", ("resource",)
+    "dns_api_informer_undecodable_objects", "Number of objects whose current version cannot be decoded.", ("resource",)
 )
 SUBSCRIBER_FAILURES: Final = Counter(
-    "dns_api_informer_subscriber_failures", "Changes for which a subscriber raised.", ("resource",)
+    "dns_api_informer_subscriber_failures", "Number of exceptions raised by informer event handlers.", ("resource",)
 )
 WATCH_RESTARTS: Final = Counter(
-    "dns_api_watch_restarts", "Watches that ended before their time and were opened again.", ("resource",)
+    "dns_api_watch_restarts", "Number of watches restarted after ending early.", ("resource",)
 )
 LEADER_STATUS: Final = Gauge(
-    "dns_api_leader_election_master_status", "Whether this process holds the Lease: 1, or 0.", ("name",)
+    "dns_api_leader_election_master_status",
+    "1 if this process holds the leader election Lease, otherwise 0.",
+    ("name",),
 )
 
 
@@ -38,7 +41,7 @@ class _RequestCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         family = CounterMetricFamily(
             "dns_api_rest_client_requests",
-            "Requests to the API server by status code, `<error>` where no answer came.",
+            "Number of API requests by status code and method. The code is `<error>` if there was no response.",
             labels=("code", "method"),
         )
         for (code, method), count in tuple(REQUEST_COUNTS.items()):

@@ -1,7 +1,6 @@
-"""Our own writes, until the caches show them.
+"""An overlay of recent writes on an informer cache, like client-go's MutationCache.
 
-Owns the choice between what was written and what is cached. Forgetting a write costs a repeated or refused one, never a wrong one:
-every write names the state that it replaces.
+Losing an entry is safe: writes carry preconditions, so a stale read causes only a repeated write or a conflict.
 """
 
 from __future__ import annotations
@@ -18,18 +17,18 @@ MUTATION_TTL_S: Final = 10.0
 
 
 class MutationCache(Generic[T]):
-    """The newest written value by key. Versions are compared as numbers where they are; else the cache is believed."""
+    """The last written value for each key. The informer's value wins if resourceVersions are not numeric."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._written: dict[ObjectKey, tuple[str, T, float]] = {}
 
     def record(self, key: ObjectKey, resource_version: str, value: T) -> None:
-        """Note what the API server has since `resource_version`."""
+        """Record the result of a successful write."""
         self._written[key] = resource_version, value, self._clock() + MUTATION_TTL_S
 
     def latest(self, key: ObjectKey, cached: ObjectMeta | None, value: T | None) -> T | None:
-        """Return the newer of the written and the cached value; `cached` is the metadata of the latter, None for none."""
+        """Return the newer of the last write and the informer's `value`, whose metadata is `cached`."""
         written = self._written.get(key)
         if written is None:
             return value
@@ -46,7 +45,7 @@ class MutationCache(Generic[T]):
         return written[0] if written is not None and _is_newer(written[0], cached) else cached
 
     def forget(self, key: ObjectKey) -> None:
-        """Drop what was written; call it when the object has gone."""
+        """Discard the entry for a deleted object."""
         self._written.pop(key, None)
 
 

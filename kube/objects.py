@@ -1,11 +1,4 @@
-"""`ResourceRef`: which collection of an API server is meant, and the URL paths below it.
-
-Never discovers anything: the caller states group, version and plural.
-
-What every API object has: its key, its metadata, and a reference to it. Never looks below `metadata`.
-
-JSON bodies of the API: bytes to plain values and back, quickly also for large ones. Knows no field of any object.
-"""
+"""Resource references, object keys, metadata and JSON encoding."""
 
 from __future__ import annotations
 
@@ -21,7 +14,7 @@ import orjson
 
 @dataclass(frozen=True, slots=True)
 class ResourceRef:
-    """One served resource; `group` is empty for the core API."""
+    """An API resource type. `group` is empty for the core API."""
 
     group: str
     version: str
@@ -31,21 +24,19 @@ class ResourceRef:
 
     @property
     def api_version(self) -> str:
-        """The value of `apiVersion` in the manifests of this resource."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def path(self, namespace: str = "", name: str = "", subresource: str | None = None) -> str:
-        """Absolute, percent-encoded URL path of a collection, of an object (`name`) or of its subresource.
+        """Build the percent-encoded URL path of a collection, object or subresource.
 
-        Without `namespace` the path of a namespaced resource spans all namespaces, which the API offers for
-        collections only. Raises ValueError when the parts do not fit together.
+        A collection without a namespace spans all namespaces. Raises ValueError for an invalid combination.
         """
         if namespace and not self.namespaced:
-            raise ValueError(f"namespace: found {namespace!r}, but {self.plural} is cluster scoped and allows none")
+            raise ValueError(f"namespace: must be empty because {self.plural} is cluster-scoped, got {namespace!r}")
         if name and self.namespaced and not namespace:
-            raise ValueError(f"namespace: missing, {self.plural} {name!r} is namespaced")
+            raise ValueError(f"namespace: required for {self.plural} {name!r}")
         if subresource and not name:
-            raise ValueError(f"name: missing, subresource {subresource!r} belongs to one {self.kind}")
+            raise ValueError(f"name: required for subresource {subresource!r} of {self.kind}")
         parts = ["/apis", self.group, self.version] if self.group else ["/api", self.version]
         if namespace:
             parts += ["namespaces", quote(namespace, safe="")]
@@ -61,14 +52,14 @@ _EMPTY_MAP: Final[Mapping[str, str]] = MappingProxyType({})
 
 
 class ObjectKey(NamedTuple):
-    """Identity of an object inside one resource; `namespace` is empty for cluster-scoped objects."""
+    """An object's namespace and name. `namespace` is empty for cluster-scoped objects."""
 
     namespace: str
     name: str
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> ObjectKey:
-        """Key of a manifest. Raises ValueError when it has no name."""
+        """Return an object's key. Raises ValueError if it has no name."""
         metadata = _require_metadata(obj)
         return cls(metadata.get("namespace") or "", metadata["name"])
 
@@ -78,7 +69,7 @@ class ObjectKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ObjectMeta:
-    """The part of `metadata` that controllers reason about; timestamps are RFC 3339 text as the API server wrote it."""
+    """The metadata fields that controllers use. Timestamps are RFC 3339 strings."""
 
     name: str
     namespace: str = ""
@@ -92,14 +83,13 @@ class ObjectMeta:
     creation_timestamp: str = ""
     owner_uids: tuple[str, ...] = ()
     key: ObjectKey = field(init=False, repr=False, compare=False)
-    """Identity of the object inside its resource."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "key", ObjectKey(self.namespace, self.name))
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> ObjectMeta:
-        """Metadata of a manifest; absent fields take the API's zero values. Raises ValueError when it has no name."""
+        """Parse an object's metadata, using zero values for missing fields. Raises ValueError if it has no name."""
         metadata = _require_metadata(obj)
         get = metadata.get
         return cls(
@@ -118,13 +108,12 @@ class ObjectMeta:
 
     @property
     def deleting(self) -> bool:
-        """Whether the API server waits for finalizers before the object goes."""
         return self.deletion_timestamp is not None
 
 
 @dataclass(frozen=True, slots=True)
 class ObjectReference:
-    """Points at one object from another one: core/v1 ObjectReference."""
+    """A core/v1 ObjectReference."""
 
     api_version: str
     kind: str
@@ -134,11 +123,10 @@ class ObjectReference:
 
     @classmethod
     def from_meta(cls, ref: ResourceRef, meta: ObjectMeta) -> ObjectReference:
-        """Reference to the object with this metadata."""
         return cls(ref.api_version, ref.kind, meta.namespace, meta.name, meta.uid)
 
     def dump(self) -> dict[str, str]:
-        """The manifest form, without empty fields."""
+        """Serialize the reference, omitting empty fields."""
         fields = {
             "apiVersion": self.api_version,
             "kind": self.kind,
@@ -152,10 +140,10 @@ class ObjectReference:
 def _require_metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
     metadata = obj.get("metadata")
     if not isinstance(metadata, Mapping):
-        raise ValueError(f"metadata: found {type(metadata).__name__}, an object is required")
+        raise ValueError(f"metadata: must be an object, got {type(metadata).__name__}")
     name = metadata.get("name")
     if not isinstance(name, str) or not name:
-        raise ValueError(f"metadata.name: found {name!r}, a non-empty string is required")
+        raise ValueError(f"metadata.name: must be a non-empty string, got {name!r}")
     return metadata
 
 
@@ -165,10 +153,10 @@ dump_json = orjson.dumps
 
 
 def parse_json(body: bytes) -> Any:
-    """The value of a JSON text. Raises ValueError for anything else.
+    """Decode JSON. Raises ValueError.
 
-    Decoding makes many objects and no garbage, so the cyclic collector would only walk all of them again and again: it is
-    paused for large bodies, which more than halves the time.
+    Garbage collection is paused for large bodies. Decoding creates no cycles, and the pause more than halves its
+    time.
     """
     if len(body) < _GC_PAUSE_MIN_BYTES or not gc.isenabled():
         return orjson.loads(body)

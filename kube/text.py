@@ -1,4 +1,4 @@
-"""Numbers with their nouns, and values by the name of their kind, as people say them: `1 server`, `2,000 servers`, `a list`."""
+"""Formatting helpers for messages."""
 
 from __future__ import annotations
 
@@ -6,21 +6,21 @@ from collections.abc import Mapping
 from typing import Final
 
 _TYPE_NAMES: Final[Mapping[type, str]] = {
-    str: "a text",
+    str: "a string",
     int: "a number",
     float: "a number",
-    bool: "true or false",
+    bool: "a boolean",
     list: "a list",
     dict: "a mapping",
-    type(None): "nothing",
+    type(None): "null",
 }
 
 
 def pluralize(count: int, noun: str) -> str:
-    """Return the number with its noun, which takes an `s` unless there is exactly one."""
+    """Format a count with its noun, such as `1 server` or `2,000 servers`."""
     return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def describe_type(value: object) -> str:
-    """Return what a value of YAML or JSON is."""
+    """Name the type of a YAML or JSON value, such as `a list`."""
     return _TYPE_NAMES.get(type(value), f"a {type(value).__name__}")

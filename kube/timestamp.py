@@ -1,9 +1,4 @@
-"""Moments and delays in the headers of HTTP answers: Date, and Retry-After in both of its forms (RFC 9110).
-
-Owns the reading and the bound of a delay. Never waits.
-
-The two text forms of time in API objects, always in UTC. Never parses durations.
-"""
+"""Parsing of HTTP dates and Retry-After headers, and formatting of Kubernetes timestamps."""
 
 from __future__ import annotations
 
@@ -13,22 +8,22 @@ from math import isfinite
 from typing import Final
 
 MAX_RETRY_AFTER_S: Final = 600.0
-"""A longer wish is cut: a slip of a service or of a proxy before it must not stop anybody for a day."""
+"""A cap, so that a misconfigured server or proxy cannot stall a client indefinitely."""
 
 
 def parse_http_date(text: str) -> datetime | None:
-    """Return the moment of an HTTP date, always with its zone (section 5.6.7); None when it is none."""
+    """Parse an HTTP date (RFC 9110 section 5.6.7) into an aware datetime, or return None if it is invalid."""
     try:
         timestamp = parsedate_to_datetime(text)
-    except (ValueError, OverflowError):  # a number in it may be larger than any date has
+    except (ValueError, OverflowError):
         return None
-    return timestamp if timestamp.tzinfo else timestamp.replace(tzinfo=UTC)  # "-0000" is UTC of unknown origin
+    return timestamp if timestamp.tzinfo else timestamp.replace(tzinfo=UTC)  # "-0000" parses as naive but means UTC.
 
 
 def parse_retry_after(value: object, now: datetime | None = None) -> float | None:
-    """Return the seconds that a Retry-After asks to wait (section 10.2.3), from 0 to AT_MOST_S; None when nothing readable was said.
+    """Parse Retry-After (RFC 9110 section 10.2.3) into seconds from `now`, or return None if it is invalid.
 
-    A moment is compared with `now`, which is the present unless given; one that is over means 0.
+    The result is clamped to the range 0 to MAX_RETRY_AFTER_S.
     """
     text = str(value).strip() if value is not None else ""
     seconds = _parse_delay_seconds(text)
@@ -46,15 +41,14 @@ def _parse_delay_seconds(text: str) -> float | None:
 
 
 def utc_now() -> datetime:
-    """The wall clock."""
     return datetime.now(UTC)
 
 
 def format_time(timestamp: datetime) -> str:
-    """`metav1.Time`: whole seconds."""
+    """Format as `metav1.Time`, with second precision."""
     return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def format_micro_time(timestamp: datetime) -> str:
-    """`metav1.MicroTime`: always six fractional digits."""
+    """Format as `metav1.MicroTime`, with microsecond precision."""
     return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -1,10 +1,4 @@
-"""`Access`: how to reach one API server. A plain value; never reads a file or the environment.
-
-One pooled HTTP session to one API server: bytes out, bytes in, every failure as a KubeError.
-
-Knows paths, queries, media types and timeouts. Never decodes a body and never retries, save once after renewed
-credentials.
-"""
+"""The HTTP transport for the API client. A request is retried only once, after a 401 and a credential refresh."""
 
 from __future__ import annotations
 
@@ -41,10 +35,10 @@ async def _no_refresh() -> bool:
 
 @dataclass(frozen=True, slots=True)
 class ClientConfig:
-    """Where the API server is and what proves who we are.
+    """The address and credentials of an API server. `url` may include a path prefix.
 
-    `url` has a scheme and may have a path prefix. `authorization` gives the value of the Authorization header, asked
-    before every request. `renew` is asked once after a 401 and says whether another attempt makes sense.
+    `authorization` returns the Authorization header for each request. `renew` is called after a 401 and returns
+    whether the credentials changed.
     """
 
     url: str
@@ -57,7 +51,7 @@ class ClientConfig:
 
 
 def config_with_token(url: str, token: str, ssl_context: ssl.SSLContext | None = None) -> ClientConfig:
-    """Access by a fixed bearer token."""
+    """Build a configuration with a static bearer token."""
 
     async def authorization() -> str:
         return f"Bearer {token}"
@@ -70,18 +64,18 @@ ConfigLoader = Callable[[], Awaitable[ClientConfig]]
 
 Query = Mapping[str, str]
 WarningHandler = Callable[[str], None]
-"""Gets the text of a server's Warning header (RFC 7234 section 5.5, as Kubernetes uses it), each text once."""
+"""Called once for each distinct Warning header (RFC 7234 section 5.5)."""
 
 CONNECT_TIMEOUT_S: Final = 10.0
 NO_RESPONSE_CODE: Final = "<error>"
 REQUEST_COUNTS: Final[Counter[tuple[str, str]]] = Counter()
-"""How many requests this process has made, by status code, or NO_ANSWER, and method."""
+"""Process-wide request counts by (status code or NO_RESPONSE_CODE, method)."""
 _LARGE_BODY_BYTES: Final = 256 * 1024
 _KEEP_ALIVE: Final = {"TCP_KEEPIDLE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
 
 
 class Transport:
-    """Owns the session; at most `connections` requests and watches are open at once, further ones wait."""
+    """A pooled HTTP session. Requests and watches beyond `connections` wait for a free connection."""
 
     def __init__(
         self, config: ClientConfig, *, connections: int, user_agent: str, warn: WarningHandler | None = None
@@ -106,7 +100,6 @@ class Transport:
             self._options |= {"proxy": config.proxy, "proxy_headers": config.proxy_headers}
 
     async def close(self) -> None:
-        """Close every connection."""
         await self._session.close()
 
     async def request(
@@ -120,7 +113,7 @@ class Transport:
         media_type: str | None = None,
         accept: str | None = None,
     ) -> bytes:
-        """The body of a successful answer, in the form that `accept` asks for, by default JSON. Raises KubeError."""
+        """Send a request and return the response body. Raises KubeError."""
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S)
         async with self._open(method, path, query, timeout, body, media_type, accept) as response:
             return await response.read()
@@ -129,10 +122,9 @@ class Transport:
     async def stream(
         self, path: str, query: Query, *, timeout_s: float, idle_timeout_s: float, accept: str | None = None
     ) -> AsyncIterator[AsyncIterator[bytes]]:
-        """The body of a successful GET in the pieces in which it arrives; ends quietly when the server ends it.
+        """Stream the body of a GET response in chunks.
 
-        Raises KubeError, also while iterating: Unavailable when nothing arrives for `idle_timeout_s`, when the whole
-        takes longer than `timeout_s`, or when the connection breaks.
+        Raises KubeError. Iteration raises Unavailable if the connection fails or either timeout expires.
         """
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S, sock_read=idle_timeout_s)
         async with self._open("GET", path, query, timeout, None, None, accept) as response:
@@ -164,7 +156,7 @@ class Transport:
     async def _send(
         self, method: str, url: URL, headers: dict[str, str], body: bytes | None, timeout: aiohttp.ClientTimeout
     ) -> aiohttp.ClientResponse:
-        """Send, and once more when the credentials were refused and there are newer ones."""
+        """Send a request, retrying once after a 401 if the credentials have changed."""
         authorization = await self._config.authorization()
         response = await self._send_once(authorization, method, url, headers, body, timeout)
         if response.status != HTTPStatus.UNAUTHORIZED:
@@ -190,7 +182,7 @@ class Transport:
     ) -> aiohttp.ClientResponse:
         if authorization:
             headers = {**headers, "Authorization": authorization}
-        # a large body given as a stream is written piece by piece, and lets others run in between
+        # Stream large bodies to avoid blocking the event loop.
         data = io.BytesIO(body) if body is not None and len(body) > _LARGE_BODY_BYTES else body
         try:
             response = await self._session.request(
@@ -203,7 +195,7 @@ class Transport:
         return response
 
     async def _refresh_credentials(self, rejected: str | None) -> bool:
-        """Whether there are other credentials than the refused ones; renews once for all that ask meanwhile."""
+        """Return whether new credentials are available. Concurrent callers share one refresh."""
         if await self._config.authorization() != rejected:
             return True
         if self._refresh_task is None or self._refresh_task.done():
@@ -224,7 +216,7 @@ class Transport:
 
 
 class _AbortingConnector(aiohttp.TCPConnector):
-    """Aborts connections that cannot be reused, such as those of cancelled requests and watches.
+    """A connector that aborts connections that cannot be reused, such as those of cancelled watches.
 
     A graceful TLS shutdown waits for the peer, so the socket could outlive the session and its event loop.
     """
@@ -236,7 +228,9 @@ class _AbortingConnector(aiohttp.TCPConnector):
 
 
 class _FencedRequest(aiohttp.ClientRequest):
-    """Asks whether a write may still go out when it has its connection: what waited for one may have waited for too long."""
+    """A request that checks leadership just before a write, because the Lease can expire while it waits for a
+    connection.
+    """
 
     async def send(self, conn: Connection) -> aiohttp.ClientResponse:
         if self.method != "GET":
@@ -245,17 +239,17 @@ class _FencedRequest(aiohttp.ClientRequest):
 
 
 def _log_warning(text: str) -> None:
-    import structlog  # a short command reports warnings itself, and starts much faster without the logger
+    import structlog  # Imported lazily to keep CLI startup fast.
 
-    structlog.get_logger(__name__).warning("api server warns", text=text)
+    structlog.get_logger(__name__).warning("API server warning", text=text)
 
 
 def _create_keepalive_socket(address: tuple[Any, ...]) -> socket.socket:
-    """A socket that notices within about a minute that its peer has vanished, while a watch waits in silence."""
+    """Create a socket whose TCP keepalive detects a dead peer within about a minute."""
     family, kind, protocol, _, _ = address
     connection = socket.socket(family, kind, protocol)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in _KEEP_ALIVE.items():
-        if (option := getattr(socket, name, None)) is not None:  # not every system has all of them
+        if (option := getattr(socket, name, None)) is not None:  # These options are platform-specific.
             connection.setsockopt(socket.IPPROTO_TCP, option, value)
     return connection

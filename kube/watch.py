@@ -15,7 +15,7 @@ from kube.objects import ObjectKey, ResourceRef
 
 @dataclass(frozen=True, slots=True)
 class WatchScope:
-    """Which objects: of one namespace or, when empty, of all; of one name and of a label selector when given."""
+    """The objects to watch. An empty namespace means all namespaces."""
 
     ref: ResourceRef
     namespace: str = ""
@@ -29,7 +29,7 @@ class WatchScope:
 
 
 class ObjectChange(NamedTuple):
-    """What an object has become, None when it is gone."""
+    """An object's new state. `obj` is None if it was deleted."""
 
     key: ObjectKey
     obj: dict[str, Any] | None
@@ -84,10 +84,7 @@ async def list_and_watch(
 async def watch_from(
     client: Client, scope: WatchScope, version: str, *, as_table: bool = False
 ) -> AsyncGenerator[WatchEvent]:
-    """Yield every change after `version`; a watch that the server ends in time goes on in the next one.
-
-    Raises KubeError: Gone when the version has left the history.
-    """
+    """Yield the events after `version`, reconnecting when a watch times out. Raises Gone if the version expires."""
     while True:
         async with aclosing(
             client.watch(

@@ -23,10 +23,10 @@ _POOL_BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=60.0)
 
 
 class WorkQueue(Generic[K]):
-    """A key is ready, in work or idle; besides, one wake-up may be due later.
+    """A FIFO queue of keys in which each key is processed by at most one worker at a time.
 
-    Of several delays for one key the earliest counts. A key that is added while in work becomes ready again when its
-    work is done, so that work never overlaps for one key and no addition is lost.
+    A key that is added during processing is requeued by `done`. If a key is scheduled twice, the earlier time
+    wins.
     """
 
     def __init__(self, retry: Backoff = DEFAULT_BACKOFF) -> None:
@@ -43,21 +43,21 @@ class WorkQueue(Generic[K]):
         self._failures: dict[K, int] = {}
 
     def __len__(self) -> int:
-        """Keys that want work now; those in work, and delays, do not count."""
+        """Return the number of keys awaiting processing, excluding delayed keys."""
         return len(self._queued) + len(self._dirty)
 
     @property
     def delayed(self) -> int:
-        """Keys with a wake-up later on."""
+        """The number of keys scheduled for later."""
         return len(self._due)
 
     @property
     def idle(self) -> bool:
-        """Whether no key is ready or in work."""
+        """Whether no key is queued or being processed."""
         return not self._queued and not self._processing
 
     def add(self, key: K) -> None:
-        """Make the key ready now, or again when its present work is done."""
+        """Enqueue a key unless it is already queued."""
         if key in self._processing:
             self._dirty.add(key)
         elif key not in self._queued:
@@ -65,7 +65,7 @@ class WorkQueue(Generic[K]):
             self._ready.put_nowait(key)
 
     def add_after(self, key: K, delay_s: float) -> None:
-        """Make the key ready in `delay_s` seconds, unless it is due earlier anyway."""
+        """Enqueue a key after `delay_s`, unless it is already scheduled earlier."""
         if delay_s <= 0:
             self.add(key)
             return
@@ -76,7 +76,7 @@ class WorkQueue(Generic[K]):
             self._schedule_timer()
 
     def retry(self, key: K, *, min_delay_s: float = 0.0, max_delay_s: float = math.inf) -> float:
-        """Count a failure and make the key ready after its back-off, kept within the bounds; returns the delay."""
+        """Record a failure and requeue the key with backoff, clamped to the given bounds. Return the delay."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         delay_s = max(min(self._retry.delay_s(failures), max_delay_s), min_delay_s)
@@ -84,22 +84,22 @@ class WorkQueue(Generic[K]):
         return delay_s
 
     def forget(self, key: K) -> None:
-        """Reset the key's back-off."""
+        """Reset the key's backoff."""
         self._failures.pop(key, None)
 
     def failures(self, key: K) -> int:
-        """Failures since the last `forget`."""
+        """Return the number of failures since the last `forget`."""
         return self._failures.get(key, 0)
 
     async def get(self) -> K:
-        """The next ready key, first come first served; it is in work until `done`."""
+        """Wait for the next key. The caller must call `done` after processing it."""
         key = await self._ready.get()
         self._queued.discard(key)
         self._processing.add(key)
         return key
 
     def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
-        """End the key's work; it is not given again before it has rested for `rest_s` seconds."""
+        """Finish processing a key. `get` does not return it again for at least `cooldown_s`."""
         if cooldown_s > 0:
             asyncio.get_running_loop().call_later(cooldown_s, self.done, key)
             return
@@ -116,7 +116,7 @@ class WorkQueue(Generic[K]):
     def _schedule_timer(self) -> None:
         """Keep one timer for the earliest delay."""
         due = self._heap[0][0]
-        # The time is kept here: for a time that has come already uvloop returns a handle that cannot tell it.
+        # Track the deadline here, because uvloop's handle for a past time has no `when()`.
         if due < self._timer_due:
             if self._timer is not None:
                 self._timer.cancel()
@@ -127,7 +127,7 @@ class WorkQueue(Generic[K]):
         now = asyncio.get_running_loop().time()
         while self._heap and self._heap[0][0] <= now:
             due, _, key = heapq.heappop(self._heap)
-            if self._due.get(key) == due:  # else an earlier delay has replaced this one
+            if self._due.get(key) == due:  # Skip entries that were superseded by an earlier deadline.
                 del self._due[key]
                 self.add(key)
         if self._heap:
