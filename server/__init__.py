@@ -1,5 +1,4 @@
-"""The authoritative name server: zones in, answers out, over UDP and TCP.
+"""Authoritative DNS server for UDP, TCP and TLS.
 
-Owns sockets, the compiled zones and what an answer contains. It reads HostedZone objects and reports on their status, and touches
-nothing else: no claim, no Secret, no lease.
+Its only use of the Kubernetes API is to watch HostedZone objects and update their status.
 """

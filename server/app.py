@@ -1,7 +1,4 @@
-"""One name server inside an event loop: its listeners, its zones and its sources, started and stopped together.
-
-Owns their order. Never reads flags or the environment, and takes no signals: whoever runs the process does.
-"""
+"""Startup and shutdown of a name server's listeners, zone sources and transfers."""
 
 from __future__ import annotations
 
@@ -22,19 +19,20 @@ from server.sources.hosted.watcher import HostedZoneWatcher
 from server.transfer.service import TransferService
 
 INITIAL_SYNC_TIMEOUT_S: Final = 1.0
-"""How long a start waits for an API server that neither answers nor refuses before it goes on with what the cache holds."""
+"""How long startup waits for an unresponsive API server before serving from the cache."""
 
 log = structlog.get_logger(__name__)
 
 
 class NameServer:
-    """Answers from `start` to `stop` on the running event loop.
+    """A name server that runs on the current event loop.
 
-    `failed` is done, with the exception, when the server can no longer follow its source; it serves on what it has.
+    If the HostedZone watch fails permanently, the `failed` future receives the exception and the loaded zones are
+    still served.
     """
 
     def __init__(self, config: ServerConfig) -> None:
-        """Raises CookieSecretError, CertificateError or DnstapMissingError for what the configuration names and cannot be used."""
+        """Build the server. Raises CookieSecretError, CertificateError or DnstapMissingError."""
         plane = make_plane(config)
         self.catalog = plane.catalog
         self.transfers = TransferService(
@@ -58,46 +56,45 @@ class NameServer:
 
     @property
     def counters(self) -> Counters:
-        """What has been counted up to now."""
+        """The up-to-date query and connection counters."""
         self.listeners.sync_counters()
         return self.listeners.counters
 
     @property
     def addresses(self) -> tuple[Address, ...]:
-        """The DNS addresses in use, in the order of the configuration, with the ports that were really taken."""
+        """The bound DNS addresses in configuration order, with port 0 replaced by the assigned port."""
         return self.listeners.addresses
 
     @property
     def tls_addresses(self) -> tuple[Address, ...]:
-        """The addresses of DNS over TLS, likewise."""
+        """The bound DNS over TLS addresses."""
         return self.listeners.tls_addresses
 
     @property
     def ports(self) -> tuple[int, ...]:
-        """The ports of `addresses`."""
         return tuple(address.port for address in self.addresses)
 
     @property
     def http_port(self) -> int | None:
-        """The port of health and metrics, None when they are not served."""
+        """The health and metrics port, or None if HTTP is disabled."""
         return None if self._http is None else self._http.port
 
     @property
     def is_ready(self) -> bool:
-        """Whether queries are answered from zones: all of them known once, or at least those of the cache."""
+        """Whether the server is running and has completed its initial sync or loaded cached zones."""
         if not self._started or self.is_draining:
             return False
         return self.catalog.complete or bool(self._watcher and len(self._watcher.store))
 
     def snapshot_age_s(self) -> float | None:
-        """Return how old the view of the API server is, infinite before the first; None when there is no API server."""
+        """Return the seconds since the last API server contact: infinity before the first, None if not configured."""
         return None if self._watcher is None else self._watcher.contact_age_s()
 
     async def start(self) -> None:
-        """Take the addresses, load what there is to load, then answer.
+        """Bind the sockets, load the zones and start answering.
 
-        Raises ListenError, CacheError, KeyFileError, and ZoneFileError or UnservableError when a master file is broken; nothing is left
-        open then.
+        Raises ListenError, CacheError, KeyFileError, ZoneFileError or InvalidZoneError, after releasing all
+        resources.
         """
         try:
             self.listeners.bind()
@@ -121,14 +118,14 @@ class NameServer:
             raise
         self._started = True
         log.info(
-            "name server answers",
+            "Name server started.",
             addresses=[str(address) for address in self.addresses],
             tls=[str(address) for address in self.tls_addresses],
             http_port=self.http_port,
         )
 
     async def stop(self) -> None:
-        """Say that no more is to come here, answer for as long as clients may not have heard of it, then close."""
+        """Report not ready, keep answering for `linger_s` while clients move away, then shut down."""
         self.is_draining = True
         if self._started:
             self.listeners.begin_drain()
@@ -136,7 +133,7 @@ class NameServer:
         await self._close()
 
     async def reload(self) -> None:
-        """Read master files, keys, certificate and cookie secrets again; what is broken stays as it was. Queries are answered meanwhile."""
+        """Reload master files, TSIG keys, the certificate and cookie secrets. Invalid files are logged and skipped."""
         self.listeners.reload()
         self.transfers.reload()
         await self.zone_files.reload()
@@ -168,6 +165,6 @@ class NameServer:
     def _on_watch_done(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or self.failed.done():
             return
-        error = task.exception() or RuntimeError("following the API server ended")
-        log.error("following the API server ended", error=str(error))
+        error = task.exception() or RuntimeError("the HostedZone watch stopped unexpectedly")
+        log.error("HostedZone watch stopped.", error=str(error))
         self.failed.set_exception(error)

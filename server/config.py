@@ -1,7 +1,4 @@
-"""What a name server is told at its start.
-
-Owns defaults and limits. Never reads files, flags or the environment.
-"""
+"""Name server configuration and its defaults."""
 
 from __future__ import annotations
 
@@ -18,7 +15,7 @@ __all__ = ["Address", "Limits", "ObservabilityConfig", "RateLimitConfig", "Serve
 
 @dataclass(frozen=True, slots=True)
 class ZoneFile:
-    """A master file to serve; without `origin` the owner of its SOA record is the apex."""
+    """A master file to serve. `origin` defaults to the owner name of its SOA record."""
 
     path: Path
     origin: str | None = None
@@ -26,13 +23,15 @@ class ZoneFile:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Bounds on what peers can make the server hold.
+    """Resource limits and shutdown timeouts.
 
-    `udp_payload_bytes` is the longest reply over UDP, the size that passes networks unfragmented. A TCP client that neither asks
-    nor reads for `tcp_idle_s` is closed; `tcp_connections` and `tcp_connections_per_client` are the most that are kept open, over
-    all listeners: at the first bound the connection that has been silent longest makes room. Those with more than some KB of queries or
-    replies under way hold `tcp_held_bytes` together at most. `drain_s` is how long a stopping
-    server waits for its TCP clients to take their replies, after it has said that it is not ready for `linger_s`.
+    Attributes:
+        udp_payload_bytes: Maximum UDP response size. The default avoids IP fragmentation.
+        tcp_idle_s: Timeout for a connection that neither sends queries nor reads responses.
+        tcp_connections: Limit across all listeners. At the limit, the longest-idle connection is evicted.
+        tcp_buffered_bytes: Total buffer limit for connections that buffer more than a few KiB each.
+        linger_s: How long a stopping server keeps answering after it reports not ready.
+        drain_s: How long it then waits for TCP clients to read their responses.
     """
 
     udp_payload_bytes: int = 1232
@@ -46,11 +45,12 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class RateLimitConfig:
-    """How many replies of one kind go to one network over UDP in a second, 0 for any number.
+    """Response rate limiting settings for UDP.
 
-    The prefixes, whole octets of bits, say what one network is. Of the replies past the limit, one in `slip` is replaced by a short
-    one that tells an honest client how to prove its address; the others are dropped, with a `slip` of 0 all of them. Private networks are
-    `exempt` by default: cluster resolvers query from them, and a response to one cannot reach the internet except through source NAT.
+    `responses_per_s` applies per client network and response kind; 0 disables the limit. One in `slip` limited
+    responses is replaced by a short one that makes a real client retry, and the rest are dropped (all, if `slip`
+    is 0). Private networks are exempt by default: cluster resolvers query from them, and a response to one cannot
+    reach the internet except through source NAT.
     """
 
     responses_per_s: int = 1000
@@ -62,12 +62,12 @@ class RateLimitConfig:
     def __post_init__(self) -> None:
         for name, value, limit in (("ipv4_prefix", self.ipv4_prefix, 32), ("ipv6_prefix", self.ipv6_prefix, 128)):
             if value % 8 or not 8 <= value <= limit:
-                raise ValueError(f"{name}: found {value}, allowed are multiples of 8 from 8 to {limit}")
+                raise ValueError(f"{name} must be a multiple of 8 from 8 to {limit}, got {value}")
 
 
 @dataclass(frozen=True, slots=True)
 class TlsConfig:
-    """DNS over TLS (RFC 7858): addresses, and the files of the certificate chain and its key in PEM form."""
+    """DNS over TLS settings (RFC 7858). The certificate chain and key are PEM files."""
 
     listen: tuple[Address, ...]
     certificate: Path
@@ -76,7 +76,7 @@ class TlsConfig:
 
 @dataclass(frozen=True, slots=True)
 class ObservabilityConfig:
-    """What is told about queries: one in `log_one_in` is logged, 0 for none; `dnstap` is the socket of a collector of all."""
+    """Query logging settings. One in `log_one_in` queries is logged (0 disables); `dnstap` is a Unix socket."""
 
     log_one_in: int = 0
     dnstap: Path | None = None
@@ -84,13 +84,17 @@ class ObservabilityConfig:
 
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
-    """One name server.
+    """The complete configuration of a name server.
 
-    `listen` are the DNS addresses, each for UDP and TCP, with `udp_sockets` sockets for UDP. `name` is the server's entry in
-    HostedZone status. With `client`, which must be open while the server runs, zones come from HostedZone objects in `namespace`
-    (all namespaces when None) beside those of `zone_files`. `cache_dir` keeps the last good snapshots. `http` serves health and
-    metrics. `nsid` is what clients that ask for it are told (RFC 5001). `cookie_secrets` is a file of secrets that servers share.
-    Peers in `proxies` must begin with a PROXY header, nobody else may.
+    Attributes:
+        listen: Addresses for UDP and TCP. Each gets `udp_sockets` UDP sockets.
+        name: Name of this server's entry in HostedZone status.
+        client: Open API client for watching HostedZone objects in `namespace` (None for all namespaces).
+        cache_dir: Directory for the last valid snapshots.
+        http: Addresses for the health and metrics endpoints.
+        nsid: Value of the NSID option (RFC 5001).
+        cookie_secrets: File of cookie secrets shared between servers.
+        proxies: Peers that must send a PROXY header. No other peer may send one.
     """
 
     listen: tuple[Address, ...]

@@ -1,7 +1,4 @@
-"""Everything of a server that faces its clients: sockets, what answers on them, and who is told.
-
-Owns the one service behind all sockets and its upkeep. Never knows where zones come from.
-"""
+"""Setup, periodic maintenance and shutdown of the DNS listeners."""
 
 from __future__ import annotations
 
@@ -35,10 +32,10 @@ log = structlog.get_logger(__name__)
 
 
 class Listeners:
-    """The addresses of one server."""
+    """A server's UDP, TCP and TLS listeners and the state that they share."""
 
     def __init__(self, config: ServerConfig, plane: PythonPlane, delegate: QueryDelegate | None = None) -> None:
-        """Raises CookieSecretError, CertificateError or DnstapMissingError."""
+        """Build the shared state. Raises CookieSecretError, CertificateError or DnstapMissingError."""
         self.counters = Counters()
         self.limiter = plane.make_limiter(config.rate_limit) if config.rate_limit.responses_per_s else None
         self.query_log = QueryLog(config.observability.log_one_in) if config.observability.log_one_in else None
@@ -59,38 +56,35 @@ class Listeners:
 
     @property
     def addresses(self) -> tuple[Address, ...]:
-        """The addresses for UDP and TCP with the ports that were really taken."""
+        """The bound UDP and TCP addresses, with port 0 replaced by the assigned port."""
         return tuple(sockets.address for sockets in self._sockets)
 
     @property
     def tls_addresses(self) -> tuple[Address, ...]:
-        """The addresses for TLS with the ports that were really taken."""
+        """The bound DNS over TLS addresses."""
         return tuple(bound.address for bound in self._tls)
 
     @property
     def matcher(self) -> Matcher:
-        """What answers on all addresses."""
         return self._context.matcher
 
     @property
     def connections(self) -> list[Connection]:
-        """The open connections."""
         return [connection for tcp in self._tcp for connection in tcp.connections]
 
     def sync_counters(self) -> None:
-        """Bring the counters up to date."""
+        """Collect pending counts from the UDP listeners."""
         for udp in self._udp:
             udp.sync_counters()
 
     def bind(self) -> None:
-        """Take the addresses; raises ListenError, and `stop` gives back what was taken."""
+        """Bind all sockets. After a ListenError, call `stop` to close the ones already bound."""
         for address in self._config.listen:
             self._sockets.append(open_dns_sockets(address, self._config.udp_sockets))
         for address in self._config.tls.listen if self._config.tls is not None else ():
             self._tls.append(open_tls(address))
 
     async def start(self) -> None:
-        """Answer."""
         for sockets in self._sockets:
             self._tcp.append(TcpListener(sockets.tcp, sockets.address, self._context))
             self._udp += (self._plane.make_udp_listener(sock, sockets.address, self._context) for sock in sockets.udp)
@@ -106,16 +100,16 @@ class Listeners:
         )
 
     def begin_drain(self) -> None:
-        """Ask clients that keep connections open to close them."""
+        """Ask clients to close their connections by advertising a keepalive timeout of 0."""
         self._options.disable_keepalive()
 
     async def stop(self) -> None:
-        """Answer what has been asked, then close."""
+        """Answer pending queries, then close the sockets."""
         self.begin_drain()
         for udp in self._udp:
             udp.stop()
         await asyncio.gather(*(tcp.stop() for tcp in self._tcp))
-        if not self._udp:  # never started: nobody else has the sockets
+        if not self._udp:  # Never started, so no listener will close the sockets.
             for sockets in self._sockets:
                 sockets.close()
             for bound in self._tls:
@@ -128,7 +122,7 @@ class Listeners:
             await self.dnstap.close()
 
     def reload(self) -> None:
-        """Read certificate and cookie secrets again; what is broken stays as it was, and the log says why."""
+        """Reload the certificate and cookie secrets. Invalid files are logged and skipped."""
         if self._certificate is not None:
             self._certificate.reload()
         self._reload_cookies()
@@ -139,10 +133,10 @@ class Listeners:
             try:
                 self._cookies.set_secrets(read_secrets(self._config.cookie_secrets))
             except CookieSecretError as error:
-                log.error("cookie secrets are broken, those before stay in use", reason=str(error))
+                log.error("Cannot reload cookie secrets; keeping the previous ones.", reason=str(error))
 
     async def _maintenance_loop(self) -> None:
-        """Begin each second of the limiter, let go of old versions, and look for new files now and then."""
+        """Periodically reset the rate limiter, free old zone versions and check for changed files."""
         next_poll_s = _FILE_POLL_INTERVAL_S
         rate_limit_log = RateLimitLog()
         while True:
@@ -157,7 +151,7 @@ class Listeners:
                 self._reload_changed_files()
 
     def _reload_changed_files(self) -> None:
-        """Read files again that are others than before: nobody sends a signal into a pod whose Secret has changed."""
+        """Reload files that changed on disk. Kubernetes sends no signal when it updates a mounted Secret."""
         if self._certificate is not None:
             self._certificate.reload_if_changed()
         if self._cookie_stamp() != self._last_cookie_stamp:
@@ -182,7 +176,7 @@ class Listeners:
 
 
 def product_version() -> str:
-    """Return the version that is installed, or what stands for one in a source tree that is not."""
+    """Return the installed version, or "unreleased" if the package is not installed."""
     try:
         return version("dns-api")
     except PackageNotFoundError:

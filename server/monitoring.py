@@ -1,18 +1,6 @@
-"""What health and metrics read of a running name server.
+"""The `/healthz`, `/readyz` and `/metrics` endpoints.
 
-Owns no state: the name server has these attributes, its observers know nothing else of it.
-
-The numbers of transfers as Prometheus series.
-
-Owns names and labels. Reads counters at scrape time.
-
-The server's numbers as Prometheus series.
-
-Owns names and labels. Reads counters at scrape time, so that the data path pays nothing for them.
-
-Health and metrics over HTTP: `/healthz`, `/readyz`, `/metrics`.
-
-Owns the three answers. Never serves anything that changes the server.
+Metrics are built from integer counters at scrape time, which keeps Prometheus off the query path.
 """
 
 from __future__ import annotations
@@ -45,7 +33,7 @@ from zonemodel.name import WireName
 
 
 class ServerState(Protocol):
-    """A name server as its observers see it."""
+    """The read-only view of a `NameServer` that the health and metrics endpoints use."""
 
     @property
     def catalog(self) -> Catalog: ...
@@ -59,33 +47,29 @@ class ServerState(Protocol):
     def is_draining(self) -> bool: ...
 
     @property
-    def counters(self) -> Counters:
-        """What has been counted up to now."""
+    def counters(self) -> Counters: ...
 
     @property
-    def is_ready(self) -> bool:
-        """Whether queries are answered from zones: all of them known once, or at least those of the cache."""
+    def is_ready(self) -> bool: ...
 
-    def snapshot_age_s(self) -> float | None:
-        """Return how old the view of the API server is, infinite before the first; None when there is no API server."""
+    def snapshot_age_s(self) -> float | None: ...
 
 
 def collect_transfer_metrics(transfers: TransferService) -> Iterator[Metric]:
-    """Yield the series of one server's transfers."""
     counters = transfers.counters
-    yield _transfer_counter("sent", "Transfers to secondaries, finished.", counters.sent)
-    yield _transfer_counter("received", "Transfers from primaries, taken.", counters.received)
+    yield _transfer_counter("sent", "Completed zone transfers to secondaries.", counters.sent)
+    yield _transfer_counter("received", "Completed zone transfers from primaries.", counters.received)
     for name, text, value in (
-        ("transfers_refused", "Requests for transfers that were refused.", counters.refused),
-        ("refresh_failures", "Refreshes that no primary could be asked for.", counters.refresh_failures),
-        ("notices_sent", "Notices of changes that were answered.", counters.notifies_sent),
-        ("notices_failed", "Notices of changes that nobody ever answered.", counters.notifies_failed),
-        ("notices_received", "Notices of primaries.", counters.notifies_received),
+        ("transfers_refused", "Refused zone transfer requests.", counters.refused),
+        ("refresh_failures", "Secondary zone refreshes that failed on every primary.", counters.refresh_failures),
+        ("notices_sent", "NOTIFY messages sent and acknowledged.", counters.notifies_sent),
+        ("notices_failed", "NOTIFY messages that were not acknowledged after all retries.", counters.notifies_failed),
+        ("notices_received", "NOTIFY messages received from primaries.", counters.notifies_received),
     ):
         yield CounterMetricFamily(f"dns_api_server_{name}", text, value=value)
     yield GaugeMetricFamily(
         "dns_api_server_zones_withheld",
-        "Zones of primaries that are not there or expired.",
+        "Secondary zones that have expired or have not been transferred yet.",
         value=transfers.unavailable_count,
     )
 
@@ -98,7 +82,7 @@ def _transfer_counter(direction: str, text: str, counter: Counter[str]) -> Metri
 
 
 MAX_ZONE_SERIES: Final = 100
-"""Zones with a series of their own; the others share one."""
+"""Maximum number of distinct `zone` label values. Further zones are counted as "other"."""
 
 _RCODES: Final = tuple(dns.rcode.to_text(dns.rcode.Rcode.make(number)) for number in range(RCODE_COUNT))
 _TYPES: Final = ("other", *map(format_type, rdtype.COUNTED_TYPES))
@@ -106,7 +90,7 @@ _OTHER_ZONES: Final = "other"
 
 
 class ServerCollector(Collector):
-    """The series of one name server."""
+    """The Prometheus collector for a name server."""
 
     def __init__(self, server: ServerState) -> None:
         self._server = server
@@ -121,17 +105,19 @@ class ServerCollector(Collector):
         yield from self._observer_metrics()
         yield from collect_transfer_metrics(self._server.transfers)
         server = self._server
-        yield GaugeMetricFamily("dns_api_server_tcp_open", "Open connections.", value=server.counters.tcp_open)
-        yield GaugeMetricFamily("dns_api_server_zones", "Zones that are served.", value=len(server.catalog.tables))
+        yield GaugeMetricFamily("dns_api_server_tcp_open", "Open TCP connections.", value=server.counters.tcp_open)
+        yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.tables))
         if (age_s := server.snapshot_age_s()) is not None:
             yield GaugeMetricFamily(
-                "dns_api_server_snapshot_age_seconds", "Time since the API server was last heard of.", value=age_s
+                "dns_api_server_snapshot_age_seconds",
+                "Seconds since the last contact with the API server.",
+                value=age_s,
             )
 
     def _response_metrics(self) -> Iterator[Metric]:
         counters = self._server.counters
         queries = CounterMetricFamily(
-            "dns_api_server_queries", "Replies by transport and RCODE.", labels=("transport", "rcode")
+            "dns_api_server_queries", "Responses by transport and RCODE.", labels=("transport", "rcode")
         )
         for transport in Transport:
             for rcode, number in zip(_RCODES, counters.replies(transport), strict=True):
@@ -143,26 +129,28 @@ class ServerCollector(Collector):
         catalog = self._server.catalog
         catalog.sync_counters()
         query_counts = {table.apex: table.query_counts for table in catalog.tables.values()}
-        by_type = CounterMetricFamily("dns_api_server_questions_by_type", "Questions by type.", labels=("type",))
+        by_type = CounterMetricFamily("dns_api_server_questions_by_type", "Queries by QTYPE.", labels=("type",))
         for kind, *numbers in zip(_TYPES, catalog.out_of_zone_counts, *query_counts.values(), strict=True):
             if number := sum(numbers):
                 by_type.add_metric((kind,), number)
         yield by_type
         by_zone = CounterMetricFamily(
             "dns_api_server_questions_by_zone",
-            f"Questions by zone: {MAX_ZONE_SERIES} zones on their own, all others together.",
+            f"Queries by zone. Zones beyond the first {MAX_ZONE_SERIES} are counted as 'other'.",
             labels=("zone",),
         )
         for zone, number in self._zones.update({apex: sum(counts) for apex, counts in query_counts.items()}):
             by_zone.add_metric((zone,), number)
         yield by_zone
         yield CounterMetricFamily(
-            "dns_api_server_questions_outside", "Questions for names in no zone.", value=sum(catalog.out_of_zone_counts)
+            "dns_api_server_questions_outside",
+            "Queries for names outside all served zones.",
+            value=sum(catalog.out_of_zone_counts),
         )
 
     def _duration_metric(self) -> Metric:
         family = HistogramMetricFamily(
-            "dns_api_server_query_duration_seconds", "Time that replies took to make, sampled.", labels=("transport",)
+            "dns_api_server_query_duration_seconds", "Sampled query processing time.", labels=("transport",)
         )
         for transport, durations in self._server.counters.durations.items():
             total, buckets = 0, []
@@ -176,16 +164,16 @@ class ServerCollector(Collector):
     def _socket_metrics(self) -> Iterator[Metric]:
         counters = self._server.counters
         for name, text, value in (
-            ("dropped", "Packets without a reply.", counters.dropped),
-            ("udp_errors", "Failed socket operations.", counters.udp_errors),
-            ("udp_shed", "Queries given up because too many waited for an answer to be made.", counters.udp_shed),
-            ("proxy_errors", "Packets and connections with a broken PROXY header.", counters.proxy_errors),
-            ("tcp_opened", "Connections accepted.", counters.tcp_opened),
-            ("tcp_refused", "Connections over a limit.", counters.tcp_refused),
-            ("tcp_evicted", "Connections closed to make room for another one.", counters.tcp_evicted),
-            ("tcp_idle_closed", "Connections closed in silence.", counters.tcp_closed_idle),
-            ("tcp_slow_closed", "Connections closed because the client did not read.", counters.tcp_closed_slow),
-            ("tls_errors", "Connections whose TLS failed.", counters.tls_errors),
+            ("dropped", "Packets dropped without a response.", counters.dropped),
+            ("udp_errors", "Failed UDP socket operations.", counters.udp_errors),
+            ("udp_shed", "UDP queries dropped because the slow-path queue was full.", counters.udp_shed),
+            ("proxy_errors", "Packets and connections with an invalid PROXY header.", counters.proxy_errors),
+            ("tcp_opened", "TCP connections accepted.", counters.tcp_opened),
+            ("tcp_refused", "TCP connections rejected by a connection limit.", counters.tcp_refused),
+            ("tcp_evicted", "TCP connections evicted at the connection or buffer limit.", counters.tcp_evicted),
+            ("tcp_idle_closed", "TCP connections closed by the idle timeout.", counters.tcp_closed_idle),
+            ("tcp_slow_closed", "TCP connections closed because the client stopped reading.", counters.tcp_closed_slow),
+            ("tls_errors", "Connections closed because of a TLS error.", counters.tls_errors),
         ):
             yield CounterMetricFamily(f"dns_api_server_{name}", text, value=value)
 
@@ -194,7 +182,7 @@ class ServerCollector(Collector):
         if limiter is None:
             return
         family = CounterMetricFamily(
-            "dns_api_server_rate_limited", "Replies past the rate limit by what became of them.", labels=("action",)
+            "dns_api_server_rate_limited", "Rate-limited responses by action.", labels=("action",)
         )
         family.add_metric(("dropped",), limiter.dropped)
         family.add_metric(("shortened",), limiter.slipped)
@@ -204,19 +192,26 @@ class ServerCollector(Collector):
         listeners = self._server.listeners
         if listeners.query_log is not None:
             yield CounterMetricFamily(
-                "dns_api_server_query_log_left_out", "Lines that came too fast.", value=listeners.query_log.dropped
+                "dns_api_server_query_log_left_out",
+                "Query log entries dropped because the queue was full.",
+                value=listeners.query_log.dropped,
             )
         if listeners.dnstap is not None:
-            yield CounterMetricFamily("dns_api_server_dnstap_sent", "Messages sent.", value=listeners.dnstap.sent)
+            yield CounterMetricFamily(
+                "dns_api_server_dnstap_sent", "Messages sent to the dnstap collector.", value=listeners.dnstap.sent
+            )
             yield CounterMetricFamily(
                 "dns_api_server_dnstap_left_out",
-                "Exchanges that the collector was not there for, or too slow.",
+                "Queries omitted from dnstap because the collector was unavailable or too slow.",
                 value=listeners.dnstap.dropped,
             )
 
 
 class ZoneSeries:
-    """Which zones have a series of their own: the busiest when places are given, then for good, so that no series ever falls."""
+    """Per-zone query counters with bounded cardinality.
+
+    Free labels go to the busiest zones. A zone keeps its label while it is served, so no counter decreases.
+    """
 
     def __init__(self) -> None:
         self._last_counts: dict[WireName, int] = {}
@@ -224,7 +219,7 @@ class ZoneSeries:
         self._overflow_count = 0
 
     def update(self, query_counts: dict[WireName, int]) -> Iterator[tuple[str, int]]:
-        """Take the zones that are served, each with its questions so far, and yield what to show."""
+        """Update from each served zone's cumulative count, and yield (label, value) pairs."""
         for apex in self._by_zone.keys() - query_counts.keys():
             del self._by_zone[apex]
         self._last_counts = {apex: self._last_counts.get(apex, 0) for apex in query_counts}
@@ -243,19 +238,19 @@ class ZoneSeries:
 
 
 def render_metrics(registry: CollectorRegistry) -> bytes:
-    """Return the server's series and those of the process in the text format."""
+    """Render the server and process metrics in the Prometheus text format."""
     return generate_latest(registry) + generate_latest(REGISTRY)
 
 
 _STALE_AFTER_S: Final = 180.0
-"""API servers send at least a bookmark a minute; three without one are an absence."""
+"""API servers send a watch bookmark every minute, so this is three missed bookmarks."""
 
 
 class HealthServer:
-    """The HTTP side of one name server."""
+    """The HTTP server for health checks and metrics."""
 
     def __init__(self, server: ServerState, addresses: Sequence[Address]) -> None:
-        """Take the addresses; raises ListenError."""
+        """Bind the addresses. Raises ListenError."""
         self._server = server
         self._sockets: list[socket.socket] = []
         try:
@@ -304,11 +299,11 @@ class HealthServer:
 
 
 def readiness_message(server: ServerState) -> str:
-    """Say in words what is served and, when the API is away, how old it is."""
+    """Describe how many zones are served and whether their data may be stale."""
     if server.is_draining:
         return "stopping"
     broken = len(server.zone_files.broken)
-    hint = f"; {pluralize(broken, 'master file')} broken and served as before" if broken else ""
+    hint = f"; {pluralize(broken, 'master file')} failed to reload" if broken else ""
     return _format_serving_status(len(server.catalog.tables), server.snapshot_age_s()) + hint
 
 
@@ -318,11 +313,10 @@ def _format_serving_status(zones: int, age_s: float | None) -> str:
         return serving
     if age_s == math.inf:
         if zones:
-            return f"{serving} as of an unknown time: the API server has not been heard of since"
-        return "waiting for the first view of the API server"
-    return f"{serving} as of {age_s:.0f} s ago: the API server has not been heard of since"
+            return f"{serving} of unknown age: no contact with the API server"
+        return "waiting for the initial sync with the API server"
+    return f"{serving} as of {age_s:.0f} s ago: no contact with the API server"
 
 
 def _round_age(age_s: float | None) -> int | None:
-    """Return an age in whole seconds, None for one that is not known."""
     return None if age_s is None or age_s == math.inf else round(age_s)

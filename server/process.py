@@ -1,7 +1,4 @@
-"""The name server as a process of its own: signals in, exit status out.
-
-Owns SIGHUP (read master files, keys, certificate and cookie secrets again), SIGTERM and SIGINT (answer what was asked, then end).
-"""
+"""The name server process. SIGHUP reloads its files; SIGTERM and SIGINT shut it down gracefully."""
 
 from __future__ import annotations
 
@@ -40,17 +37,16 @@ STARTUP_ERRORS: Final = (
     ZoneFileError,
     InvalidZoneError,
 )
-"""What can keep a server from starting and is no fault of the program."""
+"""Configuration and environment errors, which are reported without a traceback."""
 
 log = structlog.get_logger(__name__)
 
 
 def run(config: ServerConfig, *, ready_fd: int | None = None) -> int:
-    """Serve until SIGTERM or SIGINT; return the exit status. What keeps the server from starting goes to standard error.
+    """Serve until SIGTERM or SIGINT and return the exit status. Startup errors are printed to stderr.
 
-    The client, if there is one, is opened and closed here.
-    Once the server answers, its addresses are written to `ready_fd`, one a line, those for TLS behind the word `tls`, and the
-    descriptor is closed.
+    This opens and closes `config.client`. Once the server is answering, it writes its addresses to `ready_fd`,
+    one per line with TLS addresses prefixed by `tls`, and closes the descriptor.
     """
     raise_open_file_limit()
     try:
@@ -62,7 +58,7 @@ def run(config: ServerConfig, *, ready_fd: int | None = None) -> int:
 
 
 def raise_open_file_limit() -> None:
-    """Take all the file descriptors that the system lets this process have: each TCP client needs one."""
+    """Raise the soft open file limit to the hard limit, because each TCP connection needs a descriptor."""
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
 
@@ -79,11 +75,11 @@ async def _serve(config: ServerConfig, ready_fd: int | None) -> None:
     reload_requested = asyncio.Event()
     for signum in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(signum, stop_requested.set)
-    # before the first answer, which may bring the first signal
+    # Install this before starting: a SIGHUP can arrive as soon as the server answers.
     loop.add_signal_handler(signal.SIGHUP, reload_requested.set)
     await server.start()
     gc.collect()
-    gc.freeze()  # zones stay: walking them again and again would only delay replies
+    gc.freeze()  # Zones are long-lived, and rescanning them would add latency.
     stop_task: asyncio.Future[Any] = asyncio.create_task(stop_requested.wait())
     reload_task = asyncio.create_task(_reload_loop(server, reload_requested))
     try:
@@ -99,7 +95,7 @@ async def _serve(config: ServerConfig, ready_fd: int | None) -> None:
 
 
 async def _reload_loop(server: NameServer, requested: asyncio.Event) -> None:
-    """Reload once for all the signals that came since the last time: each sees what was on disk when it was sent, or newer."""
+    """Reload on request. Signals that arrive during a reload are coalesced into one more reload."""
     while True:
         await requested.wait()
         requested.clear()
@@ -109,8 +105,8 @@ async def _reload_loop(server: NameServer, requested: asyncio.Event) -> None:
 async def _reload(server: NameServer) -> None:
     try:
         await server.reload()
-    except Exception:  # the process edge: a fault in reading must not end the answering
-        log.exception("reading files again failed")
+    except Exception:  # A failed reload must not stop the server.
+        log.exception("Reload failed.")
 
 
 def _signal_ready(server: NameServer, ready_fd: int | None) -> None:

@@ -1,11 +1,4 @@
-"""Files that survive a crash: whole or not there.
-
-Owns the order of writing, syncing and renaming. Blocking: the caller takes it off the event loop.
-
-A folder of files that one server keeps for itself across restarts.
-
-Owns taking it, and the words for a folder that cannot be had. Never knows what lies in it.
-"""
+"""Atomic file writes and locked cache directories. Everything here blocks, so call it from a thread."""
 
 from __future__ import annotations
 
@@ -19,7 +12,7 @@ import structlog
 
 
 def write_atomic(path: Path, data: bytes) -> None:
-    """Put a file in place whole: nobody sees a part of it, not even after a crash."""
+    """Replace a file so that readers never see partial content, even after a crash."""
     temp_path = path.with_name(path.name + ".new")
     with temp_path.open("wb") as file:
         file.write(data)
@@ -29,7 +22,7 @@ def write_atomic(path: Path, data: bytes) -> None:
 
 
 def fsync_directory(directory: Path) -> None:
-    """Make the renames in a folder durable."""
+    """Make renames in a directory durable."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
@@ -39,26 +32,27 @@ def fsync_directory(directory: Path) -> None:
 
 _LOCK_FILE: Final = "lock"
 _UNWRITABLE_ERRNOS: Final = frozenset({errno.EROFS, errno.ENOSPC, errno.EDQUOT})
-"""What a disk says that gives what it has and takes nothing more."""
+"""Errors from a file system that is still readable."""
 
 log = structlog.get_logger(__name__)
 
 
 class CacheError(Exception):
-    """The cache folder cannot be used; the message says why and what to do."""
+    """A cache directory that cannot be created, written or locked."""
 
 
 class CacheDirectory:
-    """One folder, used by one server at a time. Blocking: the caller takes it off the event loop."""
+    """A directory that one server locks for its exclusive use."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self._lock_fd: int | None = None
 
     def open(self) -> None:
-        """Make the folder and take it; raises CacheError when it cannot be made or written, or when another server has it.
+        """Create and lock the directory. Raises CacheError if it is not writable or is already locked.
 
-        One that was in use before is taken also on a disk that is read-only or full by now: what it holds may be all there is to serve.
+        A previously used directory is accepted on a full or read-only disk, because it may have the only
+        available copy of the zones.
         """
         try:
             was_used = (self.path / _LOCK_FILE).exists()
@@ -68,7 +62,9 @@ class CacheDirectory:
                 if error.errno not in _UNWRITABLE_ERRNOS or not was_used:
                     raise
                 self._acquire_lock(os.O_RDONLY)
-                log.error("cache directory cannot be written", path=str(self.path), error=error.strerror)
+                log.error(
+                    "Cache directory is not writable; using it read-only.", path=str(self.path), error=error.strerror
+                )
         except BlockingIOError as error:
             raise CacheError(
                 f"the cache directory {self.path} is in use by another server; give each server its own"
@@ -93,7 +89,7 @@ class CacheDirectory:
         fcntl.flock(self._lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def close(self) -> None:
-        """Let another server have the folder."""
+        """Release the lock."""
         if self._lock_fd is not None:
             os.close(self._lock_fd)
             self._lock_fd = None

@@ -1,1 +1,1 @@
-"""One query in, one reply out: the walk over finished answers in Python, and what takes more than a look-up."""
+"""Query answering: a fast path for precompiled answers and a slow path for everything else."""

@@ -1,7 +1,4 @@
-"""What the server tells about itself: names of class CHAOS (RFC 4892 and custom).
-
-Owns those names and who may ask. Never tells more than it is configured to.
-"""
+"""Answers to CHAOS-class queries for the server's version and identity (RFC 4892)."""
 
 from __future__ import annotations
 
@@ -22,7 +19,7 @@ _EMPTY_ANSWER: Final = Answer(encode_headers(AUTHORITATIVE, 0, 0, 0), b"")
 
 @dataclass(frozen=True, slots=True)
 class ChaosConfig:
-    """`version` and `identity` are told to clients in `allow`; an empty one is told to nobody."""
+    """The version and identity disclosed to clients in `allow`. Queries for an empty value are refused."""
 
     version: str = "dns-api"
     identity: str = ""
@@ -31,10 +28,10 @@ class ChaosConfig:
     def __post_init__(self) -> None:
         for text in (self.version, self.identity):
             if (size := len(text.encode())) > _MAX_TEXT_BYTES:
-                raise ValueError(f"{text[:32]!r}... takes {size} octets, allowed are {_MAX_TEXT_BYTES}")
+                raise ValueError(f"{text[:32]!r}... must be at most {_MAX_TEXT_BYTES} octets, got {size}")
 
     def answer(self, name: WireName, qtype: int, client: str) -> Answer | None:
-        """Return the answer for a name, lowercase, of class CHAOS; None for names it does not have and clients it does not tell."""
+        """Answer a query for a lowercase name. Return None if the name is unknown or the client is not allowed."""
         text = self._text(name)
         if not text or client not in self.allow:
             return None

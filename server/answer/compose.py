@@ -1,11 +1,7 @@
-"""Refusals: an RCODE, and for people the reason behind it.
+"""Assembly of response messages from precompiled answers.
 
-Owns what they look like in a reply. Never decides who is refused.
-
-A finished answer put behind the question that it answers.
-
-Owns the reply's layout and what is left out when space is short: optional records first, whole sets only, then everything with
-TC set (RFC 2181 section 9). Never chooses an answer.
+An oversized response first loses optional RRsets. If it still does not fit, it is sent empty with the TC bit set
+(RFC 2181 section 9).
 """
 
 from __future__ import annotations
@@ -24,7 +20,7 @@ _OPTIONS_OFFSET: Final = 11
 
 
 class Rcode(IntEnum):
-    """RCODEs that the server gives of its own accord (IANA DNS parameters)."""
+    """The RCODEs that do not depend on zone data."""
 
     NOERROR = 0
     FORMERR = 1
@@ -38,17 +34,17 @@ class Rcode(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ErrorResponse:
-    """One kind of refusal."""
+    """An RCODE with an optional Extended DNS Error."""
 
     rcode: Rcode
     reason: EdeCode | None = None
 
     def to_answer(self, opcode: int) -> Answer:
-        """Return the reply's content, which is none."""
+        """Return an empty answer with this RCODE."""
         return Answer(encode_headers(opcode << 11 | self.rcode & 0xF, 0, 0, 0), b"")
 
     def extend_opt(self, opt: bytes) -> bytes:
-        """Return an OPT record, empty without EDNS, with the upper bits of the RCODE and the reason in it."""
+        """Add the extended RCODE bits and the Extended DNS Error to an OPT record, if there is one."""
         if not opt:
             return opt
         options = opt[_OPTIONS_OFFSET:] + (b"" if self.reason is None else self.reason.to_option())
@@ -74,24 +70,24 @@ MAX_TCP_BYTES: Final = 65535
 
 RD: Final = 1
 EDNS: Final = 2
-"""Variants of a reply's header, as `table.Heads` counts them."""
+"""RD and EDNS are the bits of an index into `HeaderVariants`."""
 
 _NAME_START: Final = 12
 _FIXED_QUERY_BYTES: Final = 16
-"""Octets of header and question beside the question name."""
+"""Size of the header and question, excluding the QNAME."""
 
 
 def encode_opt(payload_bytes: int, *, dnssec_ok: bool = False, extended_rcode: int = 0, options: bytes = b"") -> bytes:
-    """Return our OPT record, EDNS version 0 (RFC 6891 section 6.1.2)."""
+    """Encode an EDNS version 0 OPT record (RFC 6891 section 6.1.2)."""
     ttl = bytes((extended_rcode, 0)) + (b"\x80\x00" if dnssec_ok else b"\x00\x00")
     head = b"\x00" + (41).to_bytes(2, "big") + payload_bytes.to_bytes(2, "big") + ttl
     return head + len(options).to_bytes(2, "big") + options
 
 
 def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: bool) -> int:
-    """Return how long a reply may be, for the payload that the query's OPT record states, None without one.
+    """Return the response size limit. `payload_bytes` is the client's EDNS payload size, or None without EDNS.
 
-    RFC 6891 section 6.2.3: a stated payload below 512 octets counts as 512.
+    A payload size below 512 is treated as 512 (RFC 6891 section 6.2.3).
     """
     if over_tcp:
         return MAX_TCP_BYTES
@@ -101,9 +97,9 @@ def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: b
 
 
 def compose(packet: bytes, end: int, answer: Answer, soa: Answer, variant: int, opt: bytes, limit_bytes: int) -> bytes:
-    """Return the reply to the query whose question ends at `end`; ID and question stay as they came.
+    """Build the response to `packet`, copying its ID and its question, which ends at offset `end`.
 
-    `soa` is the zone's negative SOA record, used when the answer asks for it; `opt` is empty without EDNS.
+    `soa` is the SOA record appended to negative answers. `opt` is empty without EDNS.
     """
     length = end - _FIXED_QUERY_BYTES
     body = answer.body_for(length) if answer.relocation_mask else answer.body

@@ -1,7 +1,6 @@
-"""One query in, one reply out: judge the header, question and OPT, find the finished answer, put it behind the question.
+"""The Python fast path, which answers ordinary queries from precompiled tables.
 
-The same for every transport. Whatever needs more than a look-up goes to the responder. Nothing is parsed into objects here, and
-nothing in a packet can make it raise.
+It works on raw bytes and must not raise on any packet. All other queries go to the `Responder`.
 """
 
 from __future__ import annotations
@@ -37,25 +36,27 @@ _CLASS_IN: Final = b"\x00\x01"
 _NAME_START: Final = 12
 _NAME_END: Final = _NAME_START + MAX_NAME_OCTETS
 _QUESTION_TAIL_BYTES: Final = 5
-"""From the last octet of a question's name to its end."""
+"""Size of the root label, QTYPE and QCLASS."""
 _MIN_QUERY_BYTES: Final = _NAME_START + _QUESTION_TAIL_BYTES
 
 _OPT_BYTES: Final = 11
 _OPT_START: Final = b"\x00" + rdtype.OPT.to_bytes(2, "big")
 _DNSSEC_OK: Final = 0x8000
 _read_opt: Final = struct.Struct("!3sHHHH").unpack_from
-"""Owner and type, payload, extended RCODE and version, flags, length of options (RFC 6891 section 6.1.2)."""
+"""Unpacks owner and type, payload size, extended RCODE and version, flags, and RDLENGTH (RFC 6891 section 6.1.2)."""
 
 _FAST_PATH_HEADERS: Final = {
     bytes((high, low, 0, 1, 0, 0, 0, 0, 0, additional)): high & RD | (EDNS if additional else 0)
     for high, low, additional in product(range(8), range(256), range(2))
 }
-"""Header octets after the ID of plain queries, with the reply's variant: QR 0, opcode QUERY, one question, at most one further
-record, which must then be OPT. Other flags in a query mean nothing to us and are ignored."""
+"""Maps each header that the fast path accepts, without its ID, to the response header variant.
+
+These headers have QR=0, opcode QUERY, one question and at most one additional record. Other flags are ignored.
+"""
 
 
 class Matcher:
-    """Answers from the finished answers of a catalog."""
+    """The entry point for answering a query from a catalog."""
 
     __slots__ = (
         "_catalog",
@@ -72,7 +73,7 @@ class Matcher:
         policy = policy or AnswerPolicy()
         self.responder = Responder(catalog, policy)
         self.answer_datagram = cast(Callable[[bytes, str], bytes | None], self.answer)
-        """`answer` for UDP, where every reply is one message at once."""
+        """`answer` typed for UDP, where replies are never deferred or streamed."""
         self._catalog = catalog
         self._tables = catalog.tables
         self._respond = self.responder.respond
@@ -81,10 +82,11 @@ class Matcher:
         self._opts = tuple(encode_opt(policy.payload_bytes, dnssec_ok=dnssec_ok) for dnssec_ok in (False, True))
 
     def answer(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:
-        """Return the reply to a packet of a client, whose address is numeric, or None where there is to be none.
+        """Return the reply to a packet from the IP address `client`, or None to drop the packet.
 
-        One function, since each call costs what a look-up does. The name ends at the first octet 0, or is odd: it is known to be a
-        name once it is found among those of a zone, and looked at label by label only when it is not.
+        This is one long function because a Python call costs as much as the table lookup. The QNAME is assumed to
+        end at the first zero byte. A table hit proves that it is well-formed, so labels are validated only on a
+        miss.
         """
         variant = _FAST_PATH_HEADERS.get(packet[2:12])
         end = packet.find(0, _NAME_START, _NAME_END) + _QUESTION_TAIL_BYTES
@@ -130,7 +132,7 @@ class Matcher:
         return packet[:2] + answer.headers[variant] + packet[_NAME_START:end] + body + opt
 
     def _encode_options(self, options: bytes, client: str, transport: Transport) -> bytes | None:
-        """Return the reply's options with their length before them, None for what the responder does better."""
+        """Return the length-prefixed response options, or None if the query needs the slow path."""
         try:
             found, padded = self._process_options(options, client, transport)
         except ValueError:
@@ -138,7 +140,7 @@ class Matcher:
         return None if padded else len(found).to_bytes(2, "big") + found
 
     def _reject_unknown_zone(self, packet: bytes, end: int, variant: int, opt: bytes, limit_bytes: int) -> bytes | None:
-        """Answer a question whose name lies in no zone, None for what is no name; its class is IN and its type one that zones hold."""
+        """Build the error response for a name outside all zones. Return None if the QNAME is malformed."""
         if not _is_valid_qname(packet, end - _QUESTION_TAIL_BYTES):
             return None
         self._catalog.count_out_of_zone(packet[end - 4 : end - 2])
@@ -149,7 +151,7 @@ class Matcher:
 
 
 def _is_valid_qname(packet: bytes, root_offset: int) -> bool:
-    """Say whether the labels of the question end in the root label at that place."""
+    """Return whether the QNAME's labels end exactly at `root_offset`."""
     position = _NAME_START
     while position < root_offset and packet[position] <= MAX_LABEL_OCTETS:
         position += packet[position] + 1
@@ -157,9 +159,9 @@ def _is_valid_qname(packet: bytes, root_offset: int) -> bool:
 
 
 def _find_fallback_answer(table: ZoneTable, name: bytes, qtype: bytes) -> Answer:
-    """Return what a zone says to a type that the name lacks, or to a name that is missing in it (RFC 1034 section 4.3.2).
+    """Find the answer when the name or the type has no exact match (RFC 1034 section 4.3.2).
 
-    What is no name at all is left to the responder.
+    A malformed name yields COMPUTED, which sends it to the slow path.
     """
     nodes = table.nodes
     node = nodes.get(name)

@@ -1,7 +1,4 @@
-"""A packet that is more than a look-up, read once and handed on as one value.
-
-Owns what was read. Never answers.
-"""
+"""Query parsing for the slow path."""
 
 from __future__ import annotations
 
@@ -28,10 +25,10 @@ _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 
 @dataclass(frozen=True, slots=True)
 class Query:
-    """What could be read of a packet that is a query.
+    """A parsed query, which may be malformed.
 
-    `question` is None when there is not exactly one that can be read. `options` are those of the reply's OPT record, `padded` says
-    that the reply is to be. `tsig_at` is where a TSIG record begins that signs the query.
+    `question` is None unless there is exactly one valid question. `padded` is true if the response must be
+    padded. `tsig_offset` is the start of the TSIG record, if any.
     """
 
     packet: bytes
@@ -46,12 +43,12 @@ class Query:
 
     @property
     def request_options(self) -> bytes:
-        """The options of the query, which are whole unless it is malformed; those of another version of EDNS are not read."""
+        """The query's raw EDNS options, or empty if the EDNS version is not 0."""
         return b"" if self.edns is None or self.edns.version else self.edns.options
 
     @property
     def needs_delegate(self) -> bool:
-        """Say whether it asks for a transfer, tells about one, or is signed."""
+        """Whether this is a transfer request, a NOTIFY or a TSIG-signed query."""
         if self.malformed or self.question is None:
             return False
         is_transfer_or_notify = opcode(self.packet) == NOTIFY or self.question.qtype in _TRANSFER_TYPES
@@ -59,7 +56,7 @@ class Query:
 
 
 def parse_query(packet: bytes, client: str, transport: Transport, option_handler: OptionHandler) -> Query:
-    """Read a packet of at least a header; what is wrong with it is told by the value."""
+    """Parse a packet that has a complete header. Errors set `malformed` instead of raising."""
     question, edns, options, padded, tsig_offset = None, None, b"", False, None
     questions = section_count(packet, 0)
     try:

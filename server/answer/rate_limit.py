@@ -1,7 +1,4 @@
-"""Response rate limiting: how much of one kind goes to one network over UDP, where senders can pretend to be anybody.
-
-Owns the counts of the running second and who is over. Never drops a reply itself.
-"""
+"""Response rate limiting (RRL), which mitigates reflection attacks over UDP."""
 
 from __future__ import annotations
 
@@ -15,10 +12,10 @@ from server.config import RateLimitConfig
 from server.protocol.address import pack_address
 
 _MAX_SAMPLE_STRIDE: Final = 16
-"""One reply of so many is counted, for so many, where the limit is high enough to bear the error."""
+"""At high limits, only one response in this many is counted."""
 
 _MIN_SAMPLES: Final = 100
-"""How many counted replies make a limit, at least: below, every reply is counted."""
+"""Minimum number of samples needed to reach the limit. This bounds the sampling error."""
 
 _QUIET_TICKS: Final = 60
 
@@ -26,7 +23,7 @@ _log = structlog.get_logger(__name__)
 
 
 class ResponseKind(IntEnum):
-    """What a reply is; an attack is mostly of one kind, and the limit of one does not touch the others."""
+    """A response category. Each is limited separately, so a flood of one kind does not block the others."""
 
     ANSWER = 0
     NODATA = 1
@@ -36,9 +33,9 @@ class ResponseKind(IntEnum):
 
 
 class RrlAction(Enum):
-    """What becomes of a reply past the limit."""
+    """The action for a response that exceeds the limit."""
 
-    SLIP = "hold back"
+    SLIP = "slip"
     DROP = "drop"
 
 
@@ -46,9 +43,10 @@ BucketKey = tuple[bytes, ResponseKind]
 
 
 class ResponseRateLimiter:
-    """Counts replies by network and kind; `over` are those whose limit is reached in this second, nearly always none.
+    """Per-second response counters, keyed by client network and response kind.
 
-    Replies are counted one in `stride`, each for `stride`, so that counting costs little: whoever counts picks them at random.
+    To keep counting cheap, the caller samples one response in `stride` at random. `exceeded` contains the buckets
+    that are over the limit in the current second.
     """
 
     def __init__(self, config: RateLimitConfig) -> None:
@@ -64,21 +62,21 @@ class ResponseRateLimiter:
 
     @property
     def dropped(self) -> int:
-        """Replies past the limit that were not sent."""
+        """The number of rate-limited responses that were dropped."""
         return self._dropped
 
     @property
     def slipped(self) -> int:
-        """Replies past the limit that were replaced by short ones."""
+        """The number of rate-limited responses that were replaced by a truncated or BADCOOKIE response."""
         return self._slipped
 
     def tick(self) -> None:
-        """Begin a new second."""
+        """Reset the buckets; call once a second."""
         self._counts = {}
         self._exceeded.clear()
 
     def count(self, client: str, reply: bytes) -> None:
-        """Count a reply that was picked."""
+        """Count a sampled response with a weight of `stride`."""
         if client in self._config.exempt:
             return
         key = self._key(client, reply)
@@ -87,11 +85,11 @@ class ResponseRateLimiter:
             self._exceeded.add(key)
 
     def is_limited(self, client: str, reply: bytes) -> bool:
-        """Say whether replies of this kind to the client's network are past the limit."""
+        """Return whether the client's network is over the limit for this kind of response."""
         return self._key(client, reply) in self._exceeded and client not in self._config.exempt
 
     def next_action(self) -> RrlAction:
-        """Say what becomes of one more reply that is past the limit, and count it."""
+        """Choose whether to slip or drop the next rate-limited response, and count it."""
         self._limited += 1
         if self._config.slip and self._limited % self._config.slip == 0:
             self._slipped += 1
@@ -131,7 +129,7 @@ class RateLimitLog:
 
 
 def classify_response(reply: bytes) -> ResponseKind:
-    """Return what a reply is, from its header."""
+    """Classify a response by its header."""
     rcode = reply[3] & 0xF
     if rcode == 0:
         if reply[6] or reply[7]:

@@ -1,9 +1,6 @@
-"""How a server answers beside what its zones say: one value that matcher and responder share.
+"""The slow path, for errors, ANY, DS at an apex, DNAME, DNSSEC, class CHAOS and padding.
 
-Replies that take more than a look-up: refusals of every kind, ANY, DS at an apex, DNAME, class CHAOS, padding.
-
-Owns what is said to queries that are not plain, in the order in which they are judged. Finds the content of answers where the
-compiler does, in `zone.lookup`.
+It shares `zone.lookup` with the zone compiler, so both paths give the same answers.
 """
 
 from __future__ import annotations
@@ -42,17 +39,17 @@ from zonemodel.rrset import RRset
 
 
 class QueryDelegate(Protocol):
-    """Takes over what is more than a question for data: transfers (AXFR, IXFR), NOTIFY, and whatever is signed with TSIG."""
+    """A handler for AXFR, IXFR, NOTIFY and TSIG-signed queries."""
 
     def handle(self, query: Query) -> Reply | Declined:
-        """Return the reply, Later or Streamed over TCP and TLS only, or DECLINED to have the query answered as if nobody was asked.
+        """Reply to a well-formed query, or return DECLINED to let the responder answer it.
 
-        Called on the event loop, so it must not block. The query has one question and is well-formed.
+        This runs on the event loop and must not block. Deferred and streamed replies require TCP or TLS.
         """
 
 
 class Declined:
-    """The delegate leaves a query to the responder."""
+    """The type of DECLINED, which a delegate returns for a query that it does not handle."""
 
 
 DECLINED = Declined()
@@ -60,7 +57,7 @@ DECLINED = Declined()
 
 @dataclass(frozen=True, slots=True)
 class AnswerPolicy:
-    """`payload_bytes` is the longest reply over UDP."""
+    """Settings shared by the fast and slow paths. `payload_bytes` is the maximum UDP response size."""
 
     payload_bytes: int = 1232
     options: OptionHandler = field(default_factory=OptionHandler)
@@ -72,21 +69,21 @@ CLASS_IN: Final = 1
 
 
 _MAX_INLINE_OCTETS: Final = 4096
-"""What of an answer is worked out on the event loop: a longer one can take a thousand look-ups, and is made beside it for a stream."""
+"""Larger TCP answers can take a thousand lookups, so they are computed in a thread."""
 
 _NOERROR: Final = ErrorResponse(Rcode.NOERROR)
 _DNSSEC_TYPES: Final = frozenset({rdtype.RRSIG, rdtype.NSEC})
 
 
 class Responder:
-    """Answers any packet from the zones of a catalog."""
+    """The slow-path query handler, which accepts any packet."""
 
     def __init__(self, catalog: Catalog, policy: AnswerPolicy) -> None:
         self._catalog = catalog
         self._policy = policy
 
     def respond(self, packet: bytes, client: str, transport: Transport) -> Reply:
-        """Return the reply, or None where silence is right: for what is no query at all (RFC 1035 section 4.1.1)."""
+        """Return the reply, or None if the packet is not a query (RFC 1035 section 4.1.1)."""
         if len(packet) < HEADER_BYTES or packet[2] & 0x80:
             return None
         query = parse_query(packet, client, transport, self._policy.options)
@@ -104,10 +101,10 @@ class Responder:
         return self._answer(query, query.question)
 
     def slip(self, packet: bytes, client: str) -> bytes | None:
-        """Return the reply that a client gets in place of an answer when too many answers have gone to its network over UDP.
+        """Build the short response for a rate-limited query, or return None if the query is invalid.
 
-        It proves its address either way: with the cookie of BADCOOKIE (RFC 7873 section 5.2.3), or over TCP. None for packets that do
-        not deserve a reply.
+        A real client can then prove its address: with the cookie from BADCOOKIE (RFC 7873 section 5.2.3), or by
+        retrying over TCP.
         """
         query = parse_query(packet, client, Transport.UDP, self._policy.options)
         if query.malformed or query.question is None or opcode(packet) != QUERY:
@@ -117,14 +114,14 @@ class Responder:
         return self._compose(query, query.question, Answer(encode_headers(TRUNCATED, 0, 0, 0), b""), NODATA_ANSWER)
 
     def has_valid_cookie(self, packet: bytes, client: str) -> bool:
-        """Say whether the query holds a cookie that only somebody at the client's address can have."""
+        """Return whether the query has a server cookie that was issued to the client's address."""
         query = parse_query(packet, client, Transport.UDP, self._policy.options)
         return not query.malformed and self._policy.options.has_valid_cookie(query.request_options, client)
 
     def _answer(self, query: Query, question: Question) -> bytes | DeferredReply:
         apex = self._catalog.find(question.name)
         if apex == question.name and question.qtype == rdtype.DS and len(apex) > 1:
-            apex = self._catalog.find(apex[apex[0] + 1 :]) or apex  # the parent side answers (RFC 4035 section 3.1.4.1)
+            apex = self._catalog.find(apex[apex[0] + 1 :]) or apex  # DS is in the parent (RFC 4035 section 3.1.4.1)
         qtype = question.qtype.to_bytes(2, "big")
         if apex is None:
             self._catalog.count_out_of_zone(qtype)
@@ -143,11 +140,11 @@ class Responder:
         return self._compose(query, question, answer, zone.table.soa)
 
     def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
-        """Return an answer, of which no more is made than shows that it is longer than so many octets."""
+        """Compute the answer, stopping early once it exceeds `max_octets`."""
         is_in_other_zone = self._catalog.nested_zone_predicate(zone.index.origin)
         reply = resolve(zone.index, question.name, question.qtype, is_in_other_zone, max_octets)
         if question.qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
-            reply.answer = [min(reply.answer, key=_any_sort_key)]  # one set is enough (RFC 8482 section 4.1)
+            reply.answer = [min(reply.answer, key=_any_sort_key)]  # One RRset is enough (RFC 8482 section 4.1).
         if zone.proofs is not None and query.edns is not None and query.edns.dnssec_ok:
             zone.proofs.add_to(reply)
         return encode_reply(reply, question.name, question.name, exact=True, max_octets=max_octets)
@@ -162,7 +159,7 @@ class Responder:
         return self._compose(query, question, error.to_answer(opcode(query.packet)), NODATA_ANSWER, error)
 
     def _reply_without_question(self, query: Query, error: ErrorResponse) -> bytes:
-        """Return a reply without sections but for OPT; one that asks for a cookie alone gets it (RFC 7873 section 5.4)."""
+        """Build a response with only a header and OPT. A cookie-only query gets NOERROR (RFC 7873 section 5.4)."""
         packet, edns = query.packet, query.edns
         opt = b""
         if edns is not None and not query.malformed:
@@ -191,7 +188,7 @@ class Responder:
 
 
 def _add_padding(reply: bytes, opt_bytes: int) -> bytes:
-    """Put padding at the end of the OPT record, which is a reply's last; a reply that cannot grow goes as it is."""
+    """Append a Padding option to the trailing OPT record, unless the message would become too large."""
     padding = padding_for(len(reply))
     length_offset = len(reply) - opt_bytes + 9
     length = opt_bytes - 11 + len(padding)
@@ -201,12 +198,12 @@ def _add_padding(reply: bytes, opt_bytes: int) -> bytes:
 
 
 def _validate_query(query: Query) -> ErrorResponse | None:
-    """Return the first objection to a query. Another opcode comes first: its body may have another form."""
+    """Return the first error in a query. The opcode is checked first because it determines the body format."""
     if opcode(query.packet) == NOTIFY:
         return FORMERR if query.question is None else PROHIBITED
     if opcode(query.packet) != QUERY:
         return NOTIMP
-    if query.malformed or query.question is None:  # one question, neither more nor less (RFC 9619)
+    if query.malformed or query.question is None:  # Exactly one question is required (RFC 9619).
         return FORMERR
     if query.edns is not None and query.edns.version:
         return BADVERS
@@ -227,18 +224,18 @@ _ERRORS_BY_QTYPE: Final = {
     rdtype.MAILA: NOTIMP,
     rdtype.MAILB: NOTIMP,
 }
-"""Types that no zone holds and that ask for something else than data."""
+"""Error responses for meta-types, which never appear in a zone."""
 
 COMPUTED_TYPES: Final = frozenset({*_ERRORS_BY_QTYPE, rdtype.ANY, rdtype.RRSIG})
-"""Question types that have no finished answers, or whose answers are of several TTLs."""
+"""QTYPEs that always take the slow path. RRSIG is included because its records can have different TTLs."""
 
 
 def _recursion_desired(packet: bytes) -> int:
-    """Return the RD bit to copy: it has a meaning in queries only (RFC 8906 section 8.1.4)."""
+    """Return the RD bit to echo. It is defined only for opcode QUERY (RFC 8906 section 8.1.4)."""
     return packet[2] & RD if opcode(packet) == QUERY else 0
 
 
 def _any_sort_key(rrset: RRset) -> tuple[bool, int, int]:
-    """Order sets by their worth as the one answer to ANY: data before signatures, small before large."""
+    """Rank the candidate answers to ANY: non-DNSSEC types first, then the smallest RRset."""
     size = sum(len(rdata) + HEADER_BYTES for rdata in rrset.rdatas)
     return rrset.rdtype in _DNSSEC_TYPES, size, rrset.rdtype

@@ -1,1 +1,1 @@
-"""What takes queries from clients: sockets of every transport, and the connections on them."""
+"""UDP, TCP and TLS listeners."""

@@ -1,7 +1,7 @@
-"""Which connections a server keeps open, over all its listeners: so many in all, so many for one client, so many octets together.
+"""Limits on TCP connections: in total, per client and by buffered bytes.
 
-Owns the count. When all places are taken, the connection that has been silent longest makes room for a new one, so that nobody can keep
-others out by holding connections. When those that hold much hold too much together, that of them goes which got on longest ago.
+At the total or buffer limit, the least recently active connection is evicted, so idle connections cannot lock out
+new clients.
 """
 
 from __future__ import annotations
@@ -17,29 +17,29 @@ from server.config import Limits
 from server.observe.counters import Counters
 
 _MIN_IDLE_S: Final = 1.0
-"""How long a connection must have been silent to be closed for another one."""
+"""Minimum idle time before a connection can be evicted for a new one."""
 
 BUFFER_THRESHOLD_BYTES: Final = 4096
-"""What a connection may hold without being reckoned among those that hold much."""
+"""Connections that buffer at most this much do not count towards the buffer limit."""
 
 log = structlog.get_logger(__name__)
 
 
 class TrackedConnection(Protocol):
-    """An open connection. `last_progress_s`, of the event loop's clock, is when it last did something useful."""
+    """An open connection. `last_activity_s` is the event loop time at which it last made progress."""
 
     last_activity_s: float
 
     @property
     def buffered_bytes(self) -> int:
-        """How much it holds of what was asked and is not answered, or was answered and is not taken."""
+        """The total size of unprocessed queries and unsent responses."""
 
     def evict(self) -> None:
-        """Close at once."""
+        """Abort the connection."""
 
 
 class ConnectionLimiter:
-    """The open connections in the order in which they were last of use."""
+    """An LRU list of open connections that enforces the connection and buffer limits."""
 
     def __init__(self, limits: Limits, counters: Counters) -> None:
         self._limits = limits
@@ -54,7 +54,7 @@ class ConnectionLimiter:
         return len(self._open)
 
     def acquire(self, connection: TrackedConnection) -> bool:
-        """Take a place, if need be that of another one; return whether there is one."""
+        """Admit a connection, evicting an idle one if necessary. Return False if there is no capacity."""
         if len(self._open) >= self._capacity and not self._evict_idle():
             self._counters.tcp_refused += 1
             return False
@@ -64,7 +64,7 @@ class ConnectionLimiter:
         return True
 
     def assign_client(self, connection: TrackedConnection, client: str) -> bool:
-        """Note whose connection it is, once; return whether the client may have one more."""
+        """Count a connection against its client; call once. Return False if the client is at its limit."""
         if self._per_client[client] >= self._limits.tcp_connections_per_client:
             self._counters.tcp_refused += 1
             return False
@@ -73,7 +73,7 @@ class ConnectionLimiter:
         return True
 
     def touch(self, connection: TrackedConnection) -> None:
-        """The connection has just been of use."""
+        """Mark a connection as the most recently active."""
         client = self._open.pop(connection, None)
         if client is not None:
             self._open[connection] = client
@@ -81,7 +81,7 @@ class ConnectionLimiter:
                 self._buffered[connection] = self._buffered.pop(connection)
 
     def enforce_buffer_limit(self, connection: TrackedConnection) -> None:
-        """Note how much the connection holds now; one that holds less since nobody looked does not go for it."""
+        """Record a connection's buffer size and evict others as needed, rechecking their sizes first."""
         if connection not in self._open:
             return
         self._record_buffer_size(connection)
@@ -101,7 +101,7 @@ class ConnectionLimiter:
         return size_bytes
 
     def release(self, connection: TrackedConnection) -> None:
-        """Give the place back; nothing happens for a connection that has none."""
+        """Stop tracking a connection. Unknown connections are ignored."""
         client = self._open.pop(connection, None)
         if client is None:
             return
@@ -126,11 +126,14 @@ class ConnectionLimiter:
 
 
 def _max_connections(requested: int) -> int:
-    """Return how many connections there is room for: files, other sockets and the health endpoints need descriptors, too."""
+    """Cap the connection limit so that a quarter of the file descriptors remain for other uses."""
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     capacity = min(requested, max(descriptors * 3 // 4, 1))
     if capacity < requested:
         log.warning(
-            "file descriptors limit connections", connections=capacity, wanted=requested, descriptors=descriptors
+            "Connection limit reduced to fit the open file limit.",
+            connections=capacity,
+            wanted=requested,
+            descriptors=descriptors,
         )
     return capacity

@@ -1,4 +1,4 @@
-"""What every listener of a server works with, in one value."""
+"""State shared by all listeners of a server."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from server.protocol.address import NetworkSet
 
 @dataclass(frozen=True, slots=True)
 class ListenerContext:
-    """The one matcher, and what is counted, bounded and told about its queries.
+    """The dependencies of a listener.
 
-    `limiter` is None where replies have no limit. `workshop` is where replies are made that take too long for the event loop.
+    `limiter` is None if rate limiting is disabled. `executor` computes responses that would block the event loop.
     """
 
     matcher: Matcher

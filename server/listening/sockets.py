@@ -1,7 +1,4 @@
-"""Sockets to listen on, opened or refused with words that say what to do.
-
-Owns the one error for addresses that cannot be had. Never reads from a socket.
-"""
+"""Creation and binding of listening sockets."""
 
 from __future__ import annotations
 
@@ -18,26 +15,26 @@ BACKLOG: Final = 4096
 _MAX_PORT_ATTEMPTS: Final = 32
 
 IP_PKTINFO: Final = 8
-"""Not in the socket module of every Python that we run on (ip(7))."""
+"""Missing from the socket module in some supported Python versions; see ip(7)."""
 _PACKET_INFO: Final = {
     socket.AF_INET: (socket.IPPROTO_IP, IP_PKTINFO),
     socket.AF_INET6: (socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO),
 }
-"""The option that makes a socket tell which of the machine's addresses a datagram was sent to."""
+"""Socket options that report the destination address of each datagram."""
 
 
 _WILDCARDS: Final = ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::"))
 
 
 class ListenError(Exception):
-    """An address that the server cannot listen on; the message names it and what to do."""
+    """A failure to bind or listen on an address."""
 
 
 @dataclass(frozen=True, slots=True)
 class DnsSockets:
-    """One DNS address: both transports on the same port, as clients that are told to retry over TCP expect.
+    """The UDP and TCP sockets of one address. They share a port so that clients can retry over TCP.
 
-    Several UDP sockets share the datagrams, each client's going to one of them.
+    If there are several UDP sockets, the kernel distributes clients between them.
     """
 
     address: Address
@@ -45,25 +42,23 @@ class DnsSockets:
     tcp: socket.socket
 
     def close(self) -> None:
-        """Give the address back."""
         for sock in (*self.udp, self.tcp):
             sock.close()
 
 
 @dataclass(frozen=True, slots=True)
 class TlsSocket:
-    """One address of DNS over TLS."""
+    """A listening socket for DNS over TLS."""
 
     address: Address
     tcp: socket.socket
 
     def close(self) -> None:
-        """Give the address back."""
         self.tcp.close()
 
 
 def open_dns_sockets(address: Address, udp_sockets: int = 1) -> DnsSockets:
-    """Bind UDP and TCP on one address; port 0 takes a port that is free for both. Raises ListenError."""
+    """Bind UDP and TCP to an address. Port 0 selects a port that is free for both. Raises ListenError."""
     for _ in range(_MAX_PORT_ATTEMPTS):
         udp = _open_udp(address, udp_sockets)
         bound = Address(address.host, udp[0].getsockname()[1])
@@ -75,36 +70,35 @@ def open_dns_sockets(address: Address, udp_sockets: int = 1) -> DnsSockets:
             if address.port:
                 raise
     raise ListenError(
-        f"cannot listen on {address}: found no port that is free for both UDP and TCP in {_MAX_PORT_ATTEMPTS} tries"
+        f"cannot listen on {address}: no port was free for both UDP and TCP after {_MAX_PORT_ATTEMPTS} attempts"
     )
 
 
 def open_tls(address: Address) -> TlsSocket:
-    """Bind an address of DNS over TLS; raises ListenError."""
+    """Bind a socket for DNS over TLS. Raises ListenError."""
     tcp = open_tcp(address)
     return TlsSocket(Address(address.host, tcp.getsockname()[1]), tcp)
 
 
 def wildcard_addresses(port: int) -> tuple[Address, ...]:
-    """Return what stands for all addresses of this machine on a port: one for each version of IP that its kernel knows.
+    """Return a wildcard address for each IP version that the kernel supports.
 
-    They are two sockets, not one for both, so that clients keep addresses of the form that limits and lists of networks go by.
+    A dual-stack socket would report IPv4-mapped addresses, which break rate limits and allow lists.
     """
     return tuple(Address(host, port) for family, host in _WILDCARDS if _is_family_supported(family))
 
 
 def open_tcp(address: Address) -> socket.socket:
-    """Bind a TCP socket alone; raises ListenError."""
+    """Bind a listening TCP socket. Raises ListenError."""
     return _open(address, socket.SOCK_STREAM)
 
 
 def is_wildcard(address: Address) -> bool:
-    """Say whether the address stands for all addresses of the machine."""
     return ip_address(address.host.partition("%")[0]).is_unspecified
 
 
 def _open_udp(address: Address, sockets: int) -> tuple[socket.socket, ...]:
-    """Bind the sockets that share an address: the first one alone, so that a stranger's is noticed, then the others beside it."""
+    """Bind UDP sockets to one address. The first binds without SO_REUSEPORT to detect a port that is in use."""
     first = _open(address, socket.SOCK_DGRAM)
     opened = [first]
     if sockets > 1:
@@ -168,9 +162,9 @@ def _describe_bind_error(error: OSError, address: Address, transport: str) -> st
     reason = error.strerror or str(error)
     if error.errno == errno.EADDRINUSE:
         option = "-lntp" if transport == "TCP" else "-lnup"
-        return f"{reason}; find the program that has it with `ss {option} 'sport = :{address.port}'`, or listen on another port"
+        return f"{reason}; find the process using it with `ss {option} 'sport = :{address.port}'`, or listen on another port"
     if error.errno == errno.EACCES:
-        return f"{reason}; ports below 1024 need the capability CAP_NET_BIND_SERVICE, or listen on a higher port"
+        return f"{reason}; grant CAP_NET_BIND_SERVICE or listen on port 1024 or higher"
     if error.errno == errno.EADDRNOTAVAIL:
-        return f"{reason}; this machine does not have that address"
+        return f"{reason}; the address is not assigned to this host"
     return reason

@@ -1,11 +1,4 @@
-"""One client's stream of DNS messages (RFC 7766), in the clear or in TLS, behind a proxy or not.
-
-Owns framing, fairness towards other connections, and when the connection ends. Never composes a reply.
-
-DNS over TCP (RFC 7766) and over TLS (RFC 7858): sockets that connections are accepted on.
-
-Owns accepting and the end of all connections of a socket. Never looks into a message.
-"""
+"""DNS over TCP (RFC 7766) and TLS (RFC 7858): framing, backpressure and idle timeouts."""
 
 from __future__ import annotations
 
@@ -30,29 +23,29 @@ from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport,
 
 _MIN_MESSAGE_BYTES: Final = 12
 _WRITE_HIGH_WATER_BYTES: Final = 128 * 1024
-"""What may wait for a slow reader before its queries are left unread."""
+"""Write buffer size at which the server stops reading a client's queries."""
 
 _MAX_BATCH_QUERIES: Final = 32
-"""Queries of one connection that are answered before others get their turn."""
+"""Maximum number of queries answered on one connection before yielding to the event loop."""
 
 _TIME_SLICE_S: Final = 0.002
-"""How long such a turn may last, where answers take longer than a look-up."""
+"""Maximum time spent on one connection before yielding to the event loop."""
 
 _MAX_STREAMS: Final = 8
-"""Long replies that one connection may have under way."""
+"""Maximum number of concurrent streamed or deferred replies per connection."""
 
 _DRAIN_IDLE_TIMEOUT_S: Final = 0.1
-"""How long a connection of a stopping server must be silent before it is closed."""
+"""Idle timeout during shutdown."""
 
 log = structlog.get_logger(__name__)
 
-Made = TypeVar("Made")
+T = TypeVar("T")
 
 
 class Connection(asyncio.Protocol):
-    """It is closed when it stays silent, or does not take its replies, for the idle time.
+    """A client connection, which times out if the client stops sending queries or reading responses.
 
-    `channel` is the TLS of the connection, None in the clear. `gone` is done when it has ended.
+    `channel` is None for unencrypted TCP. The `closed` future completes when the connection ends.
     """
 
     def __init__(self, context: ListenerContext, server: Endpoint, channel: TlsChannel | None) -> None:
@@ -82,7 +75,7 @@ class Connection(asyncio.Protocol):
         self._idle_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)  # a stream; uvloop's class does not derive from it
+        self._transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass.
         peer = self._transport.get_extra_info("peername")
         self._client = (peer[0], peer[1]) if peer else ("", 0)
         self._awaits_proxy = self._client[0] in self._context.proxies
@@ -114,7 +107,7 @@ class Connection(asyncio.Protocol):
                 data = self._channel.receive(data)
             except ssl.SSLError as error:
                 self._context.counters.tls_errors += 1
-                log.debug("tls failed", client=self._client[0], error=str(error))
+                log.debug("TLS connection failed.", client=self._client[0], error=str(error))
                 self._transport.write(self._channel.data_to_send())
                 self._close_transport()
                 return
@@ -128,7 +121,7 @@ class Connection(asyncio.Protocol):
             self._answer_buffered()
 
     def eof_received(self) -> bool:
-        """Nothing more will be asked: what was is still answered, then the connection is closed."""
+        """Keep the connection half-open until the buffered queries are answered."""
         self._at_eof = True
         if not self._has_backlog:
             self._schedule_next()
@@ -143,13 +136,13 @@ class Connection(asyncio.Protocol):
         self._schedule_next()
 
     def drain(self) -> None:
-        """Close at the first moment of silence: what was asked before is still answered."""
+        """Answer pending queries, then close as soon as the connection is idle."""
         self._idle_timeout_s = _DRAIN_IDLE_TIMEOUT_S
-        self.last_activity_s = self._loop.time()  # a query may have arrived that has not been read yet
+        self.last_activity_s = self._loop.time()  # An unread query may already have arrived.
         self._check_idle()
 
     def close(self) -> None:
-        """Close once what has been written is sent, or is not taken for too long."""
+        """Close after flushing the write buffer, or abort if that takes longer than the idle timeout."""
         if self._transport.is_closing():
             return
         if self._channel is not None:
@@ -164,17 +157,16 @@ class Connection(asyncio.Protocol):
             self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._transport.abort)
 
     def evict(self) -> None:
-        """Close at once."""
         self._transport.abort()
 
     def _consume_proxy_header(self, data: bytes) -> bytes:
-        """Return what follows the header that a proxy begins with, nothing as long as it is not whole."""
+        """Parse the PROXY header and return the data after it, which is empty until the header is complete."""
         self._proxy_buffer += data
         try:
             header = decode_proxy_header(bytes(self._proxy_buffer))
         except ProxyError as error:
             self._context.counters.proxy_errors += 1
-            log.debug("proxy header is broken", proxy=self._client[0], error=str(error))
+            log.debug("Invalid PROXY header.", proxy=self._client[0], error=str(error))
             self._transport.abort()
             return b""
         if header is None:
@@ -188,11 +180,11 @@ class Connection(asyncio.Protocol):
 
     @property
     def _is_backpressured(self) -> bool:
-        """Whether no more queries are taken: the client does not read, or has enough long replies under way."""
+        """Whether reading must pause because the write buffer is full or too many replies are in progress."""
         return not self._can_write.is_set() or len(self._streams) >= _MAX_STREAMS
 
     def _answer_buffered(self) -> None:
-        """Answer whole messages that have arrived, so many at a time."""
+        """Answer one batch of complete messages from the read buffer."""
         buffer, start, replies = self._buffer, 0, bytearray()
         started_s, answered = perf_counter(), 0
         while answered < _MAX_BATCH_QUERIES and len(replies) < _WRITE_HIGH_WATER_BYTES and not self._is_backpressured:
@@ -202,7 +194,7 @@ class Connection(asyncio.Protocol):
                 break
             message, start = bytes(buffer[start + 2 : end]), end
             if len(message) < _MIN_MESSAGE_BYTES:
-                self._at_eof = True  # no DNS client sends this, and there is no ID to answer to
+                self._at_eof = True  # Shorter than a DNS header, so it cannot be answered.
                 start = len(buffer)
                 break
             answered += 1
@@ -222,7 +214,7 @@ class Connection(asyncio.Protocol):
         self._schedule_next()
 
     def _schedule_next(self) -> None:
-        """Take the next turn or the next segment, wait, or leave."""
+        """Schedule the next batch, pause or resume reading, or close the connection."""
         self._report_buffer_size()
         if self._has_backlog or self._transport.is_closing():
             return
@@ -251,12 +243,12 @@ class Connection(asyncio.Protocol):
             self._record_response(message, reply)
         return reply
 
-    def _call_safely(self, message: bytes, function: Callable[..., Made], *arguments: object) -> Made | None:
-        """Return what is made of a message, None for a fault; on any thread."""
+    def _call_safely(self, message: bytes, function: Callable[..., T], *arguments: object) -> T | None:
+        """Call `function`; if it raises, log the query and return None. Safe to call from any thread."""
         try:
             return function(*arguments)
-        except Exception:  # the socket edge: one packet's fault must not end the others
-            log.exception("query failed", transport=self._kind.name.lower(), packet=message[:512].hex())
+        except Exception:  # One failing query must not affect the others.
+            log.exception("Query failed.", transport=self._kind.name.lower(), packet=message[:512].hex())
             return None
 
     def _record_response(self, message: bytes, reply: bytes | None) -> None:
@@ -271,7 +263,7 @@ class Connection(asyncio.Protocol):
                 observer.observe(exchange)
 
     def _start_task(self, coroutine: Coroutine[None, None, None]) -> None:
-        """Send a long reply while other queries are answered."""
+        """Send a streamed or deferred reply in the background."""
         task = self._loop.create_task(coroutine)
         self._streams.add(task)
         task.add_done_callback(self._on_task_done)
@@ -279,13 +271,17 @@ class Connection(asyncio.Protocol):
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
         self._streams.discard(task)
         if not task.cancelled() and task.exception() is not None:
-            log.error("a long reply broke off", client=self._client[0], error=repr(task.exception()))
-            self._transport.abort()  # what is missing must not look like the end
+            log.error(
+                "Cannot complete the response; aborting the connection.",
+                client=self._client[0],
+                error=repr(task.exception()),
+            )
+            self._transport.abort()  # A clean close could make a partial reply look complete.
         else:
             self._schedule_next()
 
     async def _send_stream(self, streamed: StreamedReply) -> None:
-        async with aclosing(streamed.messages) as messages:  # what makes them must not wait for the collector to end it
+        async with aclosing(streamed.messages) as messages:  # Do not leave cleanup to the garbage collector.
             async for message in messages:
                 await self._can_write.wait()
                 if self._transport.is_closing():
@@ -313,7 +309,7 @@ class Connection(asyncio.Protocol):
         return size_bytes if self._channel is None else size_bytes + self._channel.buffered_bytes
 
     def _report_buffer_size(self) -> None:
-        """Have it noted how much is held, where it is or was much."""
+        """Report the buffer size to the connection limiter if it is, or just was, above the threshold."""
         was_over_threshold, self._over_buffer_threshold = (
             self._over_buffer_threshold,
             self.buffered_bytes > BUFFER_THRESHOLD_BYTES,
@@ -326,7 +322,7 @@ class Connection(asyncio.Protocol):
         self._context.connection_limiter.touch(self)
 
     def _check_idle(self) -> None:
-        """Close when the last message, or the last room for replies, is too long ago; else look again when it may be."""
+        """Close the connection if it has timed out; otherwise restart the idle timer."""
         if self._transport.is_closing():
             return
         if self._idle_timer is not None:
@@ -336,8 +332,8 @@ class Connection(asyncio.Protocol):
             self._idle_timer = self._loop.call_later(remaining_s, self._check_idle)
         elif not self._can_write.is_set():
             self._context.counters.tcp_closed_slow += 1
-            self._transport.abort()  # a reader this slow would keep its replies, and us, for ever
-        elif self._streams:  # it waits for us, such as for the turn of its transfer
+            self._transport.abort()  # The client is not reading, so the buffer would never drain.
+        elif self._streams:  # The client is waiting for the server, for example for a queued transfer.
             self._idle_timer = self._loop.call_later(self._idle_timeout_s, self._check_idle)
         else:
             self._context.counters.tcp_closed_idle += 1
@@ -345,7 +341,7 @@ class Connection(asyncio.Protocol):
 
 
 def _message_end(buffer: bytearray, start: int) -> int | None:
-    """Return where the message ends that begins with its length at `start`, None when it has not arrived whole."""
+    """Return the end offset of the length-prefixed message at `start`, or None if it is incomplete."""
     if len(buffer) - start < 2:
         return None
     end = start + 2 + int.from_bytes(buffer[start : start + 2], "big")
@@ -354,11 +350,11 @@ def _message_end(buffer: bytearray, start: int) -> int | None:
 
 _ACCEPT_ITERATIONS: Final = 3
 _CLOSE_GRACE_S: Final = 0.2
-"""How long clients that ask on at the end may take for what has been written to them."""
+"""Time that clients still active after the drain period get to read their last responses."""
 
 
 class TcpListener:
-    """Answers on one bound, listening socket, in TLS when there is a certificate."""
+    """A listener on one TCP socket. It uses TLS if given a certificate."""
 
     def __init__(
         self,
@@ -379,12 +375,12 @@ class TcpListener:
         self._server = await loop.create_server(self._accept, sock=self._socket, backlog=BACKLOG)
 
     async def stop(self) -> None:
-        """Take no new connections, let the open ones take the replies to what they asked, then close them."""
+        """Stop accepting connections, drain the open ones and close them."""
         if self._server is None:
             self._socket.close()
             return
         for _ in range(_ACCEPT_ITERATIONS):
-            await asyncio.sleep(0)  # those that the kernel has accepted already have their turn
+            await asyncio.sleep(0)  # Accept the connections already in the kernel's backlog.
         self._server.close()
         for connection in list(self.connections):
             connection.drain()

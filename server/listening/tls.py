@@ -1,7 +1,4 @@
-"""TLS for DNS over TLS (RFC 7858): certificates that are replaced while connections stand, and one connection's encryption.
-
-Owns the handshake and the octets between. Never touches a socket.
-"""
+"""Certificate reloading and in-memory TLS sessions for DNS over TLS (RFC 7858)."""
 
 from __future__ import annotations
 
@@ -20,30 +17,29 @@ log = structlog.get_logger(__name__)
 
 
 class CertificateError(Exception):
-    """A certificate or key that cannot be used; the message says why."""
+    """An unreadable or invalid certificate or private key."""
 
 
 class CertificateStore:
-    """The certificate in use; `context` is what new connections begin with, and stays as it is when the files are broken."""
+    """The TLS context for new connections, built from the last valid certificate and key."""
 
     def __init__(self, config: TlsConfig) -> None:
-        """Raises CertificateError."""
+        """Load the certificate. Raises CertificateError."""
         self._config = config
         self._last_stamps = self._stamps()
         self.context = self._load()
 
     def reload(self) -> None:
-        """Read the files again. Broken ones change nothing, and the log says why."""
+        """Reload the certificate, or log an error and keep the previous one."""
         self._last_stamps = self._stamps()
         try:
             self.context = self._load()
         except CertificateError as error:
-            log.error("certificate is broken, the one before stays in use", reason=str(error))
+            log.error("Cannot reload the TLS certificate; keeping the previous one.", reason=str(error))
         else:
-            log.info("certificate read again", certificate=str(self._config.certificate))
+            log.info("Reloaded the TLS certificate.", certificate=str(self._config.certificate))
 
     def reload_if_changed(self) -> None:
-        """Read the files again when they are others than those last read, as issuers of short-lived certificates leave them."""
         if self._stamps() != self._last_stamps:
             self.reload()
 
@@ -67,11 +63,11 @@ class CertificateStore:
 
 
 def _reject_passphrase() -> str:
-    raise ValueError("the key is encrypted, allowed is a key without a passphrase")
+    raise ValueError("the key is encrypted; provide a key without a passphrase")
 
 
 def file_stamp(path: Path) -> tuple[int, int, int] | None:
-    """Return what tells one state of a file from another, None for a file that cannot be seen."""
+    """Return a file's inode, mtime and size for change detection, or None if it is inaccessible."""
     try:
         stat = path.stat()
     except OSError:
@@ -80,19 +76,19 @@ def file_stamp(path: Path) -> tuple[int, int, int] | None:
 
 
 class TlsChannel:
-    """The server's end of one TLS connection. Methods raise ssl.SSLError when the other end does not keep to the protocol."""
+    """The server side of a TLS session. Methods raise ssl.SSLError on protocol violations."""
 
     def __init__(self, context: ssl.SSLContext) -> None:
         self.at_eof = False
-        """The client has said that nothing more comes."""
+        """Whether the client has sent close_notify."""
         self.buffered_bytes = 0
-        """What came since anything was made of it: the beginning of a record."""
+        """Bytes received for an incomplete handshake or TLS record."""
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
         self._is_established = False
 
     def receive(self, octets: bytes) -> bytes:
-        """Take what came over the wire and return what it says; `to_send` may hold something afterwards."""
+        """Decrypt received bytes. Call `data_to_send` afterwards to get any handshake output."""
         self._incoming.write(octets)
         self.buffered_bytes += len(octets)
         plaintext = bytearray()
@@ -112,17 +108,16 @@ class TlsChannel:
         return bytes(plaintext)
 
     def encrypt(self, octets: bytes) -> bytes:
-        """Return what says this over the wire."""
         self._tls.write(octets)
         return self.data_to_send()
 
     def close_notify(self) -> bytes:
-        """Return what says that nothing more comes from here."""
+        """Return the close_notify alert to send."""
         if self._is_established:
-            with suppress(ssl.SSLError):  # it wants the other end's farewell too, which we do not wait for
+            with suppress(ssl.SSLError):  # Do not wait for the peer's close_notify.
                 self._tls.unwrap()
         return self.data_to_send()
 
     def data_to_send(self) -> bytes:
-        """Return what the protocol itself has to say over the wire."""
+        """Return and clear the pending TLS output."""
         return self._outgoing.read()

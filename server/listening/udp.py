@@ -1,7 +1,4 @@
-"""DNS over UDP: datagrams in, replies out.
-
-Owns the sockets' reading and writing, and what is done about a reply before it goes out. Never composes one.
-"""
+"""DNS over UDP, including rate limiting and source address selection."""
 
 from __future__ import annotations
 
@@ -25,17 +22,17 @@ from server.observe.query_log import Endpoint, Exchange
 from server.protocol.wire import Transport, read_rcode
 
 BATCH_SIZE: Final = 64
-"""Datagrams taken at one wake-up, so that other work of the event loop gets its turn under a flood."""
+"""Maximum number of datagrams per wake-up, so that a flood cannot starve the event loop."""
 
 TIME_SLICE_S: Final = 0.002
-"""How long a wake-up may last, where answers take longer than a look-up."""
+"""Maximum processing time per wake-up."""
 
 MAX_DRAIN_DATAGRAMS: Final = 50_000
-"""More small datagrams than the receive buffer holds: the bound on what a stopping server still answers."""
+"""Maximum number of datagrams answered at shutdown. This is more than the receive buffer can contain."""
 
 _MAX_DATAGRAM_BYTES: Final = 65535
 _SAMPLE_STRIDE: Final = 16
-"""One query of so many is timed, where nothing asks for more."""
+"""One query in this many is timed, unless the rate limiter needs more samples."""
 
 _ANCILLARY_BYTES: Final = 64
 _MAX_CACHED_SOURCES: Final = 1000
@@ -44,7 +41,7 @@ log = structlog.get_logger(__name__)
 
 
 class UdpListener:
-    """Answers on one bound, non-blocking socket, which it closes when it stops."""
+    """A listener that takes ownership of a bound, non-blocking UDP socket."""
 
     def __init__(self, sock: socket.socket, address: Address, context: ListenerContext) -> None:
         self._socket = sock
@@ -62,9 +59,9 @@ class UdpListener:
         asyncio.get_running_loop().add_reader(self._socket.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
 
     def stop(self) -> None:
-        """Answer what has arrived already, then close.
+        """Answer the queued datagrams, then close the socket.
 
-        The socket is connected to itself before, so that nothing arrives any more: whoever asks from now on is told that nobody listens.
+        The socket is first connected to itself, so new queries get ICMP port unreachable instead of a timeout.
         """
         asyncio.get_running_loop().remove_reader(self._socket.fileno())
         self._stop_receiving()
@@ -72,13 +69,13 @@ class UdpListener:
         self._socket.close()
 
     def sync_counters(self) -> None:
-        """Bring the service's counters up to date."""
+        """Flush pending counts to the shared counters. Only the native listener has any."""
 
     def _stop_receiving(self) -> None:
         try:
             self._socket.connect(self._local_address())
         except OSError as error:
-            log.debug("udp socket cannot be closed to newcomers", error=str(error))
+            log.debug("Cannot stop receiving on the UDP socket.", error=str(error))
 
     def _local_address(self) -> tuple[str, int]:
         host, port = self._socket.getsockname()[:2]
@@ -87,7 +84,7 @@ class UdpListener:
         return host, port
 
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
-        """Answer up to so many datagrams that have arrived, for about so long."""
+        """Answer up to `limit` queued datagrams, stopping after about `timeout_s`."""
         deadline_s = perf_counter() + timeout_s
         receive, send, reply_to = self._socket.recvfrom, self._socket.sendto, self._reply_to
         for number in range(limit):
@@ -97,24 +94,23 @@ class UdpListener:
                 packet, peer = receive(_MAX_DATAGRAM_BYTES)
             except BlockingIOError:
                 return
-            except OSError as error:  # an ICMP error of an earlier reply is reported here
-                self._record_error("udp receive failed", error)
+            except OSError as error:  # ICMP errors caused by earlier responses surface here.
+                self._record_error("UDP receive failed.", error)
                 continue
             reply = reply_to(packet, peer)
             if reply is not None:
                 try:
                     send(reply, peer)
-                except OSError as error:  # unreachable, or no room to send: clients ask again
-                    self._record_error("udp send failed", error)
+                except OSError as error:  # Unreachable peer or full send buffer. The client will retry.
+                    self._record_error("UDP send failed.", error)
 
     def _reply(self, packet: bytes, peer: Endpoint) -> bytes | None:
-        """Return what to send back, None for nothing."""
         client = peer[0]
         self._until_sample -= 1
         try:
             reply = self._answer(packet, client) if self._until_sample else self._answer_sampled(packet, client)
-        except Exception:  # the socket edge: one packet's fault must not end the others
-            log.exception("query failed", transport="udp", packet=packet[:512].hex())
+        except Exception:  # One failing query must not affect the others.
+            log.exception("Query failed.", transport="udp", packet=packet[:512].hex())
             return None
         if self._exceeded and reply is not None:
             reply = self._apply_rate_limit(packet, client, reply)
@@ -125,7 +121,7 @@ class UdpListener:
         return reply
 
     def _reply_with_hooks(self, packet: bytes, peer: Endpoint) -> bytes | None:
-        """The same where proxies may stand between, or somebody is told about it."""
+        """Wrap `_reply` with PROXY header parsing and query observers."""
         context = self._context
         if peer[0] in context.proxies:
             try:
@@ -139,9 +135,9 @@ class UdpListener:
         return reply
 
     def _answer_sampled(self, packet: bytes, client: str) -> bytes | None:
-        """Answer a query that stands for others: it is timed, and its reply counted for the limiter."""
+        """Answer a sampled query, recording its duration and counting it for rate limiting."""
         context, weight = self._context, self._sample_gap
-        self._sample_gap = 1 + int(random() * self._max_sample_gap)  # not foreseeable: no sender stays out of the count
+        self._sample_gap = 1 + int(random() * self._max_sample_gap)  # Random, so senders cannot evade sampling.
         self._until_sample = self._sample_gap
         started_s = perf_counter()
         reply = self._answer(packet, client)
@@ -151,7 +147,7 @@ class UdpListener:
         return reply
 
     def _apply_rate_limit(self, packet: bytes, client: str, reply: bytes) -> bytes | None:
-        """Return what is sent in place of a reply while some network is over its limit."""
+        """Return the original response, a slip response, or None to drop it."""
         limiter, responder = self._context.limiter, self._context.matcher.responder
         if limiter is None or not limiter.is_limited(client, reply) or responder.has_valid_cookie(packet, client):
             return reply
@@ -163,7 +159,7 @@ class UdpListener:
 
 
 class WildcardUdpListener(UdpListener):
-    """Answers on a socket for all addresses of the machine, from the address that was asked: clients take no other's replies."""
+    """A listener on a wildcard address. It replies from each query's destination address, as clients require."""
 
     def __init__(self, sock: socket.socket, address: Address, context: ListenerContext) -> None:
         super().__init__(sock, address, context)
@@ -180,17 +176,17 @@ class WildcardUdpListener(UdpListener):
             except BlockingIOError:
                 return
             except OSError as error:
-                self._record_error("udp receive failed", error)
+                self._record_error("UDP receive failed.", error)
                 continue
             reply = reply_to(packet, peer)
             if reply is not None:
                 try:
                     send((reply,), self._reply_ancillary(ancillary), 0, peer)
                 except OSError as error:
-                    self._record_error("udp send failed", error)
+                    self._record_error("UDP send failed.", error)
 
     def _reply_ancillary(self, ancillary: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
-        """Return the ancillary data that send a reply from the address that a datagram was sent to, by any way."""
+        """Return ancillary data that sets the response's source address to the query's destination."""
         if not ancillary:
             return []
         level, kind, pktinfo = ancillary[0]
@@ -203,20 +199,19 @@ class WildcardUdpListener(UdpListener):
 
 
 def create_udp_listener(sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
-    """Return the listener for a socket that `listen` opened on the address."""
     return (WildcardUdpListener if is_wildcard(address) else UdpListener)(sock, address, context)
 
 
 def _reply_pktinfo(level: int, kind: int, pktinfo: bytes) -> bytes:
-    """Turn what was told about a datagram (ip(7), ipv6(7)) into the source of a reply; the way back is left to routing."""
+    """Convert received packet info (ip(7), ipv6(7)) for sending, leaving the interface choice to routing."""
     if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
         return struct.pack("=I4s4x", 0, pktinfo[4:8])
     return struct.pack("=16sI", pktinfo[:16], 0)
 
 
 def _strip_proxy_header(packet: bytes, peer: Endpoint) -> tuple[bytes, Endpoint]:
-    """Return the packet and the client that a proxy speaks for; raises ProxyError."""
+    """Return the DNS message and the original client address. Raises ProxyError."""
     header = decode_proxy_header(packet)
     if header is None:
-        raise ProxyError("the header is cut short")
+        raise ProxyError("truncated PROXY header")
     return packet[header.size :], header.client or peer

@@ -1,4 +1,4 @@
-"""Who is told about queries: the query log and dnstap.
+"""Counters, the query log and dnstap.
 
-Owns what is told. A query never waits for it: what cannot be told in time is left out and counted.
+Observers never delay a query. When they fall behind, they drop entries and count them.
 """

@@ -1,11 +1,4 @@
-"""Plain numbers that the data path counts up.
-
-Owns nothing but the numbers; `metrics` gives them names.
-
-Plain numbers of transfers and notices, for metrics.
-
-Owns nothing but the numbers.
-"""
+"""Query and transfer counters, which `server.monitoring` exports as metrics."""
 
 from __future__ import annotations
 
@@ -16,11 +9,11 @@ from typing import Final
 from server.protocol.wire import Transport
 
 DURATION_BUCKETS: Final = 24
-"""Bucket n holds what took less than 2**n microseconds."""
+"""Bucket n counts durations below 2**n microseconds."""
 
 
 RCODE_COUNT: Final = 24
-"""One more than the highest RCODE that this server gives, BADCOOKIE (IANA DNS parameters)."""
+"""One more than BADCOOKIE, the highest RCODE that the server sends."""
 
 
 def _new_rcode_counts() -> list[int]:
@@ -29,20 +22,20 @@ def _new_rcode_counts() -> list[int]:
 
 @dataclass(slots=True)
 class DurationHistogram:
-    """How long queries took, in buckets, and all of them together."""
+    """A histogram of query durations with power-of-two buckets."""
 
     buckets: list[int] = field(default_factory=lambda: [0] * (DURATION_BUCKETS + 1))
     sum_s: float = 0.0
 
     def add(self, duration_s: float, weight: int) -> None:
-        """Count a duration that stands for so many."""
+        """Record a sample that represents `weight` queries."""
         self.buckets[min(int(duration_s * 1e6).bit_length(), DURATION_BUCKETS)] += weight
         self.sum_s += duration_s * weight
 
 
 @dataclass(slots=True)
 class Counters:
-    """Replies by transport and RCODE, packets that got no reply, and what went wrong at sockets."""
+    """Counts of responses, dropped packets, connections and socket errors."""
 
     udp: list[int] = field(default_factory=_new_rcode_counts)
     tcp: list[int] = field(default_factory=_new_rcode_counts)
@@ -63,13 +56,13 @@ class Counters:
     tls_errors: int = 0
 
     def replies(self, transport: Transport) -> list[int]:
-        """Return the replies of one transport by RCODE."""
+        """Return a transport's response counts, indexed by RCODE."""
         return (self.udp, self.tcp, self.tls)[transport]
 
 
 @dataclass(slots=True)
 class TransferCounters:
-    """Transfers sent and received by kind, requests refused, refreshes that failed, notices sent, given up and received."""
+    """Counts of zone transfers and NOTIFY messages. `sent` and `received` are keyed by "AXFR" or "IXFR"."""
 
     sent: Counter[str] = field(default_factory=Counter)
     received: Counter[str] = field(default_factory=Counter)

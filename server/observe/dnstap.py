@@ -1,12 +1,4 @@
-"""Frame Streams, the framing that dnstap collectors speak, from the sending side.
-
-Owns control frames and the handshake. Never looks into a data frame.
-
-dnstap: every query and reply as it was on the wire, for a collector on this machine.
-
-Owns the messages and the connection, made again whenever the collector comes back. Holds a bounded number of exchanges: a collector that
-is away or slow costs messages, never replies.
-"""
+"""Export of queries and responses to a dnstap collector, using Frame Streams over a Unix socket."""
 
 from __future__ import annotations
 
@@ -32,8 +24,6 @@ _MAX_CONTROL_BYTES: Final = 512
 
 
 class ControlFrameType(IntEnum):
-    """The types of control frames."""
-
     ACCEPT = 1
     START = 2
     STOP = 3
@@ -42,11 +32,11 @@ class ControlFrameType(IntEnum):
 
 
 class FrameStreamError(Exception):
-    """The other side does not speak Frame Streams, or not with our content."""
+    """A Frame Streams protocol violation or content type mismatch."""
 
 
 class FrameSender:
-    """One connection to a collector, over streams that are open."""
+    """The sending side of a Frame Streams connection."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, content_type: bytes) -> None:
         self._reader = reader
@@ -54,21 +44,21 @@ class FrameSender:
         self._content_type = content_type
 
     async def open(self) -> None:
-        """Agree on the content type and begin; raises FrameStreamError, and OSError or EOFError when the connection ends."""
+        """Perform the READY, ACCEPT, START handshake. Raises FrameStreamError, OSError or EOFError."""
         self._writer.write(encode_control(ControlFrameType.READY, self._content_type))
         kind, content_types = await self._read_control()
         if kind != ControlFrameType.ACCEPT or self._content_type not in content_types:
-            raise FrameStreamError(f"found control frame {kind} with {content_types}, allowed is ACCEPT of our content")
+            raise FrameStreamError(f"expected an ACCEPT frame for dnstap, got frame type {kind} with {content_types}")
         self._writer.write(encode_control(ControlFrameType.START, self._content_type))
         await self._writer.drain()
 
     async def send(self, frames: list[bytes]) -> None:
-        """Send data frames; raises OSError when the connection is gone."""
+        """Send data frames. Raises OSError if the connection is lost."""
         self._writer.write(b"".join(len(frame).to_bytes(_LENGTH_BYTES, "big") + frame for frame in frames))
         await self._writer.drain()
 
     async def close(self) -> None:
-        """Say that this is all and wait until the other side has read it; raises as `open` does."""
+        """Send STOP, wait for the acknowledgement and close. Raises the same errors as `open`."""
         try:
             self._writer.write(encode_control(ControlFrameType.STOP))
             await self._read_control()
@@ -76,11 +66,10 @@ class FrameSender:
             self._writer.close()
 
     async def _read_control(self) -> tuple[int, list[bytes]]:
-        """Return the type and the content types of the next frame, which must be a control frame."""
         escape = await self._read_uint32()
         size = await self._read_uint32()
         if escape or not _LENGTH_BYTES <= size <= _MAX_CONTROL_BYTES:
-            raise FrameStreamError(f"found frame lengths {escape} and {size}, allowed is a control frame")
+            raise FrameStreamError(f"expected a control frame, got frame lengths {escape} and {size}")
         return decode_control(await self._reader.readexactly(size))
 
     async def _read_uint32(self) -> int:
@@ -88,7 +77,7 @@ class FrameSender:
 
 
 def decode_control(body: bytes) -> tuple[int, list[bytes]]:
-    """Return the type of a control frame and the content types it names."""
+    """Decode a control frame into its type and its content types."""
     position, content_types = 4, []
     while position + 8 <= len(body):
         field, size = (
@@ -103,7 +92,7 @@ def decode_control(body: bytes) -> tuple[int, list[bytes]]:
 
 
 def encode_control(kind: ControlFrameType, content_type: bytes = b"") -> bytes:
-    """Return a control frame: an empty data frame announces it."""
+    """Encode a control frame, including the zero-length escape that precedes it."""
     body = int(kind).to_bytes(4, "big")
     if content_type:
         body += _CONTENT_TYPE_FIELD.to_bytes(4, "big") + len(content_type).to_bytes(4, "big") + content_type
@@ -126,11 +115,11 @@ log = structlog.get_logger(__name__)
 
 
 class DnstapMissingError(Exception):
-    """The library of dnstap messages is not installed; the message says how to get it."""
+    """The optional dnstap dependency is not installed."""
 
 
 class DnstapSender:
-    """Sends to the collector that listens at `path`; `identity` and `version` are what it is told about us."""
+    """A query observer that streams to the collector at `path` through a bounded queue."""
 
     def __init__(self, path: Path, identity: str, version: str) -> None:
         self.dropped = 0
@@ -152,7 +141,7 @@ class DnstapSender:
         self._not_empty.set()
 
     async def run(self) -> None:
-        """Send until cancelled; the connection stays open for `close`."""
+        """Send and reconnect until cancelled. The connection is left open for `close`."""
         loop = asyncio.get_running_loop()
         failures = 0
         while True:
@@ -163,7 +152,10 @@ class DnstapSender:
                 failures = 0 if loop.time() - started_s > _BACKOFF_RESET_S else failures + 1
                 delay_s = _BACKOFF.delay_s(failures)
                 log.warning(
-                    "dnstap collector is away", path=str(self._path), error=str(error), retry_s=round(delay_s, 1)
+                    "dnstap collector is unavailable; retrying.",
+                    path=str(self._path),
+                    error=str(error),
+                    retry_s=round(delay_s, 1),
                 )
             self.dropped += len(self._queue)
             self._queue.clear()
@@ -171,7 +163,7 @@ class DnstapSender:
             await asyncio.sleep(delay_s)
 
     async def close(self) -> None:
-        """Send what is left and say farewell; after `run` has ended."""
+        """Flush the queue and end the stream. Call this after `run` has stopped."""
         if self._sender is None:
             return
         try:
@@ -180,18 +172,17 @@ class DnstapSender:
                     await self._send_batch(self._sender)
                 await self._sender.close()
         except (OSError, EOFError, FrameStreamError) as error:
-            log.warning("dnstap collector did not take the last messages", path=str(self._path), error=str(error))
+            log.warning("Cannot flush the remaining dnstap messages.", path=str(self._path), error=str(error))
         self._sender = None
 
     async def _connect_and_send(self) -> None:
-        """Connect, and send until the connection fails."""
         async with asyncio.timeout(_IO_TIMEOUT_S):
             reader, writer = await asyncio.open_unix_connection(self._path)
         sender = FrameSender(reader, writer, CONTENT_TYPE)
         try:
             async with asyncio.timeout(_IO_TIMEOUT_S):
                 await sender.open()
-            log.info("dnstap collector is there", path=str(self._path))
+            log.info("Connected to the dnstap collector.", path=str(self._path))
             self._sender = sender
             await self._send_loop(sender)
         except (OSError, EOFError, FrameStreamError):
@@ -206,7 +197,7 @@ class DnstapSender:
             while self._queue:
                 async with asyncio.timeout(_IO_TIMEOUT_S):
                     await self._send_batch(sender)
-                await asyncio.sleep(0)  # answering queries comes first
+                await asyncio.sleep(0)  # Yield to query handling.
 
     async def _send_batch(self, sender: FrameSender) -> None:
         batch = [self._queue.popleft() for _ in range(min(_BATCH_SIZE, len(self._queue)))]
@@ -217,7 +208,7 @@ class DnstapSender:
 
 
 class DnstapEncoder:
-    """Makes dnstap messages: AUTH_QUERY for each query, AUTH_RESPONSE for each reply. Raises DnstapMissingError."""
+    """An encoder of AUTH_QUERY and AUTH_RESPONSE messages. The constructor raises DnstapMissingError."""
 
     def __init__(self, identity: str, version: str) -> None:
         self._messages = _import_protobuf()
@@ -225,7 +216,6 @@ class DnstapEncoder:
         self._version = version.encode()
 
     def encode(self, exchange: Exchange) -> list[bytes]:
-        """Return the messages of one exchange."""
         kinds = self._messages.Message
         frames = [self._encode_frame(exchange, kinds.AUTH_QUERY, "query", exchange.query)]
         if exchange.reply is not None:
@@ -251,7 +241,7 @@ class DnstapEncoder:
 
 
 def _import_protobuf() -> ModuleType:
-    """Import it only where dnstap is asked for: a name server needs no protocol buffers otherwise."""
+    """Import the dnstap schema lazily, because protobuf is an optional dependency."""
     try:
         return importlib.import_module("dnstap_pb.dnstap_pb2")
     except ImportError as error:

@@ -1,9 +1,4 @@
-"""One query and what came of it, as observers see it.
-
-The query log: one query in so many, as a line.
-
-Owns the sampling and the line. Lines are written between queries, a few at a time, never within the answering of one.
-"""
+"""The query observer interface and the sampled query log."""
 
 from __future__ import annotations
 
@@ -22,12 +17,12 @@ from server.protocol.presentation import format_name, format_type
 from server.protocol.wire import MalformedQueryError, Transport, read_question, read_rcode
 
 Endpoint = tuple[str, int]
-"""A numeric address and a port."""
+"""An IP address and a port."""
 
 
 @dataclass(frozen=True, slots=True)
 class Exchange:
-    """`reply` is None when there was none. `time_ns` is Unix time."""
+    """A query and its response. `reply` is None if the query was dropped; `time_ns` is Unix time."""
 
     transport: Transport
     client: Endpoint
@@ -42,7 +37,7 @@ class Exchange:
 
 
 class Observer(Protocol):
-    """Somebody who is told about every query, from within its handling: taking note must be quick and must not raise."""
+    """A hook called for every query. It runs on the query path, so it must be fast and must not raise."""
 
     def observe(self, exchange: Exchange) -> None: ...
 
@@ -54,7 +49,7 @@ log = structlog.get_logger(__name__)
 
 
 class QueryLog:
-    """Logs one query in `one_in`; lines that come faster than they are written are left out."""
+    """An observer that logs one in `sample_interval` queries and drops entries when its queue is full."""
 
     def __init__(self, sample_interval: int) -> None:
         self.dropped = 0
@@ -75,14 +70,14 @@ class QueryLog:
             self.dropped += 1
 
     async def run(self) -> None:
-        """Write lines until cancelled, then what is left."""
+        """Write queued entries until cancelled, then flush the rest."""
         try:
             while True:
                 await self._not_empty.wait()
                 self._not_empty.clear()
                 while self._queue:
                     self._write_batch()
-                    await asyncio.sleep(0)  # answering queries comes first
+                    await asyncio.sleep(0)  # Yield to query handling.
         finally:
             while self._queue:
                 self._write_batch()
@@ -93,7 +88,7 @@ class QueryLog:
 
 
 def query_fields(exchange: Exchange) -> dict[str, Any]:
-    """Return the fields of a line: who asked what, over which transport, and what came back."""
+    """Return the structured log fields for a query and its response."""
     reply = exchange.reply
     return {
         "client": exchange.client[0],

@@ -1,11 +1,4 @@
-"""Where a name server listens, or is to be found.
-
-Owns nothing else.
-
-Addresses of clients: sets of networks for allow lists, and the octets of one address.
-
-Owns nothing else. Never resolves a name.
-"""
+"""Socket addresses and sets of IP networks."""
 
 from __future__ import annotations
 
@@ -17,7 +10,7 @@ from typing import Final, NamedTuple
 
 
 class Address(NamedTuple):
-    """Where to listen: a numeric address and a port, 0 for any free one."""
+    """An IP address and a port. When listening, port 0 selects a free port."""
 
     host: str
     port: int
@@ -27,11 +20,11 @@ class Address(NamedTuple):
 
 
 _CACHE_SIZE: Final = 10_000
-"""Addresses whose membership is remembered, so that a busy client is looked up once."""
+"""Number of membership results that each NetworkSet caches."""
 
 
 class NetworkSet:
-    """A set of IPv4 and IPv6 networks; `host in networks` takes the numeric text that sockets give, a zone index included."""
+    """A set of IPv4 and IPv6 networks. `in` takes an IP address string with an optional IPv6 zone index."""
 
     def __init__(self, networks: Iterable[IPv4Network | IPv6Network] = ()) -> None:
         self._networks = tuple(networks)
@@ -39,7 +32,7 @@ class NetworkSet:
 
     @classmethod
     def parse(cls, texts: Iterable[str]) -> NetworkSet:
-        """Read addresses and networks such as 192.0.2.0/24; raises ValueError, which names the text that is neither."""
+        """Parse IP addresses and CIDR networks. Raises ValueError."""
         return cls(_parse_network(text) for text in texts)
 
     def __contains__(self, host: str) -> bool:
@@ -58,7 +51,7 @@ class NetworkSet:
         try:
             address = ip_address(host.partition("%")[0])
         except ValueError:
-            return False  # a peer without an address, such as one that is gone already
+            return False  # A peer that has already disconnected has no address.
         return any(address in network for network in self._networks)
 
 
@@ -67,12 +60,12 @@ def _parse_network(text: str) -> IPv4Network | IPv6Network:
         return ip_network(text)
     except ValueError as error:
         raise ValueError(
-            f"found {text!r} ({error}), allowed is an address or a network, such as 192.0.2.1 or 2001:db8::/32"
+            f"must be an address or a network, such as 192.0.2.1 or 2001:db8::/32, got {text!r} ({error})"
         ) from error
 
 
 def pack_address(host: str) -> bytes:
-    """Return the 4 or 16 octets of a numeric address; raises OSError for any other text."""
+    """Convert an IP address to 4 or 16 bytes. Raises OSError if it is invalid."""
     if ":" not in host:
         return socket.inet_pton(socket.AF_INET, host)
     return socket.inet_pton(socket.AF_INET6, host.partition("%")[0])

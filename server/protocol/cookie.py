@@ -1,7 +1,4 @@
-"""Server cookies that servers of any make understand when they share the secret (RFC 7873, RFC 9018).
-
-Owns how a cookie is made and whether one is ours. Never decides what becomes of a query without one.
-"""
+"""Interoperable DNS server cookies (RFC 7873, RFC 9018)."""
 
 from __future__ import annotations
 
@@ -29,13 +26,14 @@ _TIMESTAMP_MODULUS: Final = 1 << 32
 
 
 class CookieSecretError(Exception):
-    """A file of cookie secrets that cannot be used; the message says why."""
+    """An unreadable or invalid cookie secret file."""
 
 
 class ServerCookies:
-    """Makes cookies with the first secret and takes those of all: a secret that is to come, or to go, stands behind it.
+    """A generator and validator of server cookies.
 
-    Without secrets one is drawn, which other servers and the next start do not know.
+    The first secret signs new cookies. All secrets are accepted, which allows rotation. If none is given, a
+    random secret is used for the lifetime of the process.
     """
 
     def __init__(self, keys: Sequence[bytes] = (), now_s: Callable[[], float] = time.time) -> None:
@@ -45,20 +43,20 @@ class ServerCookies:
         self.set_secrets(keys)
 
     def set_secrets(self, keys: Sequence[bytes]) -> None:
-        """Go over to these secrets (RFC 9018 section 5)."""
+        """Replace the secrets (RFC 9018 section 5)."""
         self._keys = tuple(keys) or (secrets.token_bytes(SECRET_BYTES),)
         for callback in self._subscribers:
             callback(self._keys)
 
     def subscribe(self, callback: Callable[[tuple[bytes, ...]], None]) -> None:
-        """Have somebody else who answers cookies told of the secrets, now and whenever they are replaced."""
+        """Call `callback` with the secrets now and whenever they change."""
         self._subscribers.append(callback)
         callback(self._keys)
 
     def answer(self, cookie: bytes, client: str) -> bytes | None:
-        """Return what the COOKIE option of a reply holds, for what that of the query held; None when its form is wrong.
+        """Return the COOKIE option data for the response, or None if the query's cookie has an invalid length.
 
-        The client's own part comes back with a server part, the one received when that is good and young.
+        A valid, recent server cookie is echoed. Otherwise a new one is generated.
         """
         size = len(cookie)
         if size != CLIENT_BYTES and not 16 <= size <= 40:
@@ -73,12 +71,11 @@ class ServerCookies:
         return head + siphash(self._keys[0], head + address).to_bytes(8, "little")
 
     def is_valid(self, cookie: bytes, client: str) -> bool:
-        """Say whether the query's cookie holds a server part that this address was given not long ago."""
+        """Return whether `cookie` includes an unexpired server cookie issued to `client`."""
         if len(cookie) != CLIENT_BYTES + _SERVER_BYTES or cookie[8] != _VERSION[0]:
             return False
-        age_s = (
-            int(self._now_s()) - _timestamp(cookie) + _MAX_CLOCK_SKEW_S
-        ) % _TIMESTAMP_MODULUS  # serial arithmetic, as RFC 1982 has it
+        # Timestamps use serial number arithmetic (RFC 1982).
+        age_s = (int(self._now_s()) - _timestamp(cookie) + _MAX_CLOCK_SKEW_S) % _TIMESTAMP_MODULUS
         if age_s > _MAX_AGE_S + _MAX_CLOCK_SKEW_S:
             return False
         hashed = cookie[:16] + pack_address(client)
@@ -92,10 +89,7 @@ def _timestamp(cookie: bytes) -> int:
 
 
 def read_secrets(path: Path) -> tuple[bytes, ...]:
-    """Return the secrets of a file: 32 hexadecimal digits a line, the one to make cookies with first, # begins a comment.
-
-    Raises CookieSecretError, which names the line.
-    """
+    """Read secrets of 32 hexadecimal digits, one per line. `#` starts a comment. Raises CookieSecretError."""
     try:
         text = path.read_text(encoding="ascii")
     except (OSError, UnicodeDecodeError) as error:
@@ -106,7 +100,7 @@ def read_secrets(path: Path) -> tuple[bytes, ...]:
         if _strip_comment(line)
     ]
     if not keys:
-        raise CookieSecretError(f"{path} holds no cookie secret, one or more lines of 32 hexadecimal digits are needed")
+        raise CookieSecretError(f"{path} contains no cookie secret; add a line of 32 hexadecimal digits")
     return tuple(keys)
 
 
@@ -122,7 +116,7 @@ def _parse_secret(path: Path, line_number: int, line: str) -> bytes:
         secret = b""
     if len(secret) != SECRET_BYTES or len(digits) != 2 * SECRET_BYTES:
         raise CookieSecretError(
-            f"{path}:{line_number}: found {len(digits)} characters, allowed are 32 hexadecimal digits, such as from"
-            " `openssl rand -hex 16`"
+            f"{path}:{line_number}: a cookie secret must be 32 hexadecimal digits, got {len(digits)} characters;"
+            " generate one with `openssl rand -hex 16`"
         )
     return secret

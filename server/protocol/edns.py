@@ -1,15 +1,7 @@
-"""EDNS options as octets (RFC 6891 section 6.1.2).
+"""EDNS options (RFC 6891) and Extended DNS Errors (RFC 8914).
 
-Owns their numbers and their framing. Never gives them a meaning.
-
-Extended DNS errors (RFC 8914): the reason behind an RCODE, for people who debug.
-
-Owns the codes that this server gives. Never changes what a reply means.
-
-What the OPT record of a reply says back to the options of a query.
-
-Owns which options are known: NSID (RFC 5001), COOKIE (RFC 7873), edns-tcp-keepalive (RFC 7828) and Padding (RFC 7830). All others are
-ignored. Works in place, without objects, since resolvers send cookies with every query.
+The server supports NSID (RFC 5001), COOKIE (RFC 7873), edns-tcp-keepalive (RFC 7828) and Padding (RFC 7830), and
+ignores other options.
 """
 
 from __future__ import annotations
@@ -31,24 +23,23 @@ OPTION_HEADER_BYTES: Final = 4
 
 
 def encode_option(code: int, data: bytes = b"") -> bytes:
-    """Return one option."""
     return code.to_bytes(2, "big") + len(data).to_bytes(2, "big") + data
 
 
 def decode_options(octets: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield code and data of each option; raises ValueError when the last one is cut short."""
+    """Yield (code, data) for each option. Raises ValueError if an option is truncated."""
     position = 0
     while position < len(octets):
         data_offset = position + OPTION_HEADER_BYTES
         end = data_offset + int.from_bytes(octets[position + 2 : data_offset], "big")
         if data_offset > len(octets) or end > len(octets):
-            raise ValueError("an EDNS option is cut short")
+            raise ValueError("truncated EDNS option")
         yield int.from_bytes(octets[position : position + 2], "big"), octets[data_offset:end]
         position = end
 
 
 class EdeCode(IntEnum):
-    """INFO-CODEs (IANA DNS parameters)."""
+    """The Extended DNS Error INFO-CODEs that the server sends."""
 
     NOT_READY = 14
     PROHIBITED = 18
@@ -56,12 +47,12 @@ class EdeCode(IntEnum):
     NOT_SUPPORTED = 21
 
     def to_option(self) -> bytes:
-        """Return the option, without text: the code says it all."""
+        """Encode this code as an EDNS option without EXTRA-TEXT."""
         return encode_option(EXTENDED_ERROR, self.to_bytes(2, "big"))
 
 
 PADDING_BLOCK_BYTES: Final = 468
-"""What the length of a padded reply is a multiple of (RFC 8467 section 4.1)."""
+"""Responses are padded to a multiple of this size (RFC 8467 section 4.1)."""
 
 _NSID: Final = NSID.to_bytes(2, "big")
 _COOKIE: Final = COOKIE.to_bytes(2, "big")
@@ -73,7 +64,7 @@ _MAX_KEEPALIVE: Final = 0xFFFF
 
 
 class OptionHandler:
-    """The options of one server's replies; `nsid` is empty where it has none, `idle_s` is how long a silent stream is kept."""
+    """A builder of response options. An empty `nsid` disables NSID; `idle_s` is the keepalive timeout."""
 
     def __init__(self, cookies: ServerCookies | None = None, nsid: bytes = b"", idle_s: float = 10.0) -> None:
         self.cookies = cookies or ServerCookies()
@@ -81,23 +72,24 @@ class OptionHandler:
         self._keepalive = _keepalive_option(idle_s)
 
     def disable_keepalive(self) -> None:
-        """Ask clients from now on to close their connections (RFC 7828 section 3.3.2)."""
+        """Advertise a timeout of 0, which asks clients to close their connections (RFC 7828 section 3.3.2)."""
         self._keepalive = _keepalive_option(0)
 
     def process(self, options: bytes, client: str, transport: Transport) -> tuple[bytes, bool]:
-        """Return the reply's options, and whether it is to be padded.
+        """Return the response options and whether the response must be padded.
 
-        Raises ValueError for options that are cut short and for a cookie of a wrong form: both are FORMERR.
+        Parsing is inlined because resolvers send a cookie with every query. Raises ValueError (FORMERR) for a
+        truncated option or an invalid cookie length.
         """
         encoded, padded, cookie = b"", False, False
         position, end = 0, len(options)
         while position < end:
             code, data_offset = options[position : position + 2], position + OPTION_HEADER_BYTES
             position = data_offset + int.from_bytes(options[position + 2 : data_offset], "big")
-            if code == _COOKIE and not cookie:  # of several the first counts (RFC 7873 section 5.2)
+            if code == _COOKIE and not cookie:  # Only the first cookie is used (RFC 7873 section 5.2).
                 answer = self.cookies.answer(options[data_offset:position], client)
                 if answer is None:
-                    raise ValueError("a cookie has a wrong length")
+                    raise ValueError("invalid cookie length")
                 cookie = True
                 encoded += _COOKIE_HEADER + answer
             elif code == _NSID and self._nsid not in encoded:
@@ -105,13 +97,13 @@ class OptionHandler:
             elif code == _KEEPALIVE and transport and self._keepalive not in encoded:
                 encoded += self._keepalive
             elif code == _PADDING:
-                padded = transport is Transport.TLS  # in the clear it would only cost octets (RFC 7830 section 6)
+                padded = transport is Transport.TLS  # Padding is useless without encryption (RFC 7830 section 6).
         if position != end:
-            raise ValueError("an EDNS option is cut short")
+            raise ValueError("truncated EDNS option")
         return encoded, padded
 
     def has_valid_cookie(self, options: bytes, client: str) -> bool:
-        """Say whether the options prove that the client gets what is sent to its address."""
+        """Return whether the options include a valid server cookie for `client`."""
         cookie = next((data for code, data in decode_options(options) if code == COOKIE), b"")
         return self.cookies.is_valid(cookie, client)
 
@@ -122,10 +114,10 @@ def _keepalive_option(idle_s: float) -> bytes:
 
 
 def has_cookie(options: bytes) -> bool:
-    """Say whether the options, which are whole, hold a cookie."""
+    """Return whether well-formed options include a COOKIE option."""
     return any(code == COOKIE for code, _ in decode_options(options))
 
 
 def padding_for(size_bytes: int) -> bytes:
-    """Return the option that makes a reply of this size, its OPT record included, end at a block's end."""
+    """Return the Padding option that extends a response of `size_bytes` (including OPT) to a block boundary."""
     return encode_option(PADDING, bytes(-(size_bytes + OPTION_HEADER_BYTES) % PADDING_BLOCK_BYTES))

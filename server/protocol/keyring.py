@@ -1,11 +1,4 @@
-"""TSIG keys (RFC 8945 section 6) from files, as an operator or a mounted Secret provides them.
-
-Owns the two spellings of a key and the errors for files that hold none. Never shows a secret, neither in errors nor in logs.
-
-The TSIG keys in use: read at the start, and again whenever their files change, as mounted Secrets do.
-
-Owns which keys hold now. A change that cannot be read keeps the keys as they were.
-"""
+"""Loading and reloading of TSIG keys (RFC 8945 section 6). Errors and logs never include a secret."""
 
 from __future__ import annotations
 
@@ -24,21 +17,19 @@ import structlog
 from server.protocol.presentation import format_name
 from zonemodel.name import WireName, to_wire
 
-_KEY_SYNTAX: Final = (
-    'lines of ALGORITHM:NAME:BASE64 or statements of key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'
-)
+_KEY_SYNTAX: Final = 'ALGORITHM:NAME:BASE64 or key "NAME" { algorithm ALGORITHM; secret "BASE64"; };'
 _STATEMENT: Final = re.compile(r'key\s+"?([^\s"{;]+)"?\s*\{([^}]*)\}\s*;?')
 _COMMENT: Final = re.compile(r"/\*.*?\*/|(?:(?<![^\s;{}])//|#)[^\n]*", re.DOTALL)
-"""Two slashes within a word are Base64."""
+"""`//` inside a token is Base64 data, not a comment."""
 _CLAUSE: Final = re.compile(r'(algorithm|secret)\s+"?([^\s";]+)"?\s*;')
 
 
 class KeyFileError(Exception):
-    """A key file that cannot be used; the message names it and what is allowed, never what a secret is."""
+    """An unreadable or invalid TSIG key file."""
 
 
 class TsigAlgorithm(Enum):
-    """The algorithms of our keys: name on the wire, and the hash function."""
+    """The supported algorithms, each with its wire name, hash function and MAC size."""
 
     HMAC_SHA256 = (to_wire("hmac-sha256"), "sha256", 32)
     HMAC_SHA384 = (to_wire("hmac-sha384"), "sha384", 48)
@@ -55,7 +46,7 @@ _ALGORITHMS: Final = {f"hmac-{each.hash_name}": each for each in TsigAlgorithm}
 
 @dataclass(frozen=True, slots=True)
 class TsigKey:
-    """One shared secret; `name` is lowercase."""
+    """A TSIG key. `name` is lowercase."""
 
     name: WireName
     algorithm: TsigAlgorithm
@@ -66,20 +57,20 @@ Keyring = Mapping[WireName, TsigKey]
 
 
 def read_keys(paths: Sequence[Path]) -> Keyring:
-    """Return the keys of all files, and of the files in all folders, by name; raises KeyFileError."""
+    """Read the keys from files and directories, indexed by name. Raises KeyFileError."""
     keys: dict[WireName, TsigKey] = {}
     origin: dict[WireName, Path] = {}
     for path in list_key_files(paths):
         for key in parse_keys(_read_key_file(path), str(path)):
             if keys.setdefault(key.name, key) != key:
-                other = f"differs from that in {origin[key.name]}, allowed is one"
+                other = f"conflicts with the key of the same name in {origin[key.name]}"
                 raise KeyFileError(f"{path}: the key {format_name(key.name)} {other}")
             origin.setdefault(key.name, path)
     return keys
 
 
 def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
-    """Yield the keys of a file; raises KeyFileError when it holds none, or something beside them."""
+    """Parse keys in BIND or ALGORITHM:NAME:BASE64 syntax. Raises KeyFileError if the text is invalid or empty."""
     stripped = _COMMENT.sub(" ", text)
     number = 0
     for match in _STATEMENT.finditer(stripped):
@@ -91,30 +82,30 @@ def parse_keys(text: str, source: str) -> Iterator[TsigKey]:
         algorithm, first, rest = line.partition(":")
         name, second, secret = rest.partition(":")
         if not first or not second:
-            raise KeyFileError(f"{source}: key {number} has another form, allowed are {_KEY_SYNTAX}")
+            raise KeyFileError(f"{source}: key {number} has invalid syntax; expected {_KEY_SYNTAX}")
         yield _parse_key(name, algorithm, secret, f"{source}: key {number}")
     if not number:
-        raise KeyFileError(f"{source}: found no key, allowed are {_KEY_SYNTAX}")
+        raise KeyFileError(f"{source}: no key found; expected {_KEY_SYNTAX}")
 
 
 def _parse_key(name: str, algorithm: str, secret: str, location: str) -> TsigKey:
     parsed_algorithm = _ALGORITHMS.get(algorithm.lower().removesuffix("."))
     if parsed_algorithm is None:
-        raise KeyFileError(f"{location} has the algorithm {algorithm!r}, allowed are {', '.join(_ALGORITHMS)}")
+        raise KeyFileError(f"{location} has unsupported algorithm {algorithm!r}; use one of {', '.join(_ALGORITHMS)}")
     try:
         octets = base64.b64decode(secret, validate=True)
     except binascii.Error as error:
         raise KeyFileError(f"{location} has a secret that is not Base64: {error}") from error
     if not octets:
-        raise KeyFileError(f"{location} has an empty secret, at least one octet is needed")
+        raise KeyFileError(f"{location} has an empty secret")
     try:
         return TsigKey(parse_key_name(name), parsed_algorithm, octets)
     except ValueError as error:
-        raise KeyFileError(f"{location} has a name that is none: {error}") from error
+        raise KeyFileError(f"{location} has an invalid name: {error}") from error
 
 
 def parse_key_name(text: str) -> WireName:
-    """Return the octets of a key's name, which is a domain name other than the root; raises ValueError."""
+    """Convert a key name to lowercase wire format. Raises ValueError for an invalid name or the root."""
     name = to_wire(text.lower())
     if len(name) == 1:
         raise ValueError("the name is empty")
@@ -122,16 +113,16 @@ def parse_key_name(text: str) -> WireName:
 
 
 def list_key_files(paths: Sequence[Path]) -> Iterator[Path]:
-    """Yield files; of a folder all but hidden ones, among which Kubernetes keeps earlier versions of a mount.
+    """Expand directories into files. Raises KeyFileError if a directory is unreadable.
 
-    Raises KeyFileError for a folder that cannot be read.
+    Hidden entries are skipped because Kubernetes uses them for the versions of a mounted Secret.
     """
     for path in paths:
         if path.is_dir():
             try:
                 files = sorted(each for each in path.iterdir() if not each.name.startswith(".") and each.is_file())
             except OSError as error:
-                raise KeyFileError(f"cannot read the key folder {path}: {error.strerror}") from error
+                raise KeyFileError(f"cannot read the key directory {path}: {error.strerror}") from error
             yield from files
         else:
             yield path
@@ -141,7 +132,7 @@ def _read_key_file(path: Path) -> str:
     try:
         return path.read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or "it is not UTF-8 text"
+        reason = getattr(error, "strerror", None) or "not UTF-8 text"
         raise KeyFileError(f"cannot read the key file {path}: {reason}") from error
 
 
@@ -151,7 +142,7 @@ log = structlog.get_logger(__name__)
 
 
 class KeyStore:
-    """The keys of files and folders."""
+    """The current TSIG keys, reloaded when their files change."""
 
     def __init__(self, paths: Sequence[Path] = ()) -> None:
         self._paths = tuple(paths)
@@ -159,7 +150,7 @@ class KeyStore:
         self.keyring: Keyring = {}
 
     def load(self) -> None:
-        """Read all keys; raises KeyFileError, and the keys stay as they were."""
+        """Load all keys. On KeyFileError, the previous keys remain in use."""
         stamps = self._file_stamps()
         self.keyring = read_keys(self._paths)
         self._last_stamps = stamps
@@ -168,23 +159,23 @@ class KeyStore:
         return self.keyring.get(name)
 
     def reload(self) -> None:
-        """Read all keys again where that is possible."""
+        """Reload all keys, or log an error and keep the previous ones."""
         if not self._paths:
             return
         try:
             self.load()
         except KeyFileError as error:
-            log.error("keys stay as they were", reason=str(error))
+            log.error("Cannot reload TSIG keys; keeping the previous ones.", reason=str(error))
         else:
-            log.info("keys were read again", keys=len(self.keyring))
+            log.info("Reloaded TSIG keys.", keys=len(self.keyring))
 
     async def run(self) -> None:
-        """Notice changes until cancelled."""
+        """Poll the key files for changes until cancelled."""
         while self._paths:
             await asyncio.sleep(_POLL_INTERVAL_S)
             if await asyncio.to_thread(self._file_stamps) != self._last_stamps:
                 self.reload()
-                self._last_stamps = self._file_stamps()  # what is broken is told once
+                self._last_stamps = self._file_stamps()  # Log an invalid file only once.
 
     def _file_stamps(self) -> object:
         try:

@@ -1,10 +1,7 @@
-"""Domain names in messages that others wrote, compressed or not (RFC 1035 section 4.1.4).
+"""Decompression, validation and canonicalization of received names and RDATA.
 
-Owns the bounds that keep a name finite: pointers lead strictly back, and no name takes more than 255 octets.
-
-Record data that came in a message: names in them uncompressed, their form checked, and how two of them compare.
-
-Owns where names stand in the data of each type (RFC 3597 section 4, RFC 4034 section 6.2). Never changes the case of what it reads.
+See RFC 1035 section 4.1.4, RFC 3597 section 4 and RFC 4034 section 6.2. Compression pointers must point
+backwards, which rules out loops.
 """
 
 from __future__ import annotations
@@ -24,9 +21,9 @@ _POINTER: Final = 0xC0
 
 
 def read_name(packet: bytes, position: int, name_cache: dict[int, bytes] | None = None) -> tuple[WireName, int]:
-    """Return the uncompressed name at `position`, its case as it stands, and where it ends.
+    """Decompress the name at `position`, preserving case, and return it with its end offset.
 
-    `known` remembers the names that pointers of one packet lead to. Raises ValueError.
+    `name_cache` caches pointer targets within one packet. Raises ValueError.
     """
     start = position
     try:
@@ -41,9 +38,9 @@ def read_name(packet: bytes, position: int, name_cache: dict[int, bytes] | None 
                     name_cache[target] = rest
             name = labels + rest
     except IndexError as error:
-        raise ValueError("a name is cut short") from error
+        raise ValueError("truncated name") from error
     if len(name) > MAX_NAME_OCTETS:
-        raise ValueError(f"a name takes more than {MAX_NAME_OCTETS} octets")
+        raise ValueError(f"name is longer than {MAX_NAME_OCTETS} octets")
     return WireName(name), position
 
 
@@ -54,21 +51,21 @@ def _follow_pointers(packet: bytes, target: int) -> bytes:
         labels, _, next_target = _read_labels(packet, next_target, next_target)
         name += labels
         if len(name) > MAX_NAME_OCTETS:
-            raise ValueError(f"a name takes more than {MAX_NAME_OCTETS} octets")
+            raise ValueError(f"name is longer than {MAX_NAME_OCTETS} octets")
     return name + b"\0"
 
 
 def _read_labels(packet: bytes, position: int, start: int) -> tuple[bytes, int, int | None]:
-    """Return the labels up to the root label or a pointer, the place behind it, and where the pointer leads."""
+    """Read up to the root label or a pointer. Return the labels, the end offset and the pointer target."""
     begin = position
     while length := packet[position]:
         if length >= _POINTER:
             target = (length & 0x3F) << 8 | packet[position + 1]
             if target >= start:
-                raise ValueError("a compression pointer does not lead back")
+                raise ValueError("compression pointer does not point backwards")
             return packet[begin:position], position + 2, target
         if length > MAX_LABEL_OCTETS:
-            raise ValueError("a label type is unknown")
+            raise ValueError("unknown label type")
         position += length + 1
     return packet[begin:position], position + 1, None
 
@@ -76,7 +73,7 @@ def _read_labels(packet: bytes, position: int, start: int) -> tuple[bytes, int, 
 _NAME: Final = -1
 _STRING: Final = -2
 _REST: Final = -3
-"""Steps through record data; a positive one is a number of octets."""
+"""Variable-length field kinds in an RDATA layout. A positive value is a fixed size in octets."""
 
 _LAYOUTS: Final[dict[int, tuple[int, ...]]] = {
     rdtype.NS: (_NAME,),
@@ -106,7 +103,7 @@ _LAYOUTS: Final[dict[int, tuple[int, ...]]] = {
 _TEXT_TYPES: Final = frozenset({rdtype.TXT, rdtype.SPF})
 _SERVICE_BINDINGS: Final = frozenset({rdtype.SVCB, rdtype.HTTPS})
 _LENIENT_TYPES: Final = frozenset({256, 260})
-"""URI, whose target may be anything, and AMTRELAY, whose relay may be of a kind that is to come (RFC 8777 section 4.2.3)."""
+"""URI, whose target is arbitrary, and AMTRELAY, which may gain relay types (RFC 8777 section 4.2.3)."""
 
 _FIXED_SIZES: Final = {rdtype.A: 4, rdtype.AAAA: 16}
 _FULLY_PARSED_TYPES: Final = frozenset(rrtype for rrtype, layout in _LAYOUTS.items() if layout[-1] != _REST)
@@ -114,7 +111,7 @@ _IN: Final = dns.rdataclass.IN
 
 
 def read_rdata(packet: bytes, position: int, size: int, rrtype: int, name_cache: dict[int, bytes]) -> bytes:
-    """Return the uncompressed data of a record of type `number`; raises ValueError when they have not the form of the type."""
+    """Read and decompress RDATA. Raises ValueError if it is malformed for `rrtype`."""
     end = position + size
     layout = _LAYOUTS.get(rrtype)
     if layout is None:
@@ -122,7 +119,7 @@ def read_rdata(packet: bytes, position: int, size: int, rrtype: int, name_cache:
         if rrtype not in _FIXED_SIZES:
             _validate_rdata(rrtype, rdata)
         elif size != _FIXED_SIZES[rrtype]:
-            raise ValueError(f"the data of a record of type {rrtype} take {size} octets")
+            raise ValueError(f"RDATA of type {rrtype} must be {_FIXED_SIZES[rrtype]} octets, got {size}")
         return rdata
     parts: list[bytes] = []
     for field in layout:
@@ -134,9 +131,9 @@ def read_rdata(packet: bytes, position: int, size: int, rrtype: int, name_cache:
             parts.append(packet[position:after])
         position = after
         if position > end:
-            raise ValueError(f"the data of a record of type {rrtype} are cut short")
+            raise ValueError(f"truncated RDATA of type {rrtype}")
     if position != end:
-        raise ValueError(f"octets follow the data of a record of type {rrtype}")
+        raise ValueError(f"trailing data after RDATA of type {rrtype}")
     rdata = b"".join(parts)
     if rrtype not in _FULLY_PARSED_TYPES:
         _validate_rdata(rrtype, rdata)
@@ -144,7 +141,7 @@ def read_rdata(packet: bytes, position: int, size: int, rrtype: int, name_cache:
 
 
 def canonicalize_rdata(rrtype: int, rdata: bytes) -> bytes:
-    """Return well-formed, uncompressed data with the case of names taken away, to compare by."""
+    """Lowercase the names in valid, uncompressed RDATA so that it can be compared."""
     layout = _LAYOUTS.get(rrtype)
     if layout is None:
         return rdata
@@ -174,17 +171,16 @@ def _field_end(octets: bytes, position: int, end: int, field: int) -> int:
 
 
 def _validate_rdata(rrtype: int, rdata: bytes) -> None:
-    """Judge the form alone: a value in it that means nothing, or nothing yet, is for those who ask for it to judge (RFC 3597)."""
+    """Validate only the structure of RDATA. Unknown field values are left to clients (RFC 3597)."""
     if rrtype in _TEXT_TYPES and not rdata:
-        raise ValueError(f"a record of type {rrtype} has no string")
+        raise ValueError(f"RDATA of type {rrtype} must contain at least one string")
     if rrtype in _SERVICE_BINDINGS and rdata[:2] == b"\0\0":
-        rdata = (
-            b"\0\1" + rdata[2:]
-        )  # priority 0 may have parameters, too, which mean nothing then (RFC 9460 section 2.4.2)
+        # Priority 0 may have parameters, which clients ignore (RFC 9460 section 2.4.2) but dnspython rejects.
+        rdata = b"\0\1" + rdata[2:]
     try:
         dns.rdata.from_wire(_IN, dns.rdatatype.RdataType.make(rrtype), rdata, 0, len(rdata))
     except (dns.exception.DNSException, ValueError) as error:
         if isinstance(error.__cause__, ValueError) or rrtype in _LENIENT_TYPES:
             return
         reason = str(error) or type(error).__name__
-        raise ValueError(f"the data of a record of type {rrtype} are malformed: {reason}") from error
+        raise ValueError(f"malformed RDATA of type {rrtype}: {reason}") from error

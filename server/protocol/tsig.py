@@ -1,11 +1,4 @@
-"""TSIG records and their MACs (RFC 8945 sections 4 and 5.3).
-
-Owns what is signed, in requests, replies and replies of many messages. Never decides what a fault is answered with.
-
-The signatures of replies that a peer gives to our own messages (RFC 8945 section 5.4).
-
-Owns what is believed: every reply of a signed request is signed with the same key, a stream of messages at least at both ends.
-"""
+"""TSIG signing and verification (RFC 8945 sections 4, 5.3 and 5.4)."""
 
 from __future__ import annotations
 
@@ -26,10 +19,10 @@ FUDGE_S: Final = 300
 _CLASS_ANY: Final = 255
 _FIXED: Final = Struct("!HHIH")
 _TIMES: Final = Struct("!HIH")
-"""Time signed in 48 bits, and fudge."""
+"""The 48-bit Time Signed field and the Fudge field."""
 _LENGTH: Final = Struct("!H")
 _TAIL: Final = Struct("!HHH")
-"""Original ID, error and length of the other data."""
+"""The Original ID, Error and Other Len fields."""
 
 
 class TsigRcode(IntEnum):
@@ -44,7 +37,7 @@ class TsigRcode(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Tsig:
-    """The content of a TSIG record; names are lowercase."""
+    """A TSIG record with lowercase names."""
 
     key_name: WireName
     algorithm: WireName
@@ -63,19 +56,19 @@ class Tsig:
         return replace(self, mac=mac)
 
     def variables(self) -> bytes:
-        """Return what the MAC of a single message covers of the record (RFC 8945 section 4.3.3)."""
+        """Encode the TSIG variables that the MAC covers (RFC 8945 section 4.3.3)."""
         header = self.key_name + _CLASS_ANY.to_bytes(2, "big") + bytes(4) + self.algorithm
         return header + self.times + self.error.to_bytes(2, "big") + _LENGTH.pack(len(self.other)) + self.other
 
 
 def read_tsig(packet: bytes, position: int) -> Tsig:
-    """Return the record that begins at `position` and ends the packet; raises ValueError for a wrong form."""
+    """Parse the TSIG record from `position` to the end of the packet. Raises ValueError if it is malformed."""
     key_name, position = read_name(packet, position)
     try:
         rrtype, class_, ttl_s, size = _FIXED.unpack_from(packet, position)
         position += _FIXED.size
         if rrtype != rdtype.TSIG or class_ != _CLASS_ANY or ttl_s or position + size != len(packet):
-            raise ValueError("no TSIG record of class ANY and TTL 0 ends the message")
+            raise ValueError("the message must end with a TSIG record of class ANY and TTL 0")
         algorithm, position = read_name(packet, position)
         high, low, fudge_s = _TIMES.unpack_from(packet, position)
         position += _TIMES.size
@@ -84,17 +77,17 @@ def read_tsig(packet: bytes, position: int) -> Tsig:
         mac = packet[position : position + mac_bytes]
         original_id, code, other_bytes = _TAIL.unpack_from(packet, position + mac_bytes)
     except error as exc:
-        raise ValueError("a TSIG record is cut short") from exc
+        raise ValueError("truncated TSIG record") from exc
     other = packet[position + mac_bytes + _TAIL.size :]
     if len(other) != other_bytes:
-        raise ValueError("the other data of a TSIG record have a wrong length")
+        raise ValueError("TSIG Other Data does not match its length field")
     id_octets = original_id.to_bytes(2, "big")
     names = WireName(key_name.lower()), WireName(algorithm.lower())
     return Tsig(*names, high << 32 | low, fudge_s, mac, id_octets, code, other)
 
 
 def append_tsig(message: bytes, tsig: Tsig) -> bytes:
-    """Return the message with the record at its end and counted."""
+    """Append a TSIG record to a message and increment ARCOUNT."""
     data = b"".join(
         (
             tsig.algorithm,
@@ -113,23 +106,22 @@ def append_tsig(message: bytes, tsig: Tsig) -> bytes:
 
 
 def strip_tsig(packet: bytes, tsig_offset: int, original_id: bytes) -> bytes:
-    """Return the message as it was before it was signed (RFC 8945 section 5.2)."""
+    """Restore a message to its form before signing (RFC 8945 section 5.2)."""
     additionals = int.from_bytes(packet[10:12], "big") - 1
     return original_id + packet[2:10] + additionals.to_bytes(2, "big") + packet[12:tsig_offset]
 
 
 def tsig_bytes(key: TsigKey) -> int:
-    """Return how many octets a TSIG record of this key takes, without other data."""
+    """Return the size of a TSIG record for this key, excluding Other Data."""
     return (
         len(key.name) + _FIXED.size + len(key.algorithm.wire) + _TIMES.size + 2 + key.algorithm.mac_bytes + _TAIL.size
     )
 
 
 class MacChain:
-    """The MACs of the messages of one exchange, each covering the one before (RFC 8945 section 5.3.1).
+    """MAC state for a sequence of messages, where each MAC covers the previous one (RFC 8945 section 5.3.1).
 
-    `prior` is the MAC of the request that is answered, empty for a request. A message may go without its own MAC: the next one
-    covers it too.
+    `prior` is the request MAC for a response, and empty for a request.
     """
 
     def __init__(self, key: TsigKey, prior: bytes = b"") -> None:
@@ -139,11 +131,11 @@ class MacChain:
         self._first = True
 
     def skip(self, message: bytes) -> None:
-        """Count a message in that is not signed itself."""
+        """Add an unsigned message, which the next MAC will cover."""
         self._unsigned += message
 
     def mac(self, message: bytes, tsig: Tsig) -> bytes:
-        """Return the whole MAC of the next message, whose TSIG record, all but the MAC, is given."""
+        """Compute the untruncated MAC of the next message. `tsig.mac` is ignored."""
         digest = hmac.new(self.key.secret, digestmod=getattr(hashlib, self.key.algorithm.hash_name))
         if self._prior:
             digest.update(_LENGTH.pack(len(self._prior)) + self._prior)
@@ -154,31 +146,31 @@ class MacChain:
         return digest.digest()
 
     def advance(self, mac: bytes) -> None:
-        """Go on to the message after the one that has this MAC."""
+        """Record the current message's MAC and move to the next message."""
         self._prior, self._unsigned, self._first = mac, b"", False
 
     def sign(self, message: bytes, tsig: Tsig) -> bytes:
-        """Return the next message with its record at the end."""
+        """Sign the next message and advance the chain."""
         mac = self.mac(message, tsig)
         self.advance(mac)
         return append_tsig(message, tsig.with_mac(mac))
 
 
 def new_tsig(key: TsigKey, message: bytes, time_s: float, fudge_s: int = FUDGE_S) -> Tsig:
-    """Return the record that is to sign a message, without its MAC."""
+    """Create the TSIG record for a message, with an empty MAC."""
     return Tsig(key.name, key.algorithm.wire, int(time_s), fudge_s, b"", message[:2])
 
 
 _MAX_UNSIGNED_MESSAGES: Final = 99
-"""Messages of a stream that may follow one another without a MAC (RFC 8945 section 5.3.1)."""
+"""Maximum number of consecutive unsigned messages in a stream (RFC 8945 section 5.3.1)."""
 
 
 class SignatureError(Exception):
-    """A reply that cannot be believed; the message says why."""
+    """A TSIG verification failure in a response."""
 
 
 def sign_request(message: bytes, key: TsigKey, now_s: float) -> tuple[bytes, TsigVerifier]:
-    """Return the signed message, and what judges the replies to it."""
+    """Sign a request and return it with a verifier for its response."""
     tsig = new_tsig(key, message, now_s)
     chain = MacChain(key)
     mac = chain.mac(message, tsig)
@@ -188,7 +180,7 @@ def sign_request(message: bytes, key: TsigKey, now_s: float) -> tuple[bytes, Tsi
 
 
 class TsigVerifier:
-    """Judges the messages of one reply, one after the other."""
+    """A verifier for the messages of one response. The first and last messages must be signed."""
 
     def __init__(self, key: TsigKey, request_mac: bytes) -> None:
         self._key = key
@@ -197,7 +189,7 @@ class TsigVerifier:
         self._is_first = True
 
     def verify(self, message: bytes, tsig_offset: int | None, now_s: float) -> None:
-        """Take the next message; `tsig_at` is where its TSIG record begins. Raises SignatureError."""
+        """Verify the next message. `tsig_offset` is None if it is unsigned. Raises SignatureError."""
         if tsig_offset is None:
             self._count_unsigned(message)
             return
@@ -206,27 +198,28 @@ class TsigVerifier:
         except ValueError as error:
             raise SignatureError(str(error)) from error
         if (tsig.key_name, tsig.algorithm) != (self._key.name, self._key.algorithm.wire):
-            raise SignatureError("the reply is signed with another key")
+            raise SignatureError("the response is signed with a different key")
         if tsig.error in (TsigRcode.BADKEY, TsigRcode.BADSIG):
-            raise SignatureError(f"the peer says {TsigRcode(tsig.error).name}")  # such a reply has no MAC
+            # These error responses have no MAC to verify.
+            raise SignatureError(f"the peer returned TSIG error {TsigRcode(tsig.error).name}")
         mac = self._chain.mac(strip_tsig(message, tsig_offset, tsig.original_id), tsig)
         if not hmac.compare_digest(mac, tsig.mac):
-            raise SignatureError("the signature of the reply is wrong")
+            raise SignatureError("the response has an invalid signature")
         if tsig.error:
             names = {rcode.value: rcode.name for rcode in TsigRcode}
-            raise SignatureError(f"the peer says {names.get(tsig.error, tsig.error)}")
+            raise SignatureError(f"the peer returned TSIG error {names.get(tsig.error, tsig.error)}")
         if abs(now_s - tsig.time_s) > tsig.fudge_s:
-            raise SignatureError(f"the clocks differ by {abs(now_s - tsig.time_s):.0f} s, allowed are {tsig.fudge_s}")
+            raise SignatureError(f"the clocks differ by {abs(now_s - tsig.time_s):.0f} s; TSIG allows {tsig.fudge_s} s")
         self._chain.advance(mac)
         self._unsigned, self._is_first = 0, False
 
     def finish(self) -> None:
-        """Judge the end of the reply; raises SignatureError when its last message was not signed."""
+        """Raise SignatureError if the last message was not signed."""
         if self._unsigned or self._is_first:
-            raise SignatureError("the last message of the reply is not signed")
+            raise SignatureError("the last message of the response is not signed")
 
     def _count_unsigned(self, message: bytes) -> None:
         self._unsigned += 1
         if self._is_first or self._unsigned > _MAX_UNSIGNED_MESSAGES:
-            raise SignatureError("the reply is not signed")
+            raise SignatureError("the response is not signed")
         self._chain.skip(message)

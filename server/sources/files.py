@@ -1,7 +1,4 @@
-"""Zones from master files.
-
-Owns reading them, at the start and again on demand: a broken file at the start is refused, later it keeps the old zone.
-"""
+"""Loading and reloading of zones from master files."""
 
 from __future__ import annotations
 
@@ -22,7 +19,7 @@ log = structlog.get_logger(__name__)
 
 
 class ZoneFileSource:
-    """The master files of one server; `pulled` are zones that come from other servers."""
+    """The zones served from master files. A file may not define a zone in `secondary_apexes`."""
 
     def __init__(
         self, files: Sequence[ZoneFile], catalog: Catalog, secondary_apexes: Collection[WireName] = ()
@@ -36,22 +33,22 @@ class ZoneFileSource:
 
     @property
     def broken(self) -> Mapping[ZoneFile, str]:
-        """The files that could not be read when they were read again, each with the reason."""
+        """The files whose last reload failed, with their error messages."""
         return self._broken
 
     def describe_source(self, apex: WireName) -> str | None:
-        """Say in words where a zone comes from, None when neither from a file nor from another server."""
+        """Describe the source of a master file zone or secondary zone. Return None for any other zone."""
         if apex in self._apexes.values():
             return "served from a master file"
-        return "pulled from another name server" if apex in self._secondary_apexes else None
+        return "served as a secondary zone" if apex in self._secondary_apexes else None
 
     async def load(self) -> None:
-        """Read and serve every file; raises ZoneFileError or UnservableError for the first that is broken."""
+        """Load every file. Raises ZoneFileError or InvalidZoneError at the first invalid one."""
         for file in self._files:
             self._serve(file, await asyncio.to_thread(self._read, file))
 
     async def reload(self) -> None:
-        """Read every file again. A file that is broken now keeps its zone as it was, and the log says why."""
+        """Reload every file. If one is invalid, log the error and keep serving its previous version."""
         async with self._reload_lock:
             for file in self._files:
                 try:
@@ -59,12 +56,14 @@ class ZoneFileSource:
                     self._broken.pop(file, None)
                 except (ZoneFileError, InvalidZoneError) as error:
                     self._broken[file] = str(error)
-                    log.error("master file is broken, the zone stays as it was", file=str(file.path), reason=str(error))
+                    log.error(
+                        "Cannot reload master file; keeping the previous zone.", file=str(file.path), reason=str(error)
+                    )
             broken = len(self._broken)
             if broken:
-                log.warning("some master files could not be read again", files=len(self._files), broken=broken)
+                log.warning("Some master files failed to reload.", files=len(self._files), broken=broken)
             else:
-                log.info("master files read again", files=len(self._files))
+                log.info("Reloaded master files.", files=len(self._files))
 
     def _read(self, file: ZoneFile) -> Zone:
         zone = self._catalog.load_file(file.path, file.origin) or read_zone(file)
@@ -74,10 +73,10 @@ class ZoneFileSource:
     def _serve(self, file: ZoneFile, zone: Zone) -> None:
         apex = zone.index.origin
         if apex in self._secondary_apexes:
-            raise InvalidZoneError(f"{file.path}: the zone {format_name(apex)} is pulled from another server already")
+            raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served as a secondary zone")
         for other, other_apex in self._apexes.items():
             if other != file and other_apex == apex:
-                raise InvalidZoneError(f"{file.path}: the zone {format_name(apex)} is served from {other.path} already")
+                raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served from {other.path}")
         self._catalog.replace(zone)
         before = self._apexes.get(file)
         self._apexes[file] = apex
@@ -86,14 +85,14 @@ class ZoneFileSource:
 
 
 def read_zone(file: ZoneFile) -> Zone:
-    """Read, judge and compile one file; raises ZoneFileError or UnservableError."""
+    """Parse, validate and compile a master file. Raises ZoneFileError or InvalidZoneError."""
     try:
         data = read_zone_file(file.path, file.origin)
         index = validate_zone(data)
     except ZoneFileError:
         raise
-    except ValueError as error:  # what no line of the file is to blame for
+    except ValueError as error:  # A zone-level error with no line number.
         raise InvalidZoneError(f"{file.path}: {error}") from error
     for warning in data.warnings:
-        log.warning("master file was put right", reason=warning)
+        log.warning("Master file loaded with a warning.", reason=warning)
     return compile_zone(index)

@@ -1,19 +1,4 @@
-"""Messages that we send of our own accord: the request, the local address it comes from, and one reply over UDP.
-
-Owns IDs and sockets of the way out. Never retries.
-
-The records of a transfer that comes in, put together in the order in which they arrive (RFC 5936 section 2.2, RFC 1995 section 4).
-
-Owns which sequences of records are a transfer. Pure; never judges whether the result is a zone that can be served.
-
-One request to a primary over TCP and the messages of its reply, their signatures checked.
-
-Owns the connection and its time limits. Never judges records.
-
-One refresh from one primary: is there something newer, and if so, what (RFC 1034 section 4.3.5, RFC 1995, RFC 5936).
-
-Owns the order: SOA, then IXFR, then AXFR where IXFR led to nothing. Never changes what is served.
-"""
+"""The client side of SOA queries, AXFR, IXFR and NOTIFY (RFC 1034 section 4.3.5, RFC 1995, RFC 5936)."""
 
 from __future__ import annotations
 
@@ -49,13 +34,13 @@ _CLASS_IN: Final = b"\x00\x01"
 
 
 class SourceAddresses:
-    """The local addresses that peers know us by: those that are listened on, as far as they are single ones."""
+    """Source addresses for outgoing requests. Peers' ACLs expect the server's non-wildcard listen addresses."""
 
     def __init__(self, listen: Iterable[Address]) -> None:
         self._hosts = [address.host for address in listen if _is_specific_address(address.host)]
 
     def for_peer(self, host: str) -> tuple[str, int] | None:
-        """Return where to send from, None for whatever the system chooses."""
+        """Return the local address to bind for a peer, or None to let the kernel choose."""
         peer = ip_address(host.partition("%")[0])
         for text in self._hosts:
             local = ip_address(text.partition("%")[0])
@@ -68,11 +53,11 @@ def _is_specific_address(host: str) -> bool:
     try:
         return not ip_address(host.partition("%")[0]).is_unspecified
     except ValueError:
-        return False  # nobody can listen there either, which is told elsewhere
+        return False  # Binding the listener reports the invalid address.
 
 
 def build_request(opcode: int, apex: WireName, qtype: int) -> bytes:
-    """Return a message that asks or tells about a zone, with an ID that nobody can guess."""
+    """Build a query or NOTIFY for a zone with a random message ID."""
     flags = opcode << 3 | (0x04 if opcode == NOTIFY else 0)
     header = secrets.token_bytes(2) + bytes((flags, 0, 0, 1, 0, 0, 0, 0, 0, 0))
     return header + apex + qtype.to_bytes(2, "big") + _CLASS_IN
@@ -90,7 +75,7 @@ class _UdpClientProtocol(asyncio.DatagramProtocol):
 
 
 async def exchange_datagram(message: bytes, peer: Address, source: tuple[str, int] | None, timeout_s: float) -> bytes:
-    """Return the first datagram of the peer that has the message's ID and is a reply; raises OSError or TimeoutError."""
+    """Send a message over UDP and return the first response with its ID. Raises OSError or TimeoutError."""
     transport, protocol = await asyncio.get_running_loop().create_datagram_endpoint(
         _UdpClientProtocol, local_addr=source, remote_addr=(peer.host, peer.port)
     )
@@ -108,24 +93,24 @@ async def exchange_datagram(message: bytes, peer: Address, source: tuple[str, in
 
 
 class SequenceError(ValueError):
-    """Records that are no transfer; the message says at which point."""
+    """A sequence of records that is not a valid AXFR or IXFR response."""
 
 
 @dataclass(frozen=True, slots=True)
 class UpToDate:
-    """The primary has nothing newer."""
+    """The result when the primary has no newer version."""
 
 
 @dataclass(frozen=True, slots=True)
 class Axfr:
-    """A whole zone, its SOA first and once."""
+    """A full zone. The SOA is the first record and is not repeated."""
 
     records: list[Record]
 
 
 @dataclass(frozen=True, slots=True)
 class Ixfr:
-    """Differences that follow one another, from the version asked about to the primary's."""
+    """Consecutive diffs from the requested serial to the primary's serial."""
 
     diffs: list[ZoneDiff]
 
@@ -144,8 +129,6 @@ class _ParserState(Enum):
 
 @dataclass(slots=True)
 class _PendingDiff:
-    """A difference in the making."""
-
     old_soa: Record
     new_soa: Record | None = None
     removed: list[Record] = field(default_factory=list)
@@ -153,7 +136,10 @@ class _PendingDiff:
 
 
 class TransferParser:
-    """Takes the records of one transfer; `have` is the serial that differences were asked from, None where the zone was."""
+    """An incremental parser of transfer responses (RFC 5936 section 2.2, RFC 1995 section 4).
+
+    `current_serial` is the serial in the IXFR request, or None for AXFR.
+    """
 
     def __init__(self, apex: WireName, current_serial: int | None) -> None:
         self._apex = apex
@@ -167,16 +153,16 @@ class TransferParser:
 
     @property
     def result(self) -> TransferResult | None:
-        """What the records make, None as long as more are to come."""
+        """The parsed transfer, or None until it is complete."""
         return self._result
 
     def feed(self, records: Iterable[Record]) -> None:
-        """Take the records of the next message; raises SequenceError."""
+        """Process the records of the next message. Raises SequenceError."""
         for record in records:
             if record.rdtype == rdtype.SOA:
                 if record.owner != self._apex:
                     raise SequenceError(
-                        f"a SOA record of {format_name(record.owner)} is in the transfer of another zone"
+                        f"the transfer contains the SOA record of another zone, {format_name(record.owner)}"
                     )
                 self._feed_soa(record)
             else:
@@ -190,10 +176,9 @@ class TransferParser:
             case _ParserState.SECOND if self._current_serial is not None and serial == self._current_serial:
                 self._pending, self._state = _PendingDiff(record), _ParserState.REMOVED
             case _ParserState.SECOND | _ParserState.AXFR:
-                if canonicalize_rdata(rdtype.SOA, record.rdata) != canonicalize_rdata(
-                    rdtype.SOA, self._soa.rdata
-                ):  # pointers may change case
-                    raise SequenceError("the zone ends with another SOA record than it began with")
+                # Name compression can change case.
+                if canonicalize_rdata(rdtype.SOA, record.rdata) != canonicalize_rdata(rdtype.SOA, self._soa.rdata):
+                    raise SequenceError("the first and last SOA records of the transfer differ")
                 self._finish(Axfr([self._soa, *self._records]))
             case _ParserState.REMOVED:
                 self._pending.new_soa, self._state = record, _ParserState.ADDED
@@ -204,7 +189,7 @@ class TransferParser:
                 else:
                     self._pending, self._state = _PendingDiff(record), _ParserState.REMOVED
             case _ParserState.COMPLETE:
-                raise SequenceError("records follow the end of the transfer")
+                raise SequenceError("unexpected records after the end of the transfer")
 
     def _begin(self, record: Record, serial: int) -> None:
         self._soa, self._state = record, _ParserState.SECOND
@@ -214,7 +199,7 @@ class TransferParser:
     def _feed_data(self, record: Record) -> None:
         match self._state:
             case _ParserState.FIRST:
-                raise SequenceError("the transfer does not begin with a SOA record")
+                raise SequenceError("the transfer does not begin with an SOA record")
             case _ParserState.SECOND | _ParserState.AXFR:
                 self._state = _ParserState.AXFR
                 self._records.append(record)
@@ -223,14 +208,14 @@ class TransferParser:
             case _ParserState.ADDED:
                 self._pending.added.append(record)
             case _ParserState.COMPLETE:
-                raise SequenceError("records follow the end of the transfer")
+                raise SequenceError("unexpected records after the end of the transfer")
 
     def _close_diff(self, serial: int) -> None:
-        """End a difference; the SOA after it has to be the one that it leads to."""
+        """Finish the pending diff. `serial`, from the next SOA, must equal the diff's new serial."""
         last, new_soa = self._pending, self._pending.new_soa
-        assert new_soa is not None  # REMOVED goes before ADDED
+        assert new_soa is not None  # Set on the transition from REMOVED to ADDED.
         if read_soa(new_soa.rdata).serial != serial:
-            raise SequenceError("a difference does not start where the one before it ended")
+            raise SequenceError("an IXFR diff does not start at the serial where the previous one ended")
         self._diffs.append(ZoneDiff(last.old_soa, new_soa, tuple(last.removed), tuple(last.added)))
 
     def _finish(self, result: TransferResult) -> None:
@@ -240,17 +225,17 @@ class TransferParser:
 CONNECT_TIMEOUT_S: Final = 10.0
 READ_TIMEOUT_S: Final = 30.0
 _MAX_TRANSFER_BYTES: Final = 2 * 1024**3
-"""More than any zone that fits our memory: a reply without end has to end."""
+"""Stops an endless response. No zone this large would fit in memory."""
 
 _TRANSFER_ERRORS: Final = (OSError, TimeoutError, asyncio.IncompleteReadError, SignatureError)
 
 
 class PrimaryError(Exception):
-    """A primary that did not give what it was asked for; the message says why."""
+    """A failed request to a primary."""
 
 
 class ReplyStream:
-    """The messages of one reply, as they come."""
+    """A reader that parses and verifies the messages of one TCP response."""
 
     def __init__(self, reader: asyncio.StreamReader, message_id: bytes, verifier: TsigVerifier | None) -> None:
         self._reader = reader
@@ -259,27 +244,27 @@ class ReplyStream:
         self._remaining_bytes = _MAX_TRANSFER_BYTES
 
     async def read(self) -> Message:
-        """Return the next message; raises PrimaryError."""
+        """Read the next message. Raises PrimaryError."""
         try:
             async with asyncio.timeout(READ_TIMEOUT_S):
                 length = int.from_bytes(await self._reader.readexactly(2), "big")
                 octets = await self._reader.readexactly(length)
             message = await asyncio.to_thread(read_message, octets)
             if message.id_octets != self._message_id or not message.is_reply or message.opcode != QUERY:
-                raise PrimaryError("the message is no reply to the request")
+                raise PrimaryError("the response does not match the request")
             if self._verifier is not None:
                 self._verifier.verify(octets, message.tsig_offset, time.time())
         except (*_TRANSFER_ERRORS, ValueError) as error:
             raise PrimaryError(_describe_error(error)) from error
         if message.rcode:
-            raise PrimaryError(f"the answer is {dns.rcode.to_text(dns.rcode.Rcode.make(message.rcode))}")
+            raise PrimaryError(f"the primary returned {dns.rcode.to_text(dns.rcode.Rcode.make(message.rcode))}")
         self._remaining_bytes -= length
         if self._remaining_bytes < 0:
-            raise PrimaryError("the reply has no end")
+            raise PrimaryError(f"the response exceeds {_MAX_TRANSFER_BYTES} bytes")
         return message
 
     def finish(self) -> None:
-        """Judge the reply as a whole once nothing more is expected; raises PrimaryError when its end is not signed."""
+        """Raise PrimaryError if the request was signed but the last response message was not."""
         if self._verifier is not None:
             try:
                 self._verifier.finish()
@@ -291,13 +276,13 @@ class ReplyStream:
 async def open_request(
     message: bytes, target: Peer, sources: SourceAddresses, keys: KeyStore
 ) -> AsyncIterator[ReplyStream]:
-    """Send a request and give its reply, for as long as the connection is wanted; raises PrimaryError."""
+    """Send a request over TCP and yield its response stream. Raises PrimaryError."""
     message_id = message[:2]
     verifier: TsigVerifier | None = None
     if target.key is not None:
         key = keys.get(target.key)
         if key is None:
-            raise PrimaryError(f"there is no key {format_name(target.key)}")
+            raise PrimaryError(f"TSIG key {format_name(target.key)} not found")
         message, verifier = sign_request(message, key, time.time())
     host, port = target.address
     try:
@@ -316,9 +301,9 @@ async def open_request(
 def _describe_error(error: BaseException) -> str:
     match error:
         case asyncio.IncompleteReadError():
-            return "the connection ended before the reply did"
+            return "the connection closed before the response was complete"
         case TimeoutError():
-            return "there was no answer in time"
+            return "the request timed out"
         case _:
             return str(error)
 
@@ -328,7 +313,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class PrimaryClient:
-    """One primary and what is needed to talk to it."""
+    """A client for one primary. Methods raise PrimaryError."""
 
     target: Peer
     sources: SourceAddresses
@@ -337,9 +322,9 @@ class PrimaryClient:
     async def refresh(
         self, apex: WireName, current: ZoneIndex | None, serial: int, *, has_expired: bool = False
     ) -> TransferResult:
-        """Return what the primary, which has this serial, has beyond `present`, None for nothing yet; raises PrimaryError.
+        """Fetch the changes since `current`, trying IXFR and then AXFR. `serial` is the primary's serial.
 
-        A version that `has_expired` binds nobody: a primary that began its serials anew has the zone then, whatever it is.
+        Once the local copy has expired, an older serial is accepted, because the primary may have reset it.
         """
         if current is None:
             return await self.fetch_axfr(apex)
@@ -347,12 +332,12 @@ class PrimaryClient:
         if not is_newer(serial, current_serial):
             if has_expired:
                 return await self.fetch_axfr(apex)
-            raise PrimaryError(f"it has serial {serial}, which is older than {current_serial}")
+            raise PrimaryError(f"the primary has serial {serial}, which is older than {current_serial}")
         try:
             return await self._transfer(_build_ixfr_request(apex, soa_record(current)), apex, current_serial)
         except PrimaryError as error:
             log.info(
-                "IXFR led to nothing, asking for the zone",
+                "IXFR failed; falling back to AXFR.",
                 zone=format_name(apex),
                 primary=str(self.target),
                 reason=str(error),
@@ -360,17 +345,15 @@ class PrimaryClient:
             return await self.fetch_axfr(apex)
 
     async def fetch_axfr(self, apex: WireName) -> TransferResult:
-        """Return the whole zone; raises PrimaryError."""
         return await self._transfer(build_request(QUERY, apex, rdtype.AXFR), apex, None)
 
     async def query_serial(self, apex: WireName) -> int:
-        """Return the serial of the zone that the primary has; raises PrimaryError."""
         async with open_request(build_request(QUERY, apex, rdtype.SOA), self.target, self.sources, self.keys) as reply:
             message = await reply.read()
             reply.finish()
         soa_records = [record for record in message.answer if (record.owner, record.rdtype) == (apex, rdtype.SOA)]
         if len(soa_records) != 1 or not message.is_authoritative:
-            raise PrimaryError("it does not answer for the zone with authority")
+            raise PrimaryError("the primary is not authoritative for the zone")
         return read_soa(soa_records[0].rdata).serial
 
     async def _transfer(self, request: bytes, apex: WireName, current_serial: int | None) -> TransferResult:
@@ -383,13 +366,13 @@ class PrimaryClient:
                 except SequenceError as error:
                     raise PrimaryError(str(error)) from error
                 if not message.answer:
-                    raise PrimaryError("a message of the transfer holds no records")
+                    raise PrimaryError("a transfer message contains no records")
             reply.finish()
         return parser.result
 
 
 def _build_ixfr_request(apex: WireName, soa: Record) -> bytes:
-    """RFC 1995 section 3: the SOA of the version at hand stands in the authority section."""
+    """Build an IXFR request with the current SOA in the authority section (RFC 1995 section 3)."""
     request = build_request(QUERY, apex, rdtype.IXFR)
     builder = MessageBuilder(request[HEADER_BYTES:])
     builder.add(soa)

@@ -1,15 +1,4 @@
-"""Other name servers: where they are and which key is shared with them, in the spelling ADDRESS[:PORT][#KEY].
-
-Owns the spelling. Never resolves a name.
-
-Who may transfer a zone: addresses, networks and keys.
-
-Owns the meaning of the entries of allow lists. Never decides what a refusal looks like.
-
-What a name server is told about transfers at its start.
-
-Owns defaults. Never reads files or flags.
-"""
+"""Zone transfer configuration: peers, ACLs, secondary zones and concurrency limits."""
 
 from __future__ import annotations
 
@@ -34,7 +23,7 @@ _WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A name server; `key` is the name of the key that messages to it are signed with, None for none."""
+    """Another name server. `key` names the TSIG key that signs messages to it, if any."""
 
     address: Address
     key: WireName | None = None
@@ -48,12 +37,12 @@ class Peer:
 
 
 def parse_peer(text: str) -> Peer:
-    """Return what a text means; raises ValueError, which names it and what is allowed."""
+    """Parse ADDRESS[:PORT][#KEY]. Raises ValueError."""
     address, separator, key = text.partition("#")
     try:
         return Peer(_parse_address(address), parse_key_name(key) if separator else None)
     except ValueError as error:
-        raise ValueError(f"found {text!r} ({error}), allowed is {PEER_SYNTAX}") from error
+        raise ValueError(f"must be {PEER_SYNTAX}, got {text!r} ({error})") from error
 
 
 def _parse_address(text: str) -> Address:
@@ -64,10 +53,10 @@ def _parse_address(text: str) -> Address:
         return Address(bare, DNS_PORT)
     host, port = match["v6"] or match["v4"], int(match["port"])
     if not 1 <= port <= 65535:
-        raise ValueError(f"the port {port} is none")
+        raise ValueError(f"port {port} is out of range")
     version = ip_address(host.partition("%")[0]).version
     if (match["v6"] is not None) != (version == 6):
-        raise ValueError("brackets stand around IPv6 addresses alone")
+        raise ValueError("brackets are only for IPv6 addresses")
     return Address(host, port)
 
 
@@ -77,20 +66,20 @@ ACL_SYNTAX: Final = "an address, a network such as 192.0.2.0/24, or key:NAME"
 
 @dataclass(frozen=True, slots=True)
 class TransferAcl:
-    """One allow list: whoever matches one entry may transfer."""
+    """The networks and TSIG keys allowed to transfer a zone. Matching any one entry is enough."""
 
     networks: NetworkSet
     keys: frozenset[WireName]
 
     @classmethod
     def parse(cls, entries: Iterable[str]) -> TransferAcl:
-        """Read the entries; raises ValueError, which names the one that is none."""
+        """Parse addresses, networks and key:NAME entries. Raises ValueError."""
         texts = list(entries)
         keys = frozenset(_parse_key_entry(text) for text in texts if text.startswith(KEY_PREFIX))
         return cls(NetworkSet.parse(text for text in texts if not text.startswith(KEY_PREFIX)), keys)
 
     def allows(self, client: str, key: WireName | None) -> bool:
-        """Judge a client by its address, and by the key that its request is signed with, None when it is not."""
+        """Return whether a client may transfer the zone. `key` is None for an unsigned request."""
         return (key is not None and key in self.keys) or client in self.networks
 
     def __bool__(self) -> bool:
@@ -101,12 +90,12 @@ def _parse_key_entry(text: str) -> WireName:
     try:
         return parse_key_name(text.removeprefix(KEY_PREFIX))
     except ValueError as error:
-        raise ValueError(f"found {text!r} ({error}), allowed is {ACL_SYNTAX}") from error
+        raise ValueError(f"must be {ACL_SYNTAX}, got {text!r} ({error})") from error
 
 
 @dataclass(frozen=True, slots=True)
 class SecondaryConfig:
-    """A zone that is pulled from other servers; the first of `primaries` that has it will do."""
+    """A secondary zone. Its primaries are tried in order until one succeeds."""
 
     origin: WireName
     primaries: tuple[Peer, ...]
@@ -114,11 +103,11 @@ class SecondaryConfig:
 
 @dataclass(frozen=True, slots=True)
 class TransferConfig:
-    """`key_files` are files and folders of TSIG keys.
+    """A server's zone transfer settings.
 
-    `every_zone` and, beside it, `zones` say who may transfer the zones whose source does not say it, and who is told of their changes:
-    those of master files and of `secondaries`. At most `outgoing` transfers go on at once, `outgoing_per_client` of them to one
-    client, and `incoming` from primaries, `incoming_per_primary` of them from one.
+    `key_files` are files or directories of TSIG keys. `all_zones` and `zones` are combined into the ACL and
+    NOTIFY targets of master file zones and secondary zones. The `outgoing` and `incoming` fields limit concurrent
+    transfers.
     """
 
     key_files: tuple[Path, ...] = ()

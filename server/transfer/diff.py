@@ -1,14 +1,7 @@
-"""What differs between two versions of a zone: the unit of IXFR (RFC 1995 section 4) and of the journal.
+"""Zone diffs, as used by IXFR (RFC 1995 section 4) and the journal, and zone fingerprints.
 
-Owns finding, joining and storing differences. Pure; never looks at a serial's order.
-
-A difference applied to a version of a zone: what IXFR brings, and what a journal replays.
-
-Owns the strictness: each difference starts where the one before ended, and a record that goes must be there. Pure.
-
-A number that stands for a zone's content, whatever the order of its records, and that a difference moves in proportion to its size.
-
-Owns nothing but the sum. It guards files against mix-ups, not against people who would choose records to collide.
+A fingerprint is a sum of record hashes, so it is independent of order and can be updated from a diff. It detects
+mismatched files but does not resist deliberate collisions.
 """
 
 from __future__ import annotations
@@ -43,7 +36,7 @@ _LENGTHS: Final = Struct("!III")
 
 @dataclass(frozen=True, slots=True)
 class ZoneDiff:
-    """From the version of one SOA to that of another; the SOA records are not among `removed` and `added`."""
+    """The changes between two versions of a zone. `removed` and `added` exclude the SOA."""
 
     old_soa: Record
     new_soa: Record
@@ -52,26 +45,24 @@ class ZoneDiff:
 
     @property
     def from_serial(self) -> int:
-        """The serial that it starts from."""
         return read_soa(self.old_soa.rdata).serial
 
     @property
     def to_serial(self) -> int:
-        """The serial that it leads to."""
         return read_soa(self.new_soa.rdata).serial
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing differs, not even the SOA."""
+        """Whether the versions are identical, including the SOA."""
         return self.old_soa == self.new_soa and not self.removed and not self.added
 
     def as_records(self) -> list[Record]:
-        """Return what stands for it in an IXFR reply."""
+        """Return the records in IXFR order."""
         return [self.old_soa, *self.removed, self.new_soa, *self.added]
 
 
 def diff_zones(before: ZoneIndex, after: ZoneIndex, owners: Iterable[WireName] | None = None) -> ZoneDiff:
-    """Compare two versions of one zone; `owners` are the only ones that can differ, None when any can."""
+    """Compare two versions of a zone, only at `owners` if given."""
     removed: list[Record] = []
     added: list[Record] = []
     for owner in sorted(_changed_owners(before, after) if owners is None else owners):
@@ -92,7 +83,7 @@ def _changed_owners(before: ZoneIndex, after: ZoneIndex) -> set[WireName]:
 
 
 def condense(diffs: Sequence[ZoneDiff]) -> ZoneDiff:
-    """Join differences that follow one another into one without steps between (RFC 1995 section 5)."""
+    """Merge consecutive diffs into one (RFC 1995 section 5)."""
     removed: dict[Record, None] = {}
     added: dict[Record, None] = {}
     for diff in diffs:
@@ -110,17 +101,17 @@ def _cancel_out(records: Iterable[Record], opposite: dict[Record, None], same: d
 
 
 def encode_diff(diff: ZoneDiff) -> bytes:
-    """Return the form that `decode_difference` reads."""
+    """Serialize a diff for the journal."""
     parts = (encode_record(diff.old_soa), encode_record(diff.new_soa), encode_records(diff.removed))
     return b"".join((_LENGTHS.pack(*map(len, parts)), *parts, encode_records(diff.added)))
 
 
 def decode_diff(octets: bytes) -> ZoneDiff:
-    """Raises ValueError for octets that `encode_difference` did not write."""
+    """Deserialize the output of `encode_diff`. Raises ValueError if it is malformed."""
     try:
         lengths = _LENGTHS.unpack_from(octets)
     except error as exc:
-        raise ValueError("a difference is cut short") from exc
+        raise ValueError("truncated diff") from exc
     parts, position = [], _LENGTHS.size
     for length in lengths:
         parts.append(tuple(decode_records(octets[position : position + length])))
@@ -130,24 +121,24 @@ def decode_diff(octets: bytes) -> ZoneDiff:
 
 
 class DiffMismatchError(ValueError):
-    """A difference that does not fit the version that it is applied to; the message says where."""
+    """A diff that does not apply to the current version of the zone."""
 
 
 @dataclass(slots=True)
 class _MutableRRset:
-    """A set while it changes, by the canonical form of its data."""
+    """An RRset being edited. `rdatas` maps canonical RDATA to the original."""
 
     ttl_s: int | None
     rdatas: dict[bytes, bytes] = field(default_factory=dict)
 
 
 def diffs_to_changes(index: ZoneIndex, diffs: Sequence[ZoneDiff]) -> ZoneChanges:
-    """Return what differences that follow one another do to a version; raises MismatchError."""
+    """Convert consecutive diffs to RRset changes. Raises DiffMismatchError if they do not apply to `index`."""
     serial = zone_serial(index)
     sets: dict[tuple[WireName, int], _MutableRRset] = {}
     for diff in diffs:
         if diff.from_serial != serial:
-            raise DiffMismatchError(f"a difference starts from serial {diff.from_serial}, the zone has {serial}")
+            raise DiffMismatchError(f"the diff starts from serial {diff.from_serial}, but the zone has serial {serial}")
         serial = diff.to_serial
         for record in diff.removed:
             _remove_record(_get_mutable_rrset(sets, index, record), record)
@@ -160,7 +151,7 @@ def diffs_to_changes(index: ZoneIndex, diffs: Sequence[ZoneDiff]) -> ZoneChanges
 
 
 def group_rrsets(records: Iterable[Record]) -> tuple[RRset, ...]:
-    """Return the sets of a whole zone's records: duplicates dropped, of several TTLs the lowest (RFC 2181 section 5.2)."""
+    """Group records into RRsets, dropping duplicates and using the lowest TTL (RFC 2181 section 5.2)."""
     sets: defaultdict[tuple[WireName, int], list[Record]] = defaultdict(list)
     for record in records:
         sets[record.owner, record.rdtype].append(record)
@@ -184,7 +175,7 @@ def _get_mutable_rrset(
     pending = sets.get(key)
     if pending is None:
         if record.rdtype == rdtype.SOA:
-            raise DiffMismatchError("a SOA record stands among those that go or come")
+            raise DiffMismatchError("the diff adds or removes an SOA record")
         rrset = index.rrsets_at(record.owner).get(record.rdtype)
         pending = sets[key] = _MutableRRset(None if rrset is None else rrset.ttl_s)
         if rrset is not None:
@@ -194,11 +185,11 @@ def _get_mutable_rrset(
 
 def _remove_record(pending: _MutableRRset, record: Record) -> None:
     if pending.rdatas.pop(canonicalize_rdata(record.rdtype, record.rdata), None) is None:
-        raise DiffMismatchError(f"{_describe_record(record)} is to go and is not there")
+        raise DiffMismatchError(f"the diff removes a record of {_describe_record(record)} that does not exist")
 
 
 def _add_record(pending: _MutableRRset, record: Record) -> None:
-    """One that is there already stays: NSD 4.6 sends such records, and what is meant is clear."""
+    """Add a record, tolerating one that already exists because NSD 4.6 sends those."""
     pending.ttl_s = min(pending.ttl_s, record.ttl_s) if pending.rdatas and pending.ttl_s is not None else record.ttl_s
     pending.rdatas.setdefault(canonicalize_rdata(record.rdtype, record.rdata), record.rdata)
 
@@ -216,12 +207,12 @@ _MODULUS: Final = 1 << 8 * FINGERPRINT_BYTES
 
 
 def zone_fingerprint(index: ZoneIndex) -> int:
-    """Work through the whole zone, about a microsecond and a half a record."""
+    """Compute the fingerprint of a full zone. This takes about 1.5 microseconds per record."""
     return (_sum_hashes(zone_records(index)) + _sum_hashes((soa_record(index),))) % _MODULUS
 
 
 def update_fingerprint(fingerprint: int, diff: ZoneDiff) -> int:
-    """Return the fingerprint of the version that a difference leads to."""
+    """Return a zone's fingerprint after applying `diff`."""
     removed = _sum_hashes((diff.old_soa, *diff.removed))
     return (fingerprint - removed + _sum_hashes((diff.new_soa, *diff.added))) % _MODULUS
 

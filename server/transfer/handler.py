@@ -1,19 +1,6 @@
-"""The signature of a request judged (RFC 8945 section 5.2), and the signing of what is replied to it.
+"""Handling of AXFR (RFC 5936), IXFR (RFC 1995), NOTIFY (RFC 1996) and TSIG-signed (RFC 8945) requests.
 
-Owns which fault is told in which way: key and MAC faults unsigned, those of time and length signed.
-
-What refusals of transfers and notices look like: the RCODE, and for people the reason (RFC 8914).
-
-Owns the reason of each RCODE. Never decides who is refused.
-
-Transfers that go out: what a request for AXFR or IXFR is answered (RFC 5936, RFC 1995).
-
-Owns the order of refusals, and the choice between differences and the whole zone. Each reply is made of one version of the zone, however
-long it takes. Never signs a reply of one message.
-
-What is more than a question for data: transfers, notices, and everything that is signed.
-
-Owns the order: the signature first, then what is asked, then the signature of the reply. Never reads zones itself.
+A transfer always sends a single version of the zone, even if the zone changes while it runs.
 """
 
 from __future__ import annotations
@@ -69,26 +56,25 @@ _HEADER_BYTES: Final = 12
 
 @dataclass(frozen=True, slots=True)
 class VerifiedRequest:
-    """A request whose signature holds; `plain` is the request without it."""
+    """A request with a valid signature. `unsigned` is the request without its TSIG record."""
 
     key: TsigKey
     mac: bytes
     unsigned: bytes
 
     def sign(self, reply: bytes, question_end: int, limit_bytes: int, now_s: float) -> bytes:
-        """Return the signed reply; one that becomes too long is cut to its question, with TC set (RFC 8945 section 5.3)."""
+        """Sign a response. If it would exceed the limit, truncate it and set TC first (RFC 8945 section 5.3)."""
         if len(reply) + tsig_bytes(self.key) > limit_bytes:
             flags = bytes((reply[2] | _TC_FLAG, reply[3] & 0xF0))
             reply = reply[:2] + flags + reply[4:6] + bytes(6) + reply[_HEADER_BYTES:question_end]
         return MacChain(self.key, self.mac).sign(reply, new_tsig(self.key, reply, now_s))
 
     def stream_signer(self) -> StreamSigner:
-        """Return what signs the messages of a reply that is a stream."""
         return StreamSigner(self)
 
 
 class StreamSigner:
-    """Signs the messages of one transfer, all of them but those that a signature makes too long (RFC 8945 section 5.3.1)."""
+    """A signer for multi-message responses. It skips messages with no space for TSIG (RFC 8945 section 5.3.1)."""
 
     def __init__(self, request: VerifiedRequest) -> None:
         self._key = request.key
@@ -103,7 +89,7 @@ class StreamSigner:
 
 @dataclass(frozen=True, slots=True)
 class SignedPacket:
-    """A packet that is signed: where its question ends and its TSIG record begins, and the OPT record of replies, or nothing."""
+    """A signed request before verification. `opt` is the OPT record for the response, or empty."""
 
     packet: bytes
     question_end: int
@@ -112,7 +98,7 @@ class SignedPacket:
 
 
 def verify_request(received: SignedPacket, keys: Keyring, now_s: float) -> VerifiedRequest | bytes:
-    """Return the request when its signature holds, else the reply that says why it does not."""
+    """Verify a request's TSIG (RFC 8945 section 5.2). Return the verified request or an error response."""
     packet = received.packet
     try:
         tsig = read_tsig(packet, received.tsig_offset)
@@ -137,7 +123,7 @@ def verify_request(received: SignedPacket, keys: Keyring, now_s: float) -> Verif
 
 
 def build_empty_reply(packet: bytes, question_end: int, opt: bytes, rcode: Rcode) -> bytes:
-    """Return a reply of header, question and OPT record."""
+    """Build a response with only the header, question and OPT record."""
     opcode_bits = packet[2] & 0x78
     flags = bytes((0x80 | opcode_bits | (0 if opcode_bits else packet[2] & 1), rcode))
     counts = packet[4:6] + bytes(5) + bytes((bool(opt),))
@@ -159,7 +145,7 @@ def _unsigned_error(received: SignedPacket, tsig: Tsig, error: TsigRcode) -> byt
 def _signed_error(
     signed: VerifiedRequest, received: SignedPacket, tsig: Tsig, error: TsigRcode, other: bytes = b""
 ) -> bytes:
-    """Return a fault that is signed; BADTIME repeats the time of the request (RFC 8945 section 5.2.3)."""
+    """Build a signed TSIG error. BADTIME echoes the request's time (RFC 8945 section 5.2.3)."""
     reply = _empty_reply(received, Rcode.NOTAUTH)
     return MacChain(signed.key, signed.mac).sign(reply, _error_tsig(received, tsig, error, other))
 
@@ -170,30 +156,29 @@ _ERRORS_BY_RCODE: Final = {each.rcode: each for each in (FORMERR, NOTAUTH, NOTIM
 
 
 def build_error_reply(packet: bytes, question_end: int, opt: bytes, rcode: Rcode) -> bytes:
-    """Return a reply of header, question and OPT record, which tells the reason."""
+    """Build an error response with the Extended DNS Error that corresponds to `rcode`."""
     return build_empty_reply(packet, question_end, _ERRORS_BY_RCODE[rcode].extend_opt(opt), rcode)
 
 
 _QR_AA_FLAGS: Final = 0x84
-"""QR and AA, in the first octet of flags."""
 
 _HISTORY_TIMEOUT_S: Final = 5.0
-"""How long a request waits for the newest step of the history before it gets the whole zone."""
+"""How long an IXFR request waits for the journal to catch up before falling back to AXFR."""
 
 _LOG_INTERVAL_S: Final = 1.0
 
 _YIELD_AFTER_BYTES: Final = 64 * 1024
-"""What is sent before queries get their turn."""
+"""A transfer yields to the event loop each time it has sent this much."""
 
 _MAX_INLINE_BYTES: Final = 64 * 1024
-"""Differences that are put together on the event loop; more of them go to a thread."""
+"""Larger diffs are condensed in a thread so that they do not block queries."""
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class TransferRequest:
-    """A request for a transfer; `packet` is without its signature, `opt` the OPT record of the reply or nothing."""
+    """An AXFR or IXFR request. `packet` excludes TSIG; `opt` is the OPT record for the response, or empty."""
 
     query: Query
     question: Question
@@ -203,7 +188,7 @@ class TransferRequest:
 
     @property
     def reply_header(self) -> bytes:
-        """ID and flags of replies that are given."""
+        """The ID and flags of a successful response."""
         return self.packet[:2] + bytes((_QR_AA_FLAGS | self.packet[2] & 1, 0))
 
     @property
@@ -218,7 +203,7 @@ class TransferRequest:
 
 
 class TransferSender:
-    """Answers requests for the zones of a catalog."""
+    """The server side of AXFR and IXFR."""
 
     def __init__(
         self,
@@ -238,26 +223,26 @@ class TransferSender:
         self._next_log_s = 0.0
 
     def answer(self, request: TransferRequest, limit_bytes: int) -> bytes | StreamedReply:
-        """Return the reply; over UDP it is one message of at most `limit_bytes`."""
+        """Answer a transfer request. A UDP response is one message of at most `limit_bytes`."""
         rcode = self._authorize(request)
         if rcode is not None:
             self._record_rejection(request, rcode)
             return request.error_reply(rcode)
         if request.question.qtype == rdtype.AXFR:
             if not request.query.transport:
-                return request.error_reply(Rcode.FORMERR)  # a zone never fits one message (RFC 5936 section 4.2)
+                return request.error_reply(Rcode.FORMERR)  # AXFR requires TCP (RFC 5936 section 4.2).
             return StreamedReply(self._stream(request, None))
         return self._answer_ixfr(request, limit_bytes)
 
     def _record_rejection(self, request: TransferRequest, rcode: Rcode) -> None:
-        """Count it, and log one a second at most: anybody can cause them."""
+        """Count a rejected request. Log at most one per second, because any client can trigger them."""
         self._counters.refused += 1
         now_s = time.monotonic()
         if now_s < self._next_log_s:
             return
         self._next_log_s = now_s + _LOG_INTERVAL_S
         zone = format_name(request.question.name)
-        log.info("transfer is refused", zone=zone, client=request.query.client, rcode=rcode.name)
+        log.info("Refused zone transfer.", zone=zone, client=request.query.client, rcode=rcode.name)
 
     def _authorize(self, request: TransferRequest) -> Rcode | None:
         apex = request.question.name
@@ -280,13 +265,13 @@ class TransferSender:
             return StreamedReply(self._stream(request, serial))
         entries = self._histories.entries_since(index, serial)
         if entries is None or sum(len(entry.octets) for entry in entries) > _MAX_INLINE_BYTES:
-            return soa_reply  # the client comes again over TCP (RFC 1995 section 2)
+            return soa_reply  # Makes the client retry over TCP (RFC 1995 section 2).
         messages = pack(_ixfr_records(index, entries), request.reply_header, request.question_octets, request.opt)
         reply = next(messages)
         return reply if len(reply) <= limit_bytes and next(messages, None) is None else soa_reply
 
     async def _stream(self, request: TransferRequest, serial: int | None) -> AsyncGenerator[bytes]:
-        """Yield the messages of a transfer; `serial` is the client's version where it asks for differences."""
+        """Yield the messages of a transfer. `serial` is the client's serial for IXFR, or None for AXFR."""
         signer = None if request.signed is None else request.signed.stream_signer()
         try:
             async with self._quota.acquire(request.query.client), aclosing(self._messages(request, serial)) as messages:
@@ -319,10 +304,10 @@ class TransferSender:
             sent += len(message)
             if sent >= next_yield:
                 next_yield = sent + _YIELD_AFTER_BYTES
-                await asyncio.sleep(0)  # queries come first
+                await asyncio.sleep(0)  # Yield to query handling.
         self._counters.sent[kind] += 1
         log.info(
-            "zone is transferred",
+            "Sent zone transfer.",
             zone=format_name(apex),
             client=request.query.client,
             kind=kind,
@@ -336,11 +321,11 @@ class TransferSender:
             async with asyncio.timeout(_HISTORY_TIMEOUT_S):
                 await self._histories.wait_until_synced(apex)
         except TimeoutError:
-            log.debug("history is behind, the whole zone is transferred", zone=format_name(apex))
+            log.debug("Timed out waiting for the journal; falling back to AXFR.", zone=format_name(apex))
 
 
 def _client_serial(packet: bytes, apex: WireName) -> int | None:
-    """Return the serial of the version that an IXFR request starts from, None when it does not say one (RFC 1995 section 3)."""
+    """Return the client's serial from an IXFR request, or None if it is missing (RFC 1995 section 3)."""
     try:
         (soa,) = read_message(packet).authority
         return read_soa(soa.rdata).serial if (soa.owner, soa.rdtype) == (apex, rdtype.SOA) else None
@@ -349,7 +334,7 @@ def _client_serial(packet: bytes, apex: WireName) -> int | None:
 
 
 async def _ixfr_if_smaller(index: ZoneIndex, entries: Sequence[JournalEntry]) -> list[Record] | None:
-    """Return the records of an IXFR reply, None when the whole zone is shorter."""
+    """Return the IXFR records, or None if an AXFR would be smaller."""
     if sum(len(entry.octets) for entry in entries) <= _MAX_INLINE_BYTES:
         records = _ixfr_records(index, entries)
     else:
@@ -372,14 +357,14 @@ _AA_FLAG: Final = 0x04
 _TRANSFER_TYPES: Final = frozenset({rdtype.AXFR, rdtype.IXFR})
 
 QueryHandler = Callable[[bytes, str, Transport], Reply]
-"""Answers a packet as if there were neither transfers nor signatures."""
+"""A function that answers an ordinary, unsigned query."""
 
 NotifyHandler = Callable[[WireName, str, WireName | None], Rcode]
-"""Takes in a NOTIFY for an apex, from an address, signed with a key or None; returns what it is answered."""
+"""A function that takes a NOTIFY's apex, source address and TSIG key name, and returns the RCODE."""
 
 
 class TransferDelegate:
-    """The delegate of one server's answer policy."""
+    """The `QueryDelegate` that verifies TSIG, dispatches the request and signs the response."""
 
     def __init__(
         self,
@@ -396,7 +381,7 @@ class TransferDelegate:
         self._payload_bytes = payload_bytes
 
     def handle(self, query: Query) -> Reply | Declined:
-        """Return the reply, or DECLINED for what is a question for data and not signed."""
+        """Return the reply, or DECLINED for an ordinary unsigned query."""
         question = query.question
         if question is None or query.malformed:
             return DECLINED
@@ -431,7 +416,7 @@ class TransferDelegate:
         return self._outgoing.answer(request, remaining_bytes)
 
     def _handle_notify(self, query: Query, question: Question, packet: bytes, signed: VerifiedRequest | None) -> bytes:
-        """RFC 1996 section 3: only notices of changed SOA records are known, and only from those who may send them."""
+        """Answer a NOTIFY. Only QTYPE SOA is supported (RFC 1996 section 3)."""
         if question.qtype != rdtype.SOA:
             return build_error_reply(packet, question.end, self._build_opt(query), Rcode.NOTIMP)
         rcode = self._on_notify(question.name, query.client, None if signed is None else signed.key.name)

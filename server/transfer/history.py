@@ -1,12 +1,6 @@
-"""The history of one zone: its journal, and the version that the journal leads to, in memory and on disk.
+"""Maintenance of IXFR journals as served zones change.
 
-Owns the step to the next version and what of it is written. Blocking where it works through whole zones or touches files: `Histories`
-takes that off the event loop.
-
-The histories of all zones that may be transferred, kept in step with what is served.
-
-Owns when a step is worked out, in which order it is told and written: first IXFR can answer with it, then others hear of it, then it
-goes to disk. Never decides who may transfer.
+Each change is first added to the in-memory journal, then announced with NOTIFY, then written to disk.
 """
 
 from __future__ import annotations
@@ -36,7 +30,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class HistoryUpdate:
-    """The way to the next version; `entry` is None where it cannot be told to secondaries."""
+    """A prepared journal update. `entry` is None if the serial did not increase."""
 
     index: ZoneIndex
     fingerprint: int
@@ -45,7 +39,7 @@ class HistoryUpdate:
 
 
 class ZoneHistory:
-    """`index` is the version that `journal` leads to. Where `keeps_copy`, the archive has the zone itself, too."""
+    """A zone's journal, which ends at version `index`. With `keeps_copy`, the full zone is persisted too."""
 
     def __init__(self, index: ZoneIndex, storage: TransferStorage | None = None, *, keeps_copy: bool = False) -> None:
         self.index = index
@@ -60,7 +54,7 @@ class ZoneHistory:
 
     @classmethod
     def load(cls, index: ZoneIndex, storage: TransferStorage | None, *, keeps_copy: bool) -> ZoneHistory:
-        """Return the history of a version that has just appeared, with the part of an earlier journal that leads to it."""
+        """Load the stored journal, keeping only the entries that lead up to `index`."""
         history = cls(index, storage, keeps_copy=keeps_copy)
         if storage is None:
             return history
@@ -80,9 +74,9 @@ class ZoneHistory:
         return self._storage is None or not (self._unsaved or self._must_rewrite or self._needs_copy)
 
     def prepare_update(self, index: ZoneIndex, owners: frozenset[WireName] | None) -> HistoryUpdate:
-        """Work out the way to the next version, `index`; `owners` are all that can differ, None when any can.
+        """Compute the update to version `index`, comparing only `owners` if given.
 
-        Changes nothing, so that a thread can do it while the history is read.
+        This does not modify the history, so it can run in a thread.
         """
         diff = diff_zones(self.index, index, owners)
         if diff.is_empty:
@@ -94,12 +88,12 @@ class ZoneHistory:
         )
 
     def advance(self, update: HistoryUpdate) -> bool:
-        """Go on to the next version and return whether its serial is another one."""
+        """Apply a prepared update and return whether the serial changed."""
         self.index, self._fingerprint = update.index, update.fingerprint
         diff = update.diff
         if update.entry is not None:
             self.journal.append(update.entry)
-            if self.journal.last_serial is None:  # too large to keep
+            if self.journal.last_serial is None:  # The entry alone exceeded the journal's size limit.
                 self._unsaved.clear()
                 self._must_rewrite = True
             else:
@@ -111,14 +105,14 @@ class ZoneHistory:
         return diff.to_serial != diff.from_serial
 
     def save(self) -> None:
-        """Write what has not been written; raises OSError, after which `save` can be tried again."""
+        """Write unsaved changes to disk. After an OSError, it is safe to retry."""
         if self._storage is not None:
-            with self._save_lock:  # a server that stops does not wait for the thread that it left saving
+            with self._save_lock:  # At shutdown, a cancelled task's thread may still be saving.
                 self._save(self._storage)
 
     def _save(self, storage: TransferStorage) -> None:
         unsaved, self._unsaved = self._unsaved, []
-        must_rewrite, self._must_rewrite = self._must_rewrite, True  # until all of it is written
+        must_rewrite, self._must_rewrite = self._must_rewrite, True  # Stays set if a write fails.
         if self._needs_copy:
             storage.store_copy(self.index, self._fingerprint)
             self._entries_since_copy = 0
@@ -131,13 +125,13 @@ class ZoneHistory:
 
     @property
     def _needs_copy(self) -> bool:
-        """Whether the journal no longer leads from the copy to the present version."""
+        """Whether the stored copy and the journal are insufficient to rebuild the current version."""
         return self._keeps_copy and (self._entries_since_copy is None or self._entries_since_copy > len(self.journal))
 
     def _reset_journal(self, diff: ZoneDiff) -> None:
-        """Secondaries cannot follow to a serial that is not newer (RFC 1982): nothing leads there."""
+        """Clear the journal, because IXFR cannot express a change that does not increase the serial."""
         log.warning(
-            "zone changed without a newer serial, secondaries will not take it",
+            "Zone changed without a serial increase; secondaries will not transfer it.",
             zone=format_name(self.index.origin),
             serial=diff.to_serial,
             before=diff.from_serial,
@@ -149,7 +143,7 @@ class ZoneHistory:
 
 
 def entries_up_to(entries: list[JournalEntry], serial: int, fingerprint: int) -> list[JournalEntry]:
-    """Return the entries that lead to this very version; none when it is not among those they lead to."""
+    """Return the entries up to the version with this serial and fingerprint, or none if it is not found."""
     for number in range(len(entries), 0, -1):
         last = entries[number - 1]
         if (last.to_serial, last.fingerprint) == (serial, fingerprint):
@@ -158,7 +152,7 @@ def entries_up_to(entries: list[JournalEntry], serial: int, fingerprint: int) ->
 
 
 def count_entries_after(entries: list[JournalEntry], start: int | None, current: int) -> int | None:
-    """Return how many entries lead from the version with the fingerprint `start` to the present one, None when they do not."""
+    """Count the entries after the version with fingerprint `start`, or return None if it is not found."""
     if start == current:
         return 0
     for number, entry in enumerate(reversed(entries)):
@@ -168,15 +162,16 @@ def count_entries_after(entries: list[JournalEntry], start: int | None, current:
 
 
 _MAX_INLINE_OWNERS: Final = 300
-"""Owners that are compared on the event loop; more of them go to a thread, so that queries are answered."""
+"""Changes to more owner names are diffed in a thread so that they do not block queries."""
 
 _WORKERS: Final = 2
 
 
 class HistoryManager:
-    """`wants` says whether a zone's history is to be kept, `copied` are the zones that are kept whole.
+    """The histories of all zones selected by `should_track`.
 
-    `announce` is told of an apex whose newest version, or another serial of it, can be transferred now.
+    Zones in `secondary_apexes` are also stored in full. `notify` is called when a new serial is ready for
+    transfer.
     """
 
     def __init__(
@@ -199,14 +194,11 @@ class HistoryManager:
         catalog.change_handlers.append(self._on_zone_change)
 
     async def run(self) -> None:
-        """Keep in step until cancelled."""
+        """Process zone changes until cancelled."""
         await self._queue.run(_WORKERS)
 
     async def flush(self) -> None:
-        """Write what is served and has not been written, as far as the disk takes it.
-
-        For a server that stops, when nothing else keeps step any more.
-        """
+        """Write all pending changes at shutdown, after `run` has stopped. Errors are logged."""
         if self._storage is None:
             return
         pending = {apex for apex in self._pending if apex in self._by_apex or apex in self._secondary_apexes}
@@ -215,22 +207,22 @@ class HistoryManager:
             try:
                 await self._sync(apex)
             except OSError as error:
-                log.error("history cannot be written", zone=format_name(apex), error=str(error))
+                log.error("Cannot write the zone journal.", zone=format_name(apex), error=str(error))
 
     async def wait_until_synced(self, apex: WireName) -> None:
-        """Wait until the history leads to the version that is served."""
+        """Wait until the journal has caught up with the served version."""
         while (pending := self._pending.get(apex)) is not None:
             await asyncio.shield(pending)
 
     def entries_since(self, index: ZoneIndex, serial: int) -> list[JournalEntry] | None:
-        """Return the steps from the version with this serial to the given one, None when the history does not tell them."""
+        """Return the journal entries from `serial` to version `index`, or None if they are unavailable."""
         history = self._by_apex.get(index.origin)
         if history is None or history.index is not index:
             return None
         return history.journal.entries_since(serial)
 
     def _on_zone_change(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:
-        """Remember which owners differ from the version that the history has reached, or that any may."""
+        """Accumulate the changed owner names and enqueue the zone. No `_dirty_owners` entry means a full diff."""
         owners = None if before is None or after is None else _changed_owners(before, after)
         is_first = apex not in self._pending
         if is_first:
@@ -266,14 +258,14 @@ class HistoryManager:
             self._notify(index.origin)
         elif history.index is not index:
             if owners is not None and len(owners) <= _MAX_INLINE_OWNERS:
-                step = history.prepare_update(index, owners)
+                change = history.prepare_update(index, owners)
             else:
-                step = await asyncio.to_thread(history.prepare_update, index, owners)
-            if history.advance(step):
+                change = await asyncio.to_thread(history.prepare_update, index, owners)
+            if history.advance(change):
                 self._notify(index.origin)
 
     async def _discard(self, apex: WireName) -> None:
-        """A zone that is gone, or may not be transferred any more, has no history; one that is withheld keeps it."""
+        """Delete the history of a removed or untracked zone. An expired secondary zone keeps its history."""
         if apex in self._catalog.tables and self._should_track(apex):
             return
         if apex in self._by_apex and self._storage is not None:
@@ -282,6 +274,6 @@ class HistoryManager:
 
 
 def _changed_owners(before: Zone, after: Zone) -> frozenset[WireName] | None:
-    """Return the owners that can differ between two versions, None when any can."""
-    step = after.delta
-    return step.owners if step is not None and step.base_soa is apex_soa(before.index) else None
+    """Return the owner names that may differ between two versions, or None if unknown."""
+    change = after.delta
+    return change.owners if change is not None and change.base_soa is apex_soa(before.index) else None

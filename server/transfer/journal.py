@@ -1,12 +1,4 @@
-"""The recent history of one zone: the differences that lead to its present version, oldest first.
-
-Owns the bound on it: differences are kept as octets, and the oldest go when they take too many. Never reads or writes files.
-
-Histories and copies of zones on disk, so that a restart goes on where the server ended.
-
-Owns one folder: a journal for each zone, and a copy of each zone that comes from a primary. A file that is broken is read up to there
-and no further. Blocking: the caller takes it off the event loop.
-"""
+"""The bounded IXFR journal, and on-disk storage of journals and secondary zones."""
 
 from __future__ import annotations
 
@@ -34,7 +26,7 @@ MAX_JOURNAL_ENTRIES: Final = 2000
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
-    """One stored difference; `fingerprint` is that of the zone after it, 0 where nobody asked for it."""
+    """An encoded diff. `fingerprint` identifies the resulting zone, and is 0 if the journal is not persisted."""
 
     from_serial: int
     to_serial: int
@@ -50,7 +42,7 @@ class JournalEntry:
 
 
 class Journal:
-    """Entries that follow one another without a gap; together they take at most `limit_bytes`."""
+    """A sequence of consecutive diffs. The oldest are dropped to stay within `limit_bytes`."""
 
     def __init__(self, entries: Iterable[JournalEntry] = (), limit_bytes: int = MAX_JOURNAL_BYTES) -> None:
         self._limit_bytes = limit_bytes
@@ -67,11 +59,11 @@ class Journal:
 
     @property
     def last_serial(self) -> int | None:
-        """The serial that the journal leads to, None while it is empty."""
+        """The newest serial, or None if the journal is empty."""
         return self._entries[-1].to_serial if self._entries else None
 
     def append(self, entry: JournalEntry) -> None:
-        """Add the step to the next version. One that does not follow the last, or is too large to keep, ends what was before."""
+        """Append an entry. A gap in serials discards earlier entries, and an oversized entry empties the journal."""
         if self.last_serial not in (None, entry.from_serial):
             self.clear()
         self._entries.append(entry)
@@ -84,7 +76,7 @@ class Journal:
         self._bytes = 0
 
     def entries_since(self, serial: int) -> list[JournalEntry] | None:
-        """Return the entries from the version with this serial to the last one, None when the journal does not reach back."""
+        """Return the entries from `serial` onwards, or None if that serial is not in the journal."""
         entries: list[JournalEntry] = []
         for entry in reversed(self._entries):
             entries.append(entry)
@@ -97,14 +89,14 @@ _JOURNAL_MAGIC: Final = b"dns-api journal 1\n"
 _COPY_MAGIC: Final = b"dns-api zone copy 1\n"
 _CHECKSUM_BYTES: Final = 16
 _ENTRY_HEADER: Final = Struct(f"!III{FINGERPRINT_BYTES}s{_CHECKSUM_BYTES}s")
-"""Length of the difference, serials since and until, fingerprint, checksum."""
+"""Diff length, old serial, new serial, fingerprint and checksum."""
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneCopy:
-    """A zone as it was kept: its records, the SOA first, and when it was last known to be what its primary has (Unix time)."""
+    """A stored secondary zone, SOA first. `refreshed_s` is the Unix time of its last successful refresh."""
 
     records: list[Record]
     fingerprint: int
@@ -112,20 +104,20 @@ class ZoneCopy:
 
 
 class TransferStorage:
-    """One folder, used by one server at a time."""
+    """A locked directory of journals and zone copies. Methods block, so call them from a thread."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = CacheDirectory(directory)
 
     def open(self) -> None:
-        """Raises CacheError when the folder cannot be used."""
+        """Create and lock the directory. Raises CacheError."""
         self._directory.open()
 
     def close(self) -> None:
         self._directory.close()
 
     def read_journal(self, apex: WireName) -> list[JournalEntry]:
-        """Return the entries of a zone's journal, oldest first; none where there is no journal."""
+        """Read a zone's journal, oldest entry first, and truncate the file at the first corrupt entry."""
         path = self._path(apex, "journal")
         try:
             octets = path.read_bytes()
@@ -133,18 +125,18 @@ class TransferStorage:
             return []
         header = _JOURNAL_MAGIC + apex
         if not octets.startswith(header):
-            log.warning("journal is left out", file=str(path), reason="it has another form")
+            log.warning("Discarding invalid journal.", file=str(path), reason="unrecognized file header")
             path.unlink()
             return []
         entries = list(_decode_entries(octets, len(header)))
         valid_bytes = len(header) + sum(_ENTRY_HEADER.size + len(entry.octets) for entry in entries)
         if valid_bytes < len(octets):
-            log.warning("journal is cut at its first broken entry", file=str(path), entries=len(entries))
+            log.warning("Truncating journal at its first corrupt entry.", file=str(path), entries=len(entries))
             os.truncate(path, valid_bytes)
         return entries
 
     def append(self, apex: WireName, entry: JournalEntry) -> int:
-        """Add an entry at a journal's end and return how long the file is now; it survives a crash once this returns."""
+        """Durably append an entry and return the new file size."""
         path = self._path(apex, "journal")
         is_new = not path.exists()
         with path.open("ab") as file:
@@ -159,14 +151,14 @@ class TransferStorage:
         return size
 
     def rewrite(self, apex: WireName, entries: Iterable[JournalEntry]) -> None:
-        """Put a journal of these entries in place."""
+        """Atomically replace a zone's journal."""
         write_atomic(
             self._path(apex, "journal"), b"".join((_JOURNAL_MAGIC + apex, *(_encode_entry(entry) for entry in entries)))
         )
         fsync_directory(self._directory.path)
 
     def read_copy(self, apex: WireName) -> ZoneCopy | None:
-        """Return a zone's copy, None when there is none that is whole."""
+        """Read a stored zone, or return None if it is missing or corrupt."""
         path = self._path(apex, "copy")
         try:
             octets = path.read_bytes()
@@ -175,14 +167,14 @@ class TransferStorage:
             return None
         header, checksum = _COPY_MAGIC + apex, octets[-_CHECKSUM_BYTES:]
         if not octets.startswith(header) or _checksum(octets[:-_CHECKSUM_BYTES]) != checksum:
-            log.warning("copy of a zone is left out", file=str(path), reason="it is not whole, or has another form")
+            log.warning("Ignoring invalid stored zone.", file=str(path), reason="invalid file header or checksum")
             return None
         records_offset = len(header) + FINGERPRINT_BYTES
         records = list(decode_records(octets[records_offset:-_CHECKSUM_BYTES]))
         return ZoneCopy(records, int.from_bytes(octets[len(header) : records_offset], "big"), refreshed_s)
 
     def copy_fingerprint(self, apex: WireName) -> int | None:
-        """Return the fingerprint of a zone's copy, None when there is no copy."""
+        """Return the fingerprint of a stored zone, or None if there is none."""
         header = _COPY_MAGIC + apex
         try:
             with self._path(apex, "copy").open("rb") as file:
@@ -192,7 +184,7 @@ class TransferStorage:
         return int.from_bytes(octets[len(header) :], "big") if octets.startswith(header) else None
 
     def store_copy(self, index: ZoneIndex, fingerprint: int) -> None:
-        """Keep this version, which is what its primary has now, in place of the zone's previous copy."""
+        """Atomically replace the stored copy of a zone."""
         apex = index.origin
         header = _COPY_MAGIC + apex + fingerprint.to_bytes(FINGERPRINT_BYTES, "big")
         payload = b"".join((header, encode_record(soa_record(index)), encode_records(zone_records(index))))
@@ -200,12 +192,12 @@ class TransferStorage:
         fsync_directory(self._directory.path)
 
     def record_refresh(self, apex: WireName, refreshed_s: float) -> None:
-        """Remember when a zone's copy was last known to be what its primary has: the file's time says it."""
-        with suppress(FileNotFoundError):  # not stored yet; storing it sets the time
+        """Record the last successful refresh as the stored zone's modification time."""
+        with suppress(FileNotFoundError):  # Storing the zone later sets the time.
             os.utime(self._path(apex, "copy"), (refreshed_s, refreshed_s))
 
     def delete(self, apex: WireName) -> None:
-        """Drop all that is kept of a zone."""
+        """Delete a zone's journal and stored copy."""
         for kind in ("journal", "copy"):
             self._path(apex, kind).unlink(missing_ok=True)
 
@@ -214,7 +206,7 @@ class TransferStorage:
 
 
 def _decode_entries(octets: bytes, position: int) -> Iterator[JournalEntry]:
-    """Yield entries up to the first that is not whole: a crash may have cut the last one short."""
+    """Yield entries up to the first invalid one, such as one truncated by a crash."""
     while position + _ENTRY_HEADER.size <= len(octets):
         length, from_serial, to_serial, fingerprint, checksum = _ENTRY_HEADER.unpack_from(octets, position)
         position += _ENTRY_HEADER.size

@@ -1,7 +1,4 @@
-"""The replies of a primary, read whole: header, question, and the records of the answer.
-
-Owns what of a foreign message is well-formed. Never judges whether the records make a transfer.
-"""
+"""Parser for transfer and NOTIFY messages from other name servers."""
 
 from __future__ import annotations
 
@@ -25,7 +22,7 @@ _META_TYPES: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """One reply; `question` is name, type and class, None where there is none. `tsig_at` is where a TSIG record begins."""
+    """A parsed message. `question` is (name, type, class); `tsig_offset` is the start of any TSIG record."""
 
     id_octets: bytes
     opcode: int
@@ -39,11 +36,11 @@ class Message:
 
 
 def read_message(packet: bytes) -> Message:
-    """Read a message to its last octet; raises ValueError, which says what is wrong."""
+    """Parse a complete message. Raises ValueError if it is malformed."""
     try:
         id_octets, high, low, questions, answers, authorities, additionals = _HEADER.unpack_from(packet)
         if questions > 1:
-            raise ValueError(f"the message has {questions} questions, allowed is one")
+            raise ValueError(f"a message must have at most one question, got {questions}")
         name_cache: dict[int, bytes] = {}
         question, position = None, _HEADER.size
         if questions:
@@ -54,16 +51,16 @@ def read_message(packet: bytes) -> Message:
         authority, position = _read_records(packet, position, authorities, name_cache)
         tsig_offset, position = _skip_additional(packet, position, additionals)
     except error as exc:
-        raise ValueError("the message is cut short") from exc
+        raise ValueError("truncated message") from exc
     if position != len(packet):
-        raise ValueError("octets follow the last record of the message")
+        raise ValueError("trailing data after the last record")
     opcode, is_reply = high >> 3 & 0xF, bool(high & 0x80)
     return Message(id_octets, opcode, is_reply, bool(high & 4), low & 0xF, question, answer, authority, tsig_offset)
 
 
 def _read_type_and_class(packet: bytes, position: int) -> tuple[int, int]:
     if position + 4 > len(packet):
-        raise ValueError("the question is cut short")
+        raise ValueError("truncated question")
     return int.from_bytes(packet[position : position + 2], "big"), int.from_bytes(
         packet[position + 2 : position + 4], "big"
     )
@@ -79,9 +76,9 @@ def _read_records(
         rrtype, class_, ttl_s, size = _FIXED.unpack_from(packet, position)
         position += _FIXED.size
         if position + size > end:
-            raise ValueError("the data of a record are cut short")
+            raise ValueError("truncated RDATA")
         if class_ != _CLASS_IN or rrtype in _META_TYPES or not rrtype:
-            raise ValueError(f"a record has type {rrtype} and class {class_}, which no zone holds")
+            raise ValueError(f"a record of type {rrtype} and class {class_} is not valid zone data")
         rdata = read_rdata(packet, position, size, rrtype, name_cache)
         position += size
         ttl = ttl_s if ttl_s <= MAX_TTL_S else 0  # RFC 2181 section 8
@@ -90,11 +87,11 @@ def _read_records(
 
 
 def _skip_additional(packet: bytes, position: int, count: int) -> tuple[int | None, int]:
-    """Return where TSIG begins, which must be the last record, and the end of the section."""
+    """Return the offset of the TSIG record, if any, and the end offset of the additional section."""
     tsig_offset = None
     for _ in range(count):
         if tsig_offset is not None:
-            raise ValueError("a record follows TSIG")
+            raise ValueError("TSIG is not the last record")
         begin = position
         _, position = read_name(packet, position)
         rrtype, _, _, size = _FIXED.unpack_from(packet, position)

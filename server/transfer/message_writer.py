@@ -1,7 +1,6 @@
-"""The messages of a transfer that goes out (RFC 5936 section 2.2): as many records in each as fit well.
+"""Encoding of outgoing transfer messages (RFC 5936 section 2.2).
 
-Owns packing and compression. Names are compressed only where the very same octets stand before, so that their case survives
-(RFC 5936 section 3.4). Never signs.
+Name compression is case-sensitive, so that names keep their case (RFC 5936 section 3.4).
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from server.zone.index import ZoneIndex
 
 HEADER_BYTES: Final = 12
 TARGET_BYTES: Final = 16 * 1024
-"""Where a message is full: pointers reach no further (RFC 1035 section 4.1.4)."""
+"""Target message size. Compression pointers cannot address more (RFC 1035 section 4.1.4)."""
 
 _FIXED: Final = Struct("!HHIH")
 _MAX_POINTER_OFFSET: Final = 0x3FFF
@@ -26,7 +25,7 @@ _CLASS_IN: Final = 1
 
 
 class MessageBuilder:
-    """The records of one message, behind a header and a question that is empty in all messages but the first."""
+    """A builder for one message. Only the first message of a transfer has a question."""
 
     def __init__(self, question: bytes = b"") -> None:
         self.count = 0
@@ -42,7 +41,7 @@ class MessageBuilder:
         return len(self._body)
 
     def fits(self, record: Record) -> bool:
-        """Say whether the record belongs in this message; an empty one takes any."""
+        """Return whether the record fits within the target size. The first record always fits."""
         body_bytes = len(self._body)
         return (
             body_bytes == self._empty_bytes or body_bytes + len(record.owner) + len(record.rdata) + 10 <= TARGET_BYTES
@@ -76,7 +75,7 @@ class MessageBuilder:
         body[data_offset - 2 : data_offset] = (len(body) - data_offset).to_bytes(2, "big")
 
     def build(self, header: bytes, opt: bytes = b"") -> bytes:
-        """Return the message; `head` are ID and flags, `opt` an OPT record or nothing."""
+        """Finish the message. `header` is the ID and flags; `opt` is an OPT record or empty."""
         questions = self._empty_bytes > HEADER_BYTES
         counts = (int(questions), self.count, 0, int(bool(opt)))
         self._body[:HEADER_BYTES] = header + b"".join(number.to_bytes(2, "big") for number in counts)
@@ -106,7 +105,7 @@ class MessageBuilder:
 
 
 def pack(records: Iterable[Record], header: bytes, question: bytes, opt: bytes = b"") -> Iterator[bytes]:
-    """Yield the messages that carry the records; the question and `opt` stand in the first alone."""
+    """Split records into messages. Only the first message includes the question and OPT record."""
     builder = MessageBuilder(question)
     for record in records:
         if not builder.fits(record):
@@ -118,13 +117,12 @@ def pack(records: Iterable[Record], header: bytes, question: bytes, opt: bytes =
 
 
 class TransferEncoder:
-    """How the messages of transfers are made; head, question and OPT record are those of `pack`."""
+    """The Python encoder for transfer messages. See `pack` for the arguments."""
 
     def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
-        """Yield the messages that carry the records."""
         return pack(records, header, question, opt)
 
     def encode_zone(self, index: ZoneIndex, header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
-        """Yield the messages that carry a whole zone (RFC 5936 section 2.2), its SOA first and last."""
+        """Encode a full zone, starting and ending with its SOA (RFC 5936 section 2.2)."""
         soa = soa_record(index)
         return pack(chain((soa,), zone_records(index), (soa,)), header, question, opt)

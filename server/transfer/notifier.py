@@ -1,7 +1,4 @@
-"""NOTIFY to the servers that are to hear of changes (RFC 1996): at the start and with each new serial, until they answer.
-
-Owns retries. A server that never answers finds out by itself when its refresh time comes.
-"""
+"""Sending of NOTIFY messages (RFC 1996) at startup and whenever a serial changes."""
 
 from __future__ import annotations
 
@@ -34,21 +31,21 @@ _REPLY_TIMEOUT_S: Final = 3.0
 _BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=60.0)
 _MAX_IN_FLIGHT: Final = 512
 _MAX_IN_FLIGHT_PER_TARGET: Final = 32
-"""Notices that have to be answered, each of which takes a file descriptor; a server that is away holds up nobody else's."""
+"""Each NOTIFY in flight uses a socket. The per-target limit stops an unreachable peer from blocking others."""
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(slots=True)
 class _PendingNotify:
-    """A target that is being told; `news` is set when there is more to tell."""
+    """The NOTIFY task for one zone and target. `changed` is set when another NOTIFY is needed."""
 
     changed: asyncio.Event = field(default_factory=asyncio.Event)
     task: asyncio.Task[None] | None = None
 
 
 class Notifier:
-    """Tells of the zones of a catalog."""
+    """A NOTIFY sender that coalesces changes and retries with backoff."""
 
     def __init__(
         self,
@@ -67,7 +64,7 @@ class Notifier:
         self._quota = TransferQuota(_MAX_IN_FLIGHT, _MAX_IN_FLIGHT_PER_TARGET, None)
 
     def notify(self, apex: WireName) -> None:
-        """Have everybody told that a zone has another serial."""
+        """Schedule a NOTIFY to each of the zone's targets."""
         for target in self._policies.for_zone(apex).notify_targets:
             pending = self._pending.get((apex, target))
             if pending is None:
@@ -90,12 +87,12 @@ class Notifier:
             del self._pending[apex, target]
 
     async def _send_with_retries(self, apex: WireName, target: Peer, changed: asyncio.Event) -> None:
-        """Send until there is an answer, or something newer to tell, or no sense in trying on."""
+        """Retry until the target responds, the zone changes again or the attempts run out."""
         error = ""
         for attempt in range(_MAX_ATTEMPTS):
             try:
                 async with self._quota.acquire(str(target)):
-                    if self._should_notify(target, apex):  # that may have changed while the turn was waited for
+                    if self._should_notify(target, apex):  # The policy may have changed while waiting for the quota.
                         await self._send(apex, target)
                 return
             except (OSError, TimeoutError, SignatureError, ValueError) as failure:
@@ -107,13 +104,13 @@ class Notifier:
             except TimeoutError:
                 continue
         self._counters.notifies_failed += 1
-        log.warning("notice is given up", zone=format_name(apex), target=str(target), error=error)
+        log.warning("NOTIFY failed; giving up.", zone=format_name(apex), target=str(target), error=error)
 
     def _should_notify(self, target: Peer, apex: WireName) -> bool:
         return apex in self._catalog.zones and target in self._policies.for_zone(apex).notify_targets
 
     async def _send(self, apex: WireName, target: Peer) -> None:
-        """Raises OSError, TimeoutError, SignatureError, or ValueError for a reply that is none."""
+        """Send one NOTIFY and verify the response. Raises OSError, TimeoutError, SignatureError or ValueError."""
         index = self._catalog.zones[apex].index
         message = build_request(NOTIFY, apex, rdtype.SOA)
         builder = MessageBuilder(message[HEADER_BYTES:])
@@ -123,18 +120,18 @@ class Notifier:
         if target.key is not None:
             key = self._keys.get(target.key)
             if key is None:
-                raise ValueError(f"there is no key {format_name(target.key)}")
+                raise ValueError(f"TSIG key {format_name(target.key)} not found")
             message, verifier = sign_request(message, key, time.time())
         octets = await exchange_datagram(message, target.address, self._sources.for_peer(target.host), _REPLY_TIMEOUT_S)
         reply = read_message(octets)
         if verifier is not None:
             verifier.verify(octets, reply.tsig_offset, time.time())
         if reply.opcode != NOTIFY:
-            raise ValueError("the reply is not one to a notice")
+            raise ValueError("the response opcode is not NOTIFY")
         self._counters.notifies_sent += 1
         level = log.warning if reply.rcode else log.debug
         level(
-            "notice is answered",
+            "Received NOTIFY response.",
             zone=format_name(apex),
             target=str(target),
             serial=zone_serial(index),

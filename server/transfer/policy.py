@@ -1,7 +1,4 @@
-"""Which clients may transfer a zone, and which servers are told of its changes, whatever the source of the zone.
-
-Owns the order of sources: what a zone's own source says goes before the configuration. An entry that means nothing allows nothing.
-"""
+"""Per-zone transfer ACLs and NOTIFY targets. Invalid entries are logged and grant no access."""
 
 from __future__ import annotations
 
@@ -19,27 +16,25 @@ from zonemodel.name import WireName
 _CACHE_SIZE: Final = 10_000
 
 log = structlog.get_logger(__name__)
-Form = TypeVar("Form")
-Meaning = TypeVar("Meaning")
+Raw = TypeVar("Raw")
+Parsed = TypeVar("Parsed")
 
 
 @dataclass(frozen=True, slots=True)
 class TransferPolicy:
-    """Who may transfer a zone, and who is told of changes."""
-
     acl: TransferAcl
     notify_targets: tuple[Peer, ...]
 
 
 class TransferPolicies:
-    """Those of all zones of a catalog."""
+    """A lookup of transfer policies for the zones of a catalog."""
 
     def __init__(self, catalog: Catalog, config: TransferConfig) -> None:
         self._catalog = catalog
         self._config = config
 
     def for_zone(self, apex: WireName) -> TransferPolicy:
-        """Return what holds for a zone now."""
+        """Return a zone's policy. Settings from its HostedZone override the server configuration."""
         from_source = self._catalog.transfers.get(apex)
         if from_source is not None:
             return _parse_policy(from_source.allow, from_source.notify)
@@ -58,9 +53,9 @@ def _parse_policy(allow: tuple[str, ...], notify: tuple[str, ...]) -> TransferPo
     )
 
 
-def _try_parse(text: str, parse: Callable[[Form], Meaning], value: Form) -> Meaning | None:
+def _try_parse(text: str, parse: Callable[[Raw], Parsed], value: Raw) -> Parsed | None:
     try:
         return parse(value)
     except ValueError as error:
-        log.warning("transfer entry is left out", entry=text, reason=str(error))
+        log.warning("Ignoring invalid transfer allow or notify entry.", entry=text, reason=str(error))
         return None

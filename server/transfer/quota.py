@@ -1,7 +1,4 @@
-"""How many transfers go on at once, over all and for each peer; the others wait their turn.
-
-Owns the turns. Never knows what is transferred.
-"""
+"""Concurrency limits for zone transfers."""
 
 from __future__ import annotations
 
@@ -12,13 +9,13 @@ from contextlib import asynccontextmanager
 
 
 class QuotaExceededError(Exception):
-    """More wait than may."""
+    """The wait queue is full."""
 
 
 class TransferQuota:
-    """`most` at once, `most_per_peer` of them for one peer; no more than `most_waiting` wait, any number for None.
+    """A semaphore with a total limit and a per-peer limit.
 
-    Peers get what is free in turn, and of one peer those who wait longest.
+    Waiters are served round robin across peers, and in FIFO order within a peer. `max_waiters=None` is unbounded.
     """
 
     def __init__(self, limit: int, limit_per_peer: int, max_waiters: int | None = 1000) -> None:
@@ -36,7 +33,7 @@ class TransferQuota:
 
     @asynccontextmanager
     async def acquire(self, peer: str) -> AsyncIterator[None]:
-        """Hold a slot; raises BusyError when too many wait already."""
+        """Acquire a permit for the duration of the block. Raises QuotaExceededError if the wait queue is full."""
         if self._has_capacity(peer):
             self._grant(peer)
         else:
@@ -56,7 +53,7 @@ class TransferQuota:
             await waiter
         except asyncio.CancelledError:
             if waiter.done() and not waiter.cancelled():
-                self._release(peer)  # the turn came, and nobody is left to use it
+                self._release(peer)  # Cancelled after the permit was granted.
             else:
                 self._remove_waiter(peer, waiter)
             raise
@@ -76,7 +73,7 @@ class TransferQuota:
         self._wake_waiters()
 
     def _wake_waiters(self) -> None:
-        """Give what is free to peers that wait and are within their own bound."""
+        """Grant free permits to waiting peers that are below their limit."""
         while (
             self._in_use < self._limit and (peer := next(filter(self._has_capacity, self._waiters), None)) is not None
         ):
@@ -88,7 +85,6 @@ class TransferQuota:
                 waiter.set_result(None)
 
     def _remove_waiter(self, peer: str, waiter: asyncio.Future[None]) -> None:
-        """Take somebody out of the queue who may have been taken out already."""
         if waiter in self._waiters.get(peer, ()):
             del self._waiters[peer][waiter]
             self._waiter_count -= 1

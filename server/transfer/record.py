@@ -1,11 +1,4 @@
-"""SOA serial numbers and timers, read from record data (RFC 1035 section 3.3.13, RFC 1982).
-
-Owns serial arithmetic. Never changes a serial.
-
-Single resource records, as transfers carry them and as files keep them.
-
-Owns the order of a zone's records and their uncompressed octet form. Never compresses names.
-"""
+"""Individual resource records, their storage format and SOA serial arithmetic (RFC 1982)."""
 
 from __future__ import annotations
 
@@ -26,7 +19,7 @@ _SERIAL_MODULUS: Final = 2**32
 
 @dataclass(frozen=True, slots=True)
 class Soa:
-    """The numbers of a SOA record; all but the serial are seconds."""
+    """The numeric fields of an SOA record (RFC 1035 section 3.3.13)."""
 
     serial: int
     refresh_s: int
@@ -36,14 +29,13 @@ class Soa:
 
 
 def read_soa(rdata: bytes) -> Soa:
-    """Return the numbers behind the two names; raises ValueError for data that are too short to hold them."""
+    """Parse the numeric fields of SOA RDATA. Raises ValueError if it is too short."""
     if len(rdata) < _SOA_FIELDS.size + 2:
-        raise ValueError(f"SOA record data take {len(rdata)} octets, at least {_SOA_FIELDS.size + 2} are needed")
+        raise ValueError(f"SOA RDATA must be at least {_SOA_FIELDS.size + 2} octets, got {len(rdata)}")
     return Soa(*_SOA_FIELDS.unpack_from(rdata, len(rdata) - _SOA_FIELDS.size))
 
 
 def apex_soa(index: ZoneIndex) -> RRset:
-    """Return a zone's SOA set; every zone has one."""
     return index.rrsets_at(index.origin)[rdtype.SOA]
 
 
@@ -52,16 +44,16 @@ def zone_serial(index: ZoneIndex) -> int:
 
 
 def is_newer(serial: int, than: int) -> bool:
-    """Say whether `serial` follows `than` (RFC 1982 section 3.2); two that cannot be compared do not follow one another."""
+    """Return whether `serial` is greater than `than` (RFC 1982 section 3.2). An undefined comparison is False."""
     return 0 < (serial - than) % _SERIAL_MODULUS < _SERIAL_HALF_RANGE
 
 
 _FIXED: Final = Struct("!HIH")
-"""Type, TTL and length of the data: the class is always IN."""
+"""Type, TTL and RDLENGTH. The class is always IN and is not stored."""
 
 
 class Record(NamedTuple):
-    """One record of class IN; `owner` lowercase, `rdata` uncompressed."""
+    """A class IN record with a lowercase owner name and uncompressed RDATA."""
 
     owner: WireName
     rdtype: int
@@ -70,7 +62,7 @@ class Record(NamedTuple):
 
 
 def iter_records(sets: RRsetsByType) -> Iterator[Record]:
-    """Yield the records of one owner. A signature has the TTL of the set that it covers (RFC 4034 section 3)."""
+    """Yield the records at one name. Each RRSIG gets the TTL of the RRset that it covers (RFC 4034 section 3)."""
     for rrset in sets.values():
         if rrset.rdtype != rdtype.RRSIG:
             for rdata in rrset.rdatas:
@@ -82,7 +74,7 @@ def iter_records(sets: RRsetsByType) -> Iterator[Record]:
 
 
 def zone_records(index: ZoneIndex) -> Iterator[Record]:
-    """Yield a whole zone but for its SOA: the apex first, then the other owners in no promised order."""
+    """Yield all records except the SOA: the apex first, then the other names in arbitrary order."""
     apex = index.origin
     yield from (record for record in iter_records(index.rrsets_at(apex)) if record.rdtype != rdtype.SOA)
     for owner, sets in index.sets.items():
@@ -96,7 +88,7 @@ def soa_record(index: ZoneIndex) -> Record:
 
 
 def encode_record(record: Record) -> bytes:
-    """Return the form that `decode_records` reads."""
+    """Serialize a record for storage."""
     owner, rrtype, ttl_s, rdata = record
     return owner + _FIXED.pack(rrtype, ttl_s, len(rdata)) + rdata
 
@@ -106,7 +98,7 @@ def encode_records(records: Iterable[Record]) -> bytes:
 
 
 def decode_records(octets: bytes) -> Iterator[Record]:
-    """Yield the records that `encode_records` wrote; raises ValueError where they are cut short."""
+    """Deserialize the output of `encode_records`. Raises ValueError if it is truncated."""
     position, total_bytes = 0, len(octets)
     try:
         while position < total_bytes:
@@ -118,7 +110,7 @@ def decode_records(octets: bytes) -> Iterator[Record]:
             data_offset = end + 1 + _FIXED.size
             position = data_offset + size
             if position > total_bytes:
-                raise ValueError("the data of a record are cut short")
+                raise ValueError("truncated RDATA")
             yield Record(owner, rrtype, ttl_s, octets[data_offset:position])
     except (IndexError, error) as exc:
-        raise ValueError("a record is cut short") from exc
+        raise ValueError("truncated record") from exc

@@ -1,19 +1,4 @@
-"""When a primary is asked again, and when a zone has been without one for too long (RFC 1034 section 4.3.5).
-
-Owns the bounds on what a SOA record can ask for. Pure; never sleeps.
-
-The next version of a zone from what a primary sent, or from what was kept of it.
-
-Owns nothing but the steps. Pure, and for large zones slow: the caller takes it off the event loop.
-
-One zone that is pulled: refreshed in time or when there is news, kept, and served until it expires.
-
-Owns the state of the zone: what came last, and when a primary last said that it is the newest.
-
-All zones of a server that are pulled, and the notices that come for them.
-
-Owns who may send a notice (RFC 1996 section 3.10). Never asks a primary itself.
-"""
+"""Secondary zones: refresh, retry and expiry (RFC 1034 section 4.3.5), and incoming NOTIFY (RFC 1996)."""
 
 from __future__ import annotations
 
@@ -60,9 +45,9 @@ _INITIAL_BACKOFF: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=60.0)
 
 
 def refresh_delay_s(soa: Soa | None, failures: int) -> float:
-    """Return how long to wait after so many failures in a row; spread out a little, so that zones do not come all at once.
+    """Return the jittered delay until the next refresh, given the number of consecutive failures.
 
-    Without a zone there are no timers yet: the first attempts follow one another quickly.
+    Before the first transfer there are no SOA timers, so exponential backoff is used.
     """
     if soa is None:
         return _INITIAL_BACKOFF.delay_s(failures - 1)
@@ -71,10 +56,10 @@ def refresh_delay_s(soa: Soa | None, failures: int) -> float:
 
 
 def time_to_expiry_s(soa: Soa, age_s: float) -> float:
-    """Return how long a zone may still be served that was last refreshed `age_s` ago; negative when it has expired.
+    """Return the time until a zone refreshed `age_s` ago expires, which is negative if it already has.
 
-    It never expires before a refresh that was in time can have failed and been repeated once: values that do not fit together must not
-    end a zone whose primary is there (RFC 1912 section 2.2).
+    EXPIRE is raised to at least REFRESH + RETRY, so that inconsistent timers cannot expire a zone whose primary
+    is reachable (RFC 1912 section 2.2).
     """
     return max(soa.expire_s, _refresh_s(soa) + _retry_s(soa)) - age_s
 
@@ -91,12 +76,12 @@ log = structlog.get_logger(__name__)
 
 
 def compile_axfr(apex: WireName, records: list[Record]) -> Zone:
-    """Compile a zone from its records; raises UnservableError. Records of other zones are left out, as if they had not come."""
+    """Compile a transferred zone, ignoring out-of-zone records. Raises InvalidZoneError."""
     return compile_zone(_build_index(apex, records))
 
 
 def apply_ixfr(zone: Zone, diffs: list[ZoneDiff]) -> Zone:
-    """Compile the version that differences lead to; raises MismatchError or UnservableError, and the zone stays as it is."""
+    """Return a new version of a zone with the diffs applied. Raises DiffMismatchError or InvalidZoneError."""
     changes = diffs_to_changes(zone.index, diffs)
     after = zone.index.with_changes(changes)
     validate_changes(after, changes)
@@ -105,20 +90,20 @@ def apply_ixfr(zone: Zone, diffs: list[ZoneDiff]) -> Zone:
 
 @dataclass(frozen=True, slots=True)
 class StoredZone:
-    """A zone as the archive has it, and when it was last known to be what its primary has (Unix time)."""
+    """A zone restored from disk. `refreshed_s` is the Unix time of its last successful refresh."""
 
     zone: Zone
     refreshed_s: float
 
 
 def load_stored_zone(apex: WireName, storage: TransferStorage) -> StoredZone | None:
-    """Return the zone from its copy and the journal behind it, None when there is none; raises ValueError for a broken copy."""
+    """Load a stored zone and replay its journal. Return None if there is none; raise ValueError if it is invalid."""
     copy = storage.read_copy(apex)
     if copy is None:
         return None
     index = _build_index(apex, copy.records)
     if zone_fingerprint(index) != copy.fingerprint:
-        raise ValueError("the copy does not have the fingerprint that it is stored under")
+        raise ValueError("the stored zone does not match its fingerprint")
     diffs = _diffs_since_copy(storage.read_journal(apex), zone_serial(index), copy.fingerprint)
     if diffs:
         index = index.with_changes(diffs_to_changes(index, diffs))
@@ -128,14 +113,12 @@ def load_stored_zone(apex: WireName, storage: TransferStorage) -> StoredZone | N
 def _build_index(apex: WireName, records: list[Record]) -> ZoneIndex:
     inside = [record for record in records if is_within(record.owner, apex)]
     if len(inside) < len(records):
-        log.warning(
-            "records outside of the zone are left out", zone=format_name(apex), records=len(records) - len(inside)
-        )
+        log.warning("Ignoring out-of-zone records.", zone=format_name(apex), records=len(records) - len(inside))
     return validate_zone(ZoneData(apex, group_rrsets(inside)))
 
 
 def _diffs_since_copy(entries: list[JournalEntry], serial: int, fingerprint: int) -> list[ZoneDiff]:
-    """Return what a journal tells from this version on; nothing when it does not lead on from it without a gap."""
+    """Return the diffs that follow the stored version, or none if the journal does not continue from it."""
     starts = [number for number, entry in enumerate(entries) if entry.from_serial == serial]
     for start in reversed(starts):
         following = entries[start:]
@@ -146,21 +129,19 @@ def _diffs_since_copy(entries: list[JournalEntry], serial: int, fingerprint: int
 
 
 _REFRESH_PAUSE_S: Final = 0.1
-"""Between two refreshes, however much news there is."""
+"""Minimum pause between refreshes, however many NOTIFY messages arrive."""
 
 _EXPIRY_RETRY_S: Final = 1.0
-"""When an expired zone is withheld again that could not be."""
+"""Delay before another attempt to stop serving an expired zone."""
 
 _REFRESH_TIMEOUT_S: Final = 7200.0
-"""How long a refresh may take in all."""
 
 
 @dataclass(frozen=True, slots=True)
 class SecondaryContext:
-    """What the zones of one server that are pulled have in common.
+    """The dependencies shared by all secondary zones.
 
-    `asking` has turns for the question whether there is news, `slots` for transfers: neither the zones of a primary that is away nor
-    those of a slow one hold up those of others.
+    SOA queries and transfers have separate quotas, so an unreachable or slow primary does not delay other zones.
     """
 
     catalog: Catalog
@@ -173,7 +154,7 @@ class SecondaryContext:
 
 
 class Secondary:
-    """Call `load` before anything is served, then `run`."""
+    """One secondary zone. Call `load` before the server starts answering, then `run`."""
 
     def __init__(self, config: SecondaryConfig, context: SecondaryContext) -> None:
         self.apex: WireName = config.origin
@@ -188,11 +169,11 @@ class Secondary:
         self._expiry: asyncio.TimerHandle | None = None
 
     def request_refresh(self) -> None:
-        """Have the primaries asked soon: one of them says that there is news."""
+        """Trigger a refresh without waiting for the timer."""
         self._refresh_requested.set()
 
     def is_primary(self, client: str, key: WireName | None) -> bool:
-        """Say whether a notice comes from a primary: from its address, or signed with its key."""
+        """Return whether a NOTIFY comes from a primary's address or uses its key (RFC 1996 section 3.10)."""
         targets = [primary.target for primary in self._primaries]
         if key is not None and any(target.key == key for target in targets):
             return True
@@ -201,14 +182,14 @@ class Secondary:
         return False
 
     async def load(self) -> None:
-        """Serve what was kept unless it has expired; without that, nothing is said but SERVFAIL."""
+        """Serve the stored zone. If it is missing or expired, answer SERVFAIL until a refresh succeeds."""
         self._context.catalog.mark_unavailable(self.apex)
         if self._context.storage is None:
             return
         try:
             stored = await asyncio.to_thread(load_stored_zone, self.apex, self._context.storage)
         except (OSError, ValueError) as error:
-            log.warning("kept zone is left out", zone=format_name(self.apex), reason=str(error))
+            log.warning("Ignoring invalid stored zone.", zone=format_name(self.apex), reason=str(error))
             return
         if stored is not None:
             self._restore(stored)
@@ -237,7 +218,7 @@ class Secondary:
         return None if self._zone is None else read_soa(apex_soa(self._zone.index).rdatas[0])
 
     def _schedule_expiry(self) -> None:
-        """Serve the zone no longer once its time is over, whatever is being waited for then."""
+        """Expire the zone if it is due; otherwise set a timer, which fires even during a stalled refresh."""
         if self._expiry is not None:
             self._expiry.cancel()
         soa = self._soa
@@ -247,11 +228,13 @@ class Secondary:
         if delay_s > 0:
             self._expiry = asyncio.get_running_loop().call_later(delay_s, self._schedule_expiry)
             return
-        log.error("zone has expired, no primary could be asked", zone=format_name(self.apex), serial=soa.serial)
+        log.error(
+            "Secondary zone expired; no primary could refresh it.", zone=format_name(self.apex), serial=soa.serial
+        )
         try:
             self._context.catalog.mark_unavailable(self.apex)
-        except InvalidZoneError as error:  # a fault of native code
-            log.error("expired zone is still served", zone=format_name(self.apex), reason=str(error))
+        except InvalidZoneError as error:  # A failure in native code.
+            log.error("Cannot stop serving the expired zone; retrying.", zone=format_name(self.apex), reason=str(error))
             self._expiry = asyncio.get_running_loop().call_later(_EXPIRY_RETRY_S, self._schedule_expiry)
 
     def _restore(self, stored: StoredZone) -> None:
@@ -259,18 +242,18 @@ class Secondary:
         self._refreshed_s = time.monotonic() - max(time.time() - stored.refreshed_s, 0.0)
         serial = zone_serial(stored.zone.index)
         self._context.catalog.replace(stored.zone)
-        log.info("zone is served as it was kept", zone=format_name(self.apex), serial=serial)
+        log.info("Restored secondary zone from disk.", zone=format_name(self.apex), serial=serial)
         self._schedule_expiry()
 
     async def _refresh(self) -> bool:
-        """Ask one primary after the other until one of them could be asked, beginning with the one that answered last."""
+        """Try each primary, starting with the last one that worked, and return whether any succeeded."""
         for primary in list(self._primaries):
             try:
                 async with asyncio.timeout(_REFRESH_TIMEOUT_S):
                     await self._refresh_from(primary)
             except (PrimaryError, InvalidZoneError, TimeoutError) as error:
                 log.warning(
-                    "primary could not be asked",
+                    "Refresh from primary failed.",
                     zone=format_name(self.apex),
                     primary=str(primary.target),
                     reason=str(error) or type(error).__name__,
@@ -281,7 +264,7 @@ class Secondary:
         return False
 
     async def _refresh_from(self, primary: PrimaryClient) -> None:
-        """Raises PrimaryError, or UnservableError for what is no zone."""
+        """Check the primary's serial and transfer the zone if needed. Raises PrimaryError or InvalidZoneError."""
         context, host = self._context, primary.target.host
         async with context.soa_quota.acquire(host):
             started_s = time.monotonic()
@@ -290,7 +273,7 @@ class Secondary:
             await self._serve(self._zone)
         else:
             async with context.transfer_quota.acquire(host):
-                started_s = time.monotonic()  # the turn may have come late, and what comes now is as new
+                started_s = time.monotonic()  # Time spent waiting for the quota does not age the data.
                 await self._transfer_from(primary, serial)
         self._refreshed_s = started_s
         self._schedule_expiry()
@@ -298,10 +281,10 @@ class Secondary:
             try:
                 await asyncio.to_thread(context.storage.record_refresh, self.apex, time.time())
             except OSError as error:
-                log.warning("time of a refresh cannot be kept", zone=format_name(self.apex), error=str(error))
+                log.warning("Cannot save the zone's refresh time.", zone=format_name(self.apex), error=str(error))
 
     async def _transfer_from(self, primary: PrimaryClient, serial: int) -> None:
-        """Serve what a primary that has this serial has; raises as `_refresh_from` does."""
+        """Transfer the zone and serve it. Raises PrimaryError or InvalidZoneError."""
         started_s = time.monotonic()
         has_expired = self.apex not in self._context.catalog.zones
         result = await primary.refresh(
@@ -311,9 +294,7 @@ class Secondary:
             try:
                 zone = await asyncio.to_thread(self._apply_ixfr, self._zone, result)
             except ValueError as error:
-                log.warning(
-                    "differences do not fit, asking for the zone", zone=format_name(self.apex), reason=str(error)
-                )
+                log.warning("Cannot apply IXFR; falling back to AXFR.", zone=format_name(self.apex), reason=str(error))
                 result = await primary.fetch_axfr(self.apex)
                 zone = await self._compile_result(result)
         else:
@@ -323,7 +304,7 @@ class Secondary:
         if is_new:
             self._context.counters.received["IXFR" if isinstance(result, Ixfr) else "AXFR"] += 1
             log.info(
-                "zone was transferred",
+                "Received zone transfer.",
                 zone=format_name(self.apex),
                 primary=str(primary.target),
                 serial=zone_serial(zone.index),
@@ -331,11 +312,11 @@ class Secondary:
             )
 
     async def _compile_result(self, result: TransferResult) -> Zone:
-        """Return the zone that an outcome other than differences stands for."""
+        """Return the zone for an AXFR or up-to-date result."""
         if isinstance(result, UpToDate) and self._zone is not None:
             return self._zone
         if isinstance(result, UpToDate | Ixfr):
-            raise PrimaryError("it sent differences where the zone was asked for")
+            raise PrimaryError("the primary answered an AXFR request with an IXFR response")
         return await asyncio.to_thread(self._apply_axfr, result.records)
 
     def _apply_axfr(self, records: list[Record]) -> Zone:
@@ -355,7 +336,7 @@ class Secondary:
         if zone is self._zone and is_served:
             return
         if not is_served:
-            await asyncio.to_thread(catalog.prepare, zone)  # what there was of it went when it expired
+            await asyncio.to_thread(catalog.prepare, zone)  # The prepared form was discarded on expiry.
         catalog.replace(zone)
         self._zone = zone
 
@@ -368,7 +349,7 @@ _RESTART_DELAY_S: Final = 60.0
 
 
 class SecondaryManager:
-    """Call `load` before anything is served, then `run`."""
+    """All secondary zones of a server. Call `load` before the server starts answering, then `run`."""
 
     def __init__(self, configs: Sequence[SecondaryConfig], context: SecondaryContext) -> None:
         self._context = context
@@ -383,28 +364,28 @@ class SecondaryManager:
         return sum(apex not in self._context.catalog.zones for apex in self._by_apex)
 
     async def load(self) -> None:
-        """Serve what was kept of each zone."""
+        """Restore each zone from disk."""
         for secondary in self._by_apex.values():
             await secondary.load()
 
     async def run(self) -> None:
-        """Keep all zones fresh until cancelled."""
+        """Refresh all zones until cancelled."""
         async with asyncio.TaskGroup() as group:
             for secondary in self._by_apex.values():
                 group.create_task(_supervise(secondary))
 
     def refresh(self) -> None:
-        """Have all primaries asked now."""
+        """Trigger an immediate refresh of every zone."""
         for secondary in self._by_apex.values():
             secondary.request_refresh()
 
     def handle_notify(self, apex: WireName, client: str, key: WireName | None) -> Rcode:
-        """Judge a notice, and take a good one as a hint: what it says of the zone is asked for, not believed."""
+        """Authorize a NOTIFY and trigger a refresh. The serial in the message is not trusted."""
         secondary = self._by_apex.get(apex)
         if secondary is None:
             return Rcode.REFUSED if apex in self._context.catalog.tables else Rcode.NOTAUTH
         if not secondary.is_primary(client, key):
-            log.debug("notice is refused", zone=format_name(apex), client=client)
+            log.debug("Refused NOTIFY from a client that is not a primary.", zone=format_name(apex), client=client)
             return Rcode.REFUSED
         self._context.counters.notifies_received += 1
         secondary.request_refresh()
@@ -412,10 +393,10 @@ class SecondaryManager:
 
 
 async def _supervise(secondary: Secondary) -> None:
-    """Go on with a zone whatever one refresh met."""
+    """Run a zone's refresh loop, restarting it after unexpected errors."""
     while True:
         try:
             await secondary.run()
-        except Exception:  # the edge of a worker: one zone's fault must not end the others
-            log.exception("refreshing a zone failed", zone=format_name(secondary.apex))
+        except Exception:  # One failing zone must not stop the others.
+            log.exception("Zone refresh failed unexpectedly; retrying.", zone=format_name(secondary.apex))
             await asyncio.sleep(_RESTART_DELAY_S)

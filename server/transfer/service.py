@@ -1,7 +1,4 @@
-"""All of transfers in one value: what comes in, what goes out, and who is told, started and stopped together.
-
-Owns their order. Never serves a query for data.
-"""
+"""Wiring, startup and shutdown of the zone transfer components."""
 
 from __future__ import annotations
 
@@ -30,16 +27,16 @@ from zonemodel.name import WireName
 
 _SUBDIRECTORY: Final = "transfer"
 _MAX_SOA_QUERIES: Final = 512
-"""How many primaries are asked at once whether there is news: each takes a file descriptor, for ten seconds if it is away."""
+"""Maximum number of concurrent SOA queries. Each uses a socket, for ten seconds if the primary is unreachable."""
 
 log = structlog.get_logger(__name__)
 
 
 class TransferService:
-    """The transfers of one server; `delegate` is what its answer policy needs.
+    """A server's zone transfer subsystem. Pass `delegate` to its `AnswerPolicy`.
 
-    `listen` are the addresses that others know the server by, `plain` answers what was signed as if it was not,
-    `packing` makes the messages of what goes out.
+    `listen` provides source addresses for outgoing requests. `answer_unsigned` answers ordinary queries after
+    their TSIG record is verified and removed.
     """
 
     def __init__(
@@ -77,41 +74,38 @@ class TransferService:
             self._keys, outgoing, self._secondaries.handle_notify, answer_unsigned, payload_bytes
         )
         if config.secondaries and self._storage is None:
-            log.warning(
-                "there is no cache directory: zones of primaries are gone after a restart until they were pulled"
-            )
+            log.warning("No cache directory is set; secondary zones must be transferred again after every restart.")
 
     @property
     def unavailable_count(self) -> int:
-        """How many zones of primaries are not served: never pulled, or expired."""
+        """The number of secondary zones that have expired or have not been transferred yet."""
         return self._secondaries.unavailable_count
 
     @property
     def secondary_apexes(self) -> Collection[WireName]:
-        """The zones that come from primaries."""
         return self._secondaries.apexes
 
     async def load(self) -> None:
-        """Read keys, take the archive and serve what it keeps; raises KeyFileError or CacheError."""
+        """Load the TSIG keys and stored zones. Raises KeyFileError or CacheError."""
         self._keys.load()
         if self._storage is not None:
             await asyncio.to_thread(self._storage.open)
         await self._secondaries.load()
 
     def start(self) -> None:
-        """Begin to pull, to keep histories and to tell of changes; once queries are answered."""
+        """Start the background tasks. The listeners must already be answering."""
         runs = (self._keys.run(), self._histories.run(), self._secondaries.run())
         self._tasks = [asyncio.create_task(run) for run in runs]
         for task in self._tasks:
             task.add_done_callback(_on_task_done)
 
     def reload(self) -> None:
-        """Read keys again and ask all primaries."""
+        """Reload the TSIG keys and refresh all secondary zones."""
         self._keys.reload()
         self._secondaries.refresh()
 
     async def stop(self) -> None:
-        """End all of it; what is to be kept is written first."""
+        """Stop the background tasks and flush the journals."""
         for task in self._tasks:
             task.cancel()
         if self._tasks:
@@ -124,4 +118,4 @@ class TransferService:
 
 def _on_task_done(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()) is not None:
-        log.error("a part of transfers ended", error=repr(error))
+        log.error("Zone transfer task failed.", error=repr(error))

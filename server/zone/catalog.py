@@ -1,10 +1,7 @@
-"""Zones that lie within other zones, both served here: what an alias of the outer one leads to in the inner one is for the inner to say.
+"""The catalog of served zones.
 
-Owns which finished answers of an outer zone do not hold then; the responder works these out. Never answers.
-
-The zones that are served, by apex.
-
-Owns the one place where a zone's next version takes effect: a query sees the whole of one version. Never compiles.
+Zones are replaced atomically, so a query sees exactly one version. If a CNAME points into a nested zone that is
+also served, its precompiled answers would be wrong, so the catalog sends it to the slow path.
 """
 
 from __future__ import annotations
@@ -27,7 +24,7 @@ _COMPUTED_COVER = Cover(b"", COMPUTED)
 
 
 class ZoneHierarchy:
-    """The apexes of all zones, by every name above them."""
+    """An index from each name to the zone apexes below it."""
 
     def __init__(self) -> None:
         self._descendants: dict[WireName, set[WireName]] = {}
@@ -44,26 +41,25 @@ class ZoneHierarchy:
                 self._descendants.pop(ancestor, None)
 
     def descendants(self, apex: WireName) -> Collection[WireName]:
-        """Return the apexes below this one."""
         return self._descendants.get(apex, ())
 
     def ancestors(self, apex: WireName) -> Iterator[WireName]:
-        """Yield the names above this apex, of which some may be apexes."""
+        """Yield all ancestor names, whether or not they are zone apexes."""
         return _ancestors(apex)
 
 
 def find_aliases_into(zone: Zone, nested_apexes: Collection[WireName]) -> frozenset[WireName]:
-    """Return the owners of aliases whose answers hang on names of inner zones."""
+    """Return the CNAME owners whose answers depend on names in the nested zones."""
     owners = {owner for apex in nested_apexes for owner in zone.dependencies.subtree_dependents(apex)}
     return frozenset(owner for owner in owners if rdtype.CNAME in zone.index.rrsets_at(owner))
 
 
 def defer_aliases(zone: Zone, owners: Collection[WireName], restored: Collection[WireName]) -> ZoneTable:
-    """Return the zone's table with the aliases of `owners` left to the responder, and those of `put_right` as they were compiled."""
+    """Return a table that sends the CNAMEs at `owners` to the slow path and reverts those in `restored`."""
     answers, nodes = zone.table.answers.edit(), zone.table.nodes.edit()
     for owner in owners:
         if (node := nodes.get(owner)) is None:
-            continue  # hidden by a zone cut or DNAME
+            continue  # Occluded by a zone cut or DNAME.
         for type_ in answered_types(zone.index, owner):
             if type_ != rdtype.CNAME:
                 answers[owner + type_.to_bytes(2, "big")] = COMPUTED
@@ -77,7 +73,7 @@ def defer_aliases(zone: Zone, owners: Collection[WireName], restored: Collection
 
 
 def _affected_nodes(owner: WireName) -> Iterator[WireName]:
-    """Yield the names whose nodes hold what an owner's alias gives."""
+    """Yield the names whose nodes store answers for the CNAME at `owner`."""
     yield owner
     if owner.startswith(WILDCARD_LABEL):
         yield parent(owner)
@@ -90,16 +86,18 @@ def _ancestors(apex: WireName) -> Iterator[WireName]:
 
 
 ZoneChangeHandler = Callable[[WireName, Zone | None, Zone | None], None]
-"""Told of an apex, the version that was served and the one that is served now, None for none."""
+"""A callback that receives the apex, the old zone and the new zone. Either zone can be None."""
 
 
 class Catalog:
-    """All zones by apex; `tables` is what the matcher reads: those of `zones`, and of the zones that are withheld.
+    """The served zones, keyed by apex.
 
-    `transfers` say who may transfer a zone and who is told of changes, as far as the zone's source says it. `watchers` are told of
-    every change after it has taken effect. `complete` says whether a name outside of all zones is known to be nobody's here: before
-    the first full view of a source it may belong to a zone that has not been seen yet. `asked_elsewhere` counts the questions
-    outside of all zones, and those of zones that are gone.
+    Attributes:
+        tables: Answer tables for the fast path, including SERVFAIL tables for unavailable zones.
+        transfers: Transfer settings provided by each zone's source.
+        change_handlers: Callbacks that run after a change takes effect.
+        complete: Whether the initial sync is done. Until then, unknown zones get SERVFAIL instead of REFUSED.
+        out_of_zone_counts: Query counts for names outside all zones, and for removed zones.
     """
 
     def __init__(self) -> None:
@@ -111,10 +109,10 @@ class Catalog:
         self.out_of_zone_counts = new_qtype_counts()
         self._nesting = ZoneHierarchy()
         self._cross_zone_aliases: dict[WireName, frozenset[WireName]] = {}
-        """By apex, the owners whose aliases are left to the responder since they lead into other zones."""
+        """For each apex, the CNAME owners that take the slow path because they point into a nested zone."""
 
     def replace(self, zone: Zone, transfer: Transfer | None = None) -> None:
-        """Serve this version of the zone from the next query on; `transfer` is what its source says of transfers."""
+        """Add or replace a zone, along with any transfer settings from its source."""
         apex = zone.index.origin
         before, is_new = self.zones.get(apex), apex not in self.tables
         self._put(zone.table)
@@ -128,7 +126,7 @@ class Catalog:
         self._notify_handlers(apex, before, zone)
 
     def mark_unavailable(self, apex: WireName) -> None:
-        """Answer SERVFAIL for a zone that is ours and has no content that may be served (RFC 1034 section 4.3.5)."""
+        """Answer SERVFAIL for a zone that has expired or is not loaded yet (RFC 1034 section 4.3.5)."""
         is_new = apex not in self.tables
         self._put(servfail_table(apex))
         self.zones.pop(apex, None)
@@ -152,14 +150,14 @@ class Catalog:
         self.tables[table.apex] = table
 
     def _update_nesting(self, apex: WireName, *, is_new: bool) -> None:
-        """See to the aliases that lead from one zone into another, after a zone has got another content."""
+        """Update cross-zone CNAMEs after a zone is added or replaced."""
         self._refresh_aliases(apex)
         if is_new:
             self._nesting.add(apex)
             self._refresh_ancestor_aliases(apex)
 
     def _refresh_ancestor_aliases(self, apex: WireName) -> None:
-        """Do so for the zones above one that is there now or no longer, in proportion to the aliases that lead into it."""
+        """Update cross-zone CNAMEs in the zones above an added or removed apex."""
         for name in self._nesting.ancestors(apex):
             zone = self.zones.get(name)
             if zone is not None and (name in self._cross_zone_aliases or find_aliases_into(zone, (apex,))):
@@ -183,7 +181,7 @@ class Catalog:
             handler(apex, before, after)
 
     def load_file(self, path: Path, origin: str | None) -> Zone | None:
-        """Return the zone of a master file where there is a faster way than the ordinary one; may be called on any thread."""
+        """Load a master file with native code, or return None to use the Python loader. Thread-safe."""
 
     def load_snapshot(
         self,
@@ -192,39 +190,39 @@ class Catalog:
         pages: Iterable[bytes],
         read: Callable[[bytes], RRset],
     ) -> Zone | None:
-        """Return the zone of a snapshot where there is a faster way than the ordinary one; may be called on any thread.
+        """Load a snapshot with native code, or return None to use the Python loader. Thread-safe.
 
-        It holds the sets `made` and those of the pages' canonical lines, which `read` understands. Raises ValueError as that does.
+        The zone consists of `synthesized` and the lines of `pages`. `read` parses a line and may raise
+        ValueError.
         """
 
     def load_records(self, origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-        """Return the zone of records (owner, type, TTL, data) in any order, likewise; what is not understood is no zone here."""
+        """Load (owner, type, TTL, RDATA) records with native code, or return None to use the Python loader."""
 
     def prepare(self, zone: Zone) -> None:
-        """Do ahead what `replace` has to do for a large zone; may be called on any thread."""
+        """Do the expensive part of `replace` in advance. Thread-safe."""
 
     def sync_counters(self) -> None:
-        """Bring the counts of questions up to date."""
+        """Collect pending query counts from native code."""
 
     def count_out_of_zone(self, qtype: bytes) -> None:
-        """Note a question outside of all zones."""
         self.out_of_zone_counts[QTYPE_INDEX.get(qtype, OTHER_QTYPE_INDEX)] += 1
 
     def nested_zone_predicate(self, apex: WireName) -> Callable[[WireName, int], bool] | None:
-        """Return what says whether a name of a zone is another zone's to answer for, None when nothing of it is."""
+        """Return a test for whether a nested zone answers (name, type), or None if there are no nested zones."""
         if not self._nesting.descendants(apex):
             return None
 
         def is_in_other_zone(name: WireName, qtype: int) -> bool:
             found = self.find(name)
             if qtype == rdtype.DS and found == name and len(name) > 1:
-                found = self.find(name[name[0] + 1 :]) or found  # the parent side answers (RFC 4035 section 3.1.4.1)
+                found = self.find(name[name[0] + 1 :]) or found  # DS is in the parent (RFC 4035 section 3.1.4.1).
             return found != apex
 
         return is_in_other_zone
 
     def find(self, name: bytes) -> WireName | None:
-        """Return the apex of the longest zone that `name`, lowercase, lies in, or None."""
+        """Return the apex of the most specific zone that contains the lowercase `name`, or None."""
         while name not in self.tables:
             if len(name) == 1:
                 return None

@@ -1,14 +1,6 @@
-"""Which names' answers hang on which other names: aliases on their targets, referrals on their glue.
+"""Full and incremental compilation of a zone into a table of precompiled answers.
 
-Owns the reverse index. It may name more owners than needed, never fewer, so that successive versions of a zone can share it.
-
-From a zone's content to its table: every answer that does not depend on the spelling of the question, finished.
-
-What an answer contains is decided in `lookup`, how it is written in `encode`.
-
-The next version of a zone from the last one and what changed.
-
-Owns which names a change reaches: those it makes exist or vanish, those it hides or uncovers, and those whose answers hang on it.
+`lookup` decides what each answer contains, and `encode` converts it to wire format.
 """
 
 from __future__ import annotations
@@ -31,13 +23,14 @@ from zonemodel.name import WireName, is_within
 from zonemodel.rrset import RRset
 
 DependentsLookup = Callable[[WireName, bool], Iterable[WireName]]
-"""Returns the owners whose answers hang on a name exactly, or on it and names below."""
+"""A function that returns the owners that depend on a name (if True) or on its entire subtree (if False)."""
 
 
 class DependencyIndex:
-    """The owners to compile again when a name changes; `base` knows of those that were compiled elsewhere, and may tell too many.
+    """A reverse index from each name to the owners whose answers use it, for example as CNAME target or glue.
 
-    `version` is that of the table whose answers they are.
+    It may return extra owners but never omits one. `base` covers natively compiled names. `version` is the
+    version of the table that it describes.
     """
 
     def __init__(self, origin: WireName, base: DependentsLookup | None = None) -> None:
@@ -49,7 +42,7 @@ class DependencyIndex:
         self._by_subtree: dict[WireName, set[WireName]] = {}
 
     def replace(self, owner: WireName, consulted: frozenset[WireName]) -> None:
-        """Note all names that the answers of `owner` hang on."""
+        """Set the names that the answers at `owner` depend on."""
         current = frozenset(name for name in consulted if is_within(name, self._origin))
         before = self._consulted.get(owner, frozenset())
         if current == before:
@@ -62,11 +55,11 @@ class DependencyIndex:
             del self._consulted[owner]
 
     def dependents(self, name: WireName) -> frozenset[WireName]:
-        """Return the owners whose answers hang on `name` itself."""
+        """Return the owners whose answers depend on exactly `name`."""
         return self._base_dependents(name, exact=True).union(self._by_name.get(name, ()))
 
     def subtree_dependents(self, name: WireName) -> frozenset[WireName]:
-        """Return the owners whose answers hang on `name` or on any name below it, existing or not."""
+        """Return the owners whose answers depend on `name` or any name below it, including nonexistent ones."""
         return self._base_dependents(name, exact=False).union(self._by_subtree.get(name, ()))
 
     def _base_dependents(self, name: WireName, *, exact: bool) -> frozenset[WireName]:
@@ -99,24 +92,25 @@ NXDOMAIN_ANSWER: Final = Answer(encode_headers(AUTHORITATIVE | NXDOMAIN, 0, 1, 0
 _NXDOMAIN_COVER: Final = Cover(b"", NXDOMAIN_ANSWER)
 _COMPUTED_COVER: Final = Cover(b"", COMPUTED)
 SIMPLE_NODE: Final = Node(NODATA_ANSWER, _NXDOMAIN_COVER)
-"""The node of a name with nothing but its own sets, and nothing below it."""
+"""The shared node for names with no CNAME, DNAME, delegation or wildcard child."""
 _NO_OWNER: Final = WireName(b"")
 _REFERENCING_TYPES: Final = frozenset({rdtype.NS, rdtype.CNAME, rdtype.DNAME})
-"""Types whose presence makes a name's answers draw on other names or hide them."""
+"""Types whose answers refer to other names or occlude them."""
 
 _MAX_REFERENCED_OCTETS: Final = 4096
-"""What the finished answers of a name may hold of other names' records; those that hold more are worked out when they are asked for.
+"""Limit on data from other names in one name's precompiled answers. Larger answers are computed per query.
 
-A set can take 64 KiB and any number of aliases and zone cuts can draw on it, so that a small file could fill any memory.
+Any number of CNAMEs and delegations can refer to a 64 KiB RRset, so without a limit a small zone could exhaust
+memory.
 """
 
 _RECORD_OVERHEAD_OCTETS: Final = 12
-"""What a record takes beside its data where its owner is a pointer."""
+"""Size of a record with a compressed owner name, excluding RDATA."""
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneDelta:
-    """How a version came from the one before: `since` is that one's SOA set, the very object, `owners` all whose sets can differ."""
+    """The owner names changed since the previous version, which is identified by its SOA object, `base_soa`."""
 
     base_soa: RRset
     owners: frozenset[WireName]
@@ -124,10 +118,9 @@ class ZoneDelta:
 
 @dataclass(frozen=True, slots=True)
 class Zone:
-    """One version of a zone: its content, what is served of it, and which answers hang on which other names.
+    """One compiled version of a zone.
 
-    `proofs` are what a signed zone adds to its answers, None for a zone without signatures. `step` tells what changed, None in a
-    version that was compiled from nothing.
+    `proofs` is None for an unsigned zone. `delta` is None unless this version was derived from a previous one.
     """
 
     index: ZoneIndex
@@ -138,7 +131,7 @@ class Zone:
 
 
 def compile_zone(index: ZoneIndex) -> Zone:
-    """Compile the whole of a zone's content, which `judge` has accepted."""
+    """Compile a validated zone from scratch."""
     names = len(index.children)
     builder = TableBuilder(
         index,
@@ -152,7 +145,7 @@ def compile_zone(index: ZoneIndex) -> Zone:
 
 @dataclass(frozen=True, slots=True)
 class TableBuilder:
-    """A table in the making; nothing outside of it changes until `finish`."""
+    """A builder for a zone's answer table. It has no side effects until `build`."""
 
     index: ZoneIndex
     answers: MapEditor[bytes, Answer]
@@ -160,7 +153,7 @@ class TableBuilder:
     consulted: dict[WireName, frozenset[WireName]] = field(default_factory=dict)
 
     def build(self, dependencies: DependencyIndex, patch: TablePatch | None = None) -> Zone:
-        """Return the zone; `dependencies` take on what its answers hang on, `patch` tells what its table was made from."""
+        """Finish the zone and update `dependencies`. `patch` describes the changes of an incremental build."""
         soa = encode_soa(self.index.rrsets_at(self.index.origin)[rdtype.SOA])
         for name, consulted in self.consulted.items():
             dependencies.replace(name, consulted)
@@ -171,7 +164,7 @@ class TableBuilder:
         return Zone(self.index, table, dependencies, proofs)
 
     def add_name(self, name: WireName) -> None:
-        """Compile one existing name; a name that a zone cut or DNAME hides gets no node (RFC 2181 section 6.1)."""
+        """Compile an existing name, unless a zone cut or DNAME occludes it (RFC 2181 section 6.1)."""
         if self.index.barrier_above(name) is not None:
             return
         sets = self.index.rrsets_at(name)
@@ -190,7 +183,7 @@ class TableBuilder:
         self.consulted[name] = frozenset(consulted)
 
     def remove_name(self, name: WireName, before: ZoneIndex) -> None:
-        """Take out what `put` made of a name in the version `before`."""
+        """Remove the entries that `add_name` created for a name in version `before`."""
         if self.nodes.pop(name, None) is not None:
             for type_ in answered_types(before, name):
                 self.answers.pop(_answer_key(name, type_), None)
@@ -198,7 +191,7 @@ class TableBuilder:
 
 
 def answered_types(index: ZoneIndex, name: WireName) -> Iterator[int]:
-    """Yield the types that have an answer of their own at a name that is not hidden."""
+    """Yield the QTYPEs that have their own table entry at a non-occluded name."""
     if index.is_cut(name):
         yield rdtype.DS
         return
@@ -206,21 +199,20 @@ def answered_types(index: ZoneIndex, name: WireName) -> Iterator[int]:
     yield from sets
     if rdtype.CNAME in sets:
         end = resolve(index, name, rdtype.NONE)
-        target_types = {rdtype.DS} if end.authority else set(end.final_rrsets)  # at a zone cut DS alone is not referred
+        target_types = {rdtype.DS} if end.authority else set(end.final_rrsets)  # At a cut, only DS is not a referral.
         yield from target_types - sets.keys()
 
 
 def _compile_answers(index: ZoneIndex, name: WireName, consulted: set[WireName]) -> Iterator[tuple[int, Answer]]:
-    """Yield a name's answers by type. Those that draw least on other names are finished, as long as there is room for them together."""
+    """Yield (type, answer) pairs, precompiling the smallest first until _MAX_REFERENCED_OCTETS is reached."""
     replies = ((type_, resolve(index, name, type_)) for type_ in answered_types(index, name))
     measured = [(_referenced_octets(reply, name), type_, reply) for type_, reply in replies]
     referenced_octets = 0
     for octets, type_, reply in sorted(measured, key=itemgetter(0, 1)):
         consulted.update(reply.consulted)
         referenced_octets += octets
-        is_aliased_soa = (
-            type_ == rdtype.SOA and name != index.origin
-        )  # finished, it would have to change with every serial
+        # A precompiled CNAME chain to the SOA would need recompiling for every new serial.
+        is_aliased_soa = type_ == rdtype.SOA and name != index.origin
         yield (
             type_,
             COMPUTED if is_aliased_soa or referenced_octets > _MAX_REFERENCED_OCTETS else _precompile(reply, name),
@@ -228,7 +220,7 @@ def _compile_answers(index: ZoneIndex, name: WireName, consulted: set[WireName])
 
 
 def _referenced_octets(reply: LookupResult, name: WireName) -> int:
-    """Return what a reply holds of other names than this one, uncompressed; past the bound it may be any number that is past it."""
+    """Return the size of the records not owned by `name`. It is exact only up to _MAX_REFERENCED_OCTETS."""
     referenced = [
         rrset for rrset in chain(reply.answer, reply.authority, reply.glue, reply.additional) if rrset.owner != name
     ]
@@ -240,7 +232,7 @@ def _referenced_octets(reply: LookupResult, name: WireName) -> int:
 
 
 def _compile_cover(index: ZoneIndex, name: WireName) -> Cover:
-    """Return what covers the missing names below an existing one (RFC 1034 section 4.3.2 steps 3b and 3c, RFC 4592)."""
+    """Compile the answers for nonexistent names below `name` (RFC 1034 section 4.3.2, RFC 4592)."""
     if name in index.barriers:
         if index.is_cut(name):
             referral = resolve(index, name, rdtype.NONE)
@@ -257,9 +249,10 @@ def _compile_cover(index: ZoneIndex, name: WireName) -> Cover:
 
 
 def _precompile(reply: LookupResult, name: WireName) -> Answer:
-    """Encode a reply for the question names that get it, unless it draws much on other names.
+    """Encode a lookup result, or return COMPUTED if it is too large or varies with the QNAME.
 
-    A wildcard alias that leads to names it covers itself depends on the question: a circle ends where it closes.
+    A wildcard CNAME that matches its own target forms a loop, and the QNAME determines where that loop is
+    detected.
     """
     if _referenced_octets(reply, name) > _MAX_REFERENCED_OCTETS:
         return COMPUTED
@@ -272,7 +265,7 @@ def _precompile(reply: LookupResult, name: WireName) -> Answer:
 
 
 def _known_suffix(name: WireName) -> tuple[WireName, bool]:
-    """Return what is certain of the question names that get a name's answers: all of it, or a wildcard's parent."""
+    """Return the QNAME suffix known at compile time, and whether it is the entire QNAME (false for wildcards)."""
     return (parent(name), False) if name.startswith(WILDCARD_LABEL) else (name, True)
 
 
@@ -281,22 +274,21 @@ def _answer_key(name: WireName, type_: int) -> bytes:
 
 
 _SCANS_PER_RECOMPILE: Final = 150
-"""How many names are looked through in the time that one takes that hangs on others and is compiled, at least."""
+"""At least this many names can be scanned in the time that it takes to recompile one."""
 
 
 def recompile(zone: Zone, index: ZoneIndex, changes: ZoneChanges) -> Zone:
-    """Return the next version of a zone, whose content is `index`; work is in proportion to the answers that change.
+    """Compile the next version of a zone, redoing only the affected answers.
 
-    The dependencies go over to the new version. The old one can serve on; where it does because the new one failed, a version that is
-    made from it is compiled whole.
+    The dependency index moves to the new version. The old version can still be served, but recompiling from it a
+    second time requires a full compile.
     """
     delta = make_delta(zone, changes)
     if zone.dependencies.version != zone.table.version:
         return replace(compile_zone(index), delta=delta)
     affected = set(_affected_names(zone, index, changes))
-    affected |= {
-        parent(name) for name in affected if name.startswith(WILDCARD_LABEL) and name != index.origin
-    }  # they carry its cover
+    # A wildcard's cover is stored in its parent's node.
+    affected |= {parent(name) for name in affected if name.startswith(WILDCARD_LABEL) and name != index.origin}
     if len(affected) * 2 > len(index.children):
         return replace(compile_zone(index), delta=delta)
     builder = TableBuilder(index, zone.table.answers.edit(), zone.table.nodes.edit())
@@ -309,14 +301,13 @@ def recompile(zone: Zone, index: ZoneIndex, changes: ZoneChanges) -> Zone:
 
 
 def make_delta(zone: Zone, changes: ZoneChanges) -> ZoneDelta:
-    """Return how the version that these changes lead to comes from this one."""
     return ZoneDelta(zone.index.rrsets_at(zone.index.origin)[rdtype.SOA], frozenset(changes.owners))
 
 
 def estimate_recompile_cost(zone: Zone, index: ZoneIndex, changes: ZoneChanges, limit: int) -> int:
-    """Return how much work the changes make beside their own names, in names to compile, or some number past `most`.
+    """Estimate the indirect cost of the changes as a number of names to compile, stopping above `limit`.
 
-    Those are names that hang on others and, where the names below one come to be hidden or found, all that are looked through for them.
+    This counts dependent names, and the zone scan that is needed when a subtree becomes occluded or visible.
     """
     cost, dependencies = 0, zone.dependencies
     for owner, types in _types_by_owner(changes).items():
@@ -335,7 +326,7 @@ def _affected_names(zone: Zone, index: ZoneIndex, changes: ZoneChanges) -> Itera
     for owner, types in _types_by_owner(changes).items():
         yield owner
         if owner == index.origin and types == {rdtype.SOA}:
-            continue  # nothing finished holds another name's SOA
+            continue  # No other name's precompiled answer includes the SOA.
         scopes = set(_affected_subtrees(zone.index, index, owner))
         for scope in scopes:
             yield scope
@@ -347,7 +338,7 @@ def _affected_names(zone: Zone, index: ZoneIndex, changes: ZoneChanges) -> Itera
 
 
 def _affected_subtrees(before: ZoneIndex, after: ZoneIndex, owner: WireName) -> Iterator[WireName]:
-    """Yield the names at and below which a question may now find another node, beside the plain content of `owner`."""
+    """Yield the roots of the subtrees in which a change to `owner` can alter which node a query matches."""
     if owner in before.barriers or owner in after.barriers:
         yield owner
     name = owner
@@ -362,7 +353,7 @@ def _affected_subtrees(before: ZoneIndex, after: ZoneIndex, owner: WireName) -> 
 
 
 def _changes_occlusion(owner: WireName, before: ZoneIndex, after: ZoneIndex) -> bool:
-    """Say whether names below `owner` that both versions have are hidden in one of them only; the others are among what changed."""
+    """Return whether the change occludes or reveals existing names below `owner`."""
     changed = (owner in before.barriers) != (owner in after.barriers)
     return changed and bool(before.children.get(owner)) and bool(after.children.get(owner))
 

@@ -1,14 +1,6 @@
-"""Denial of existence by NSEC records (RFC 4034 section 4, RFC 4035 section 3.1.3).
+"""Selection of RRSIG, NSEC and NSEC3 records from pre-signed zones (RFC 4035 section 3.1, RFC 5155 section 7.2).
 
-Owns the chain in canonical order. Never makes a record.
-
-Denial of existence by NSEC3 records (RFC 5155 section 7.2).
-
-Owns hashing and the chain in hash order. Never makes a record.
-
-Signatures and denials of a zone that was signed before it came here (RFC 4035 section 3.1, RFC 5155 section 7.2).
-
-Owns which RRSIG, NSEC and NSEC3 records go with a reply. Never signs, checks or makes any.
+The server does not sign zones or validate signatures.
 """
 
 from __future__ import annotations
@@ -29,7 +21,7 @@ from zonemodel.rrset import RRset
 
 @dataclass(frozen=True, slots=True)
 class NsecChain:
-    """NSEC sets by the canonical order of their owners (RFC 4034 section 6.1); `order` holds the sort key of each."""
+    """NSEC RRsets and their sort keys, in canonical name order (RFC 4034 section 6.1)."""
 
     index: ZoneIndex
     sort_keys: tuple[list[bytes], ...]
@@ -48,9 +40,8 @@ class NsecChain:
         yield from self._matching_or_covering(wildcard_name(self.index.closest_encloser(name)))
 
     def prove_nodata(self, name: WireName) -> Iterator[RRset]:
-        yield from self._matching_or_covering(
-            name
-        )  # an empty non-terminal has no record: the one before it shows that nothing stands there
+        # An empty non-terminal has no NSEC record, so the covering one is the proof.
+        yield from self._matching_or_covering(name)
 
     def prove_wildcard_nodata(self, name: WireName) -> Iterator[RRset]:
         yield from self._matching_or_covering(name)
@@ -70,14 +61,14 @@ def _canonical_sort_key(name: WireName) -> list[bytes]:
 
 
 _SHA1_AND_NO_FLAGS: Final = b"\x01\x00"
-"""Another flag in NSEC3PARAM names no chain that may be used (RFC 5155 section 4.1.2)."""
+"""NSEC3PARAM records with nonzero flags must be ignored (RFC 5155 section 4.1.2)."""
 
 _SALT_LENGTH_OFFSET: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
 class Nsec3Chain:
-    """NSEC3 sets of one parameter set by the order of their hashes."""
+    """The NSEC3 RRsets that share one set of hash parameters, in hash order."""
 
     index: ZoneIndex
     iterations: int
@@ -87,10 +78,10 @@ class Nsec3Chain:
 
     @classmethod
     def from_index(cls, index: ZoneIndex) -> Nsec3Chain | None:
-        """Return the longest chain that an NSEC3PARAM record at the apex names, None without one that we can hash for.
+        """Return the longest chain that has a supported NSEC3PARAM record, or None.
 
-        A zone that goes over to other parameters holds records of both, and those of a chain that is not complete are named by none
-        (RFC 5155 sections 4.1.2 and 7.1).
+        During a parameter change the zone has two chains, and an incomplete one has no NSEC3PARAM (RFC 5155
+        sections 4.1.2 and 7.1).
         """
         usable = [rdata for rdata in _nsec3param_rdatas(index) if rdata[:2] == _SHA1_AND_NO_FLAGS]
         if not usable:
@@ -117,7 +108,7 @@ class Nsec3Chain:
     def prove_nodata(self, name: WireName) -> Iterator[RRset]:
         if (exact := self._matching(name)) is not None:
             yield exact
-        else:  # an unsigned delegation that opted out (RFC 5155 section 7.2.4)
+        else:  # An unsigned delegation covered by opt-out (RFC 5155 section 7.2.4).
             yield from self._closest_encloser(name)[1]
 
     def prove_wildcard_nodata(self, name: WireName) -> Iterator[RRset]:
@@ -135,7 +126,7 @@ class Nsec3Chain:
         yield from self._covering(next_closer)
 
     def _closest_encloser(self, name: WireName) -> tuple[WireName, list[RRset]]:
-        """Return the closest name above that has a record of its own, and the proof of it (RFC 5155 section 7.2.1)."""
+        """Return the closest provable encloser and its proof (RFC 5155 section 7.2.1)."""
         next_closer = name
         for ancestor in self.index.ancestors(name):
             if self.index.exists(ancestor) and (exact := self._matching(ancestor)) is not None:
@@ -148,7 +139,7 @@ class Nsec3Chain:
         return self.sets[position - 1] if position and self.hashes[position - 1] == digest else None
 
     def _covering(self, name: WireName) -> Iterator[RRset]:
-        """Yield the set whose interval holds the name's hash; the last one reaches round to the first."""
+        """Yield the NSEC3 RRset that covers the name's hash, wrapping around at the end of the chain."""
         if self.sets:
             yield self.sets[bisect_right(self.hashes, self._hash(name)) - 1]
 
@@ -165,13 +156,13 @@ def _nsec3param_rdatas(index: ZoneIndex) -> tuple[bytes, ...]:
 
 
 def _hash_parameters(rdata: bytes) -> bytes:
-    """Return what of NSEC3 and NSEC3PARAM data says how names are hashed: algorithm, iterations, and the salt with its length."""
+    """Extract the algorithm, iterations and length-prefixed salt from NSEC3 or NSEC3PARAM RDATA."""
     end = _SALT_LENGTH_OFFSET + 1 + rdata[_SALT_LENGTH_OFFSET]
     return rdata[:1] + rdata[2:end]
 
 
 def _decode_owner_hash(owner: WireName) -> bytes | None:
-    """Return the hash that an NSEC3 owner's first label spells, None when it spells none."""
+    """Decode the hash in an NSEC3 owner name, or return None if it is not Base32hex."""
     try:
         return b32hexdecode(owner[1 : owner[0] + 1], casefold=True)
     except ValueError:
@@ -179,38 +170,40 @@ def _decode_owner_hash(owner: WireName) -> bytes | None:
 
 
 class DenialChain(Protocol):
-    """The records that prove what a zone does not hold, one chain of them; each method yields the sets of a proof."""
+    """An NSEC or NSEC3 chain. Each method yields the RRsets of one proof."""
 
     def prove_nxdomain(self, name: WireName) -> Iterator[RRset]:
-        """Neither the name exists nor a wildcard that covers it."""
+        """Prove that neither the name nor a matching wildcard exists."""
 
     def prove_nodata(self, name: WireName) -> Iterator[RRset]:
-        """The name exists, or may in an unsigned child zone, without the type."""
+        """Prove that the name lacks the queried type, or is covered by opt-out."""
 
     def prove_wildcard_nodata(self, name: WireName) -> Iterator[RRset]:
-        """The name does not exist, and the wildcard that covers it lacks the type."""
+        """Prove that the name does not exist and that the matching wildcard lacks the queried type."""
 
     def prove_wildcard_answer(self, name: WireName) -> Iterator[RRset]:
-        """The name does not exist, so that it was right to use the wildcard."""
+        """Prove that the name does not exist, which justifies a wildcard answer."""
 
 
 @dataclass(frozen=True, slots=True)
 class DnssecProofs:
-    """What a signed zone adds to replies."""
+    """The source of DNSSEC records for a signed zone's responses."""
 
     index: ZoneIndex
     chain: DenialChain
 
     @classmethod
     def from_index(cls, index: ZoneIndex) -> DnssecProofs | None:
-        """Return the proofs of a zone, None when its SOA is not signed."""
+        """Build the proofs for a zone, or return None if its apex has no RRSIG."""
         if rdtype.RRSIG not in index.rrsets_at(index.origin):
             return None
         nsec3 = Nsec3Chain.from_index(index)
         return cls(index, NsecChain.from_index(index) if nsec3 is None else nsec3)
 
     def add_to(self, result: LookupResult) -> None:
-        """Put signatures and proofs into a reply; the SOA of a denial becomes a record like others."""
+        """Add signatures and proofs to a result. A negative answer gets an explicit SOA so that it can have an
+        RRSIG.
+        """
         proofs = list(self._denial_rrsets(result))
         if (
             result.authority
@@ -251,17 +244,14 @@ class DnssecProofs:
         return index.exists(wildcard_name(index.closest_encloser(name)))
 
     def _source_rrsets(self, rrset: RRset) -> RRsetsByType:
-        """Return what stands where a set comes from: at its owner, which NSEC3 records have without making it a name, or at a wildcard."""
+        """Return the RRsets at this RRset's owner, or at the wildcard that it was synthesized from."""
         sets = self.index.rrsets_at(rrset.owner)
         if rrset.rdtype in sets or not self._is_wildcard_answer(rrset.owner):
             return sets
         return self.index.rrsets_at(wildcard_name(self.index.closest_encloser(rrset.owner)))
 
     def _with_signatures(self, rrsets: list[RRset]) -> Iterator[RRset]:
-        """Yield each set with its signatures behind it; sets that have none, such as those of a child zone, alone.
-
-        A reply to ANY or RRSIG has them already.
-        """
+        """Yield each RRset followed by its RRSIGs, unless they are already present (QTYPE ANY or RRSIG)."""
         signed = {rrset.owner for rrset in rrsets if rrset.rdtype == rdtype.RRSIG}
         for rrset in rrsets:
             yield rrset

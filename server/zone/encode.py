@@ -1,7 +1,4 @@
-"""Finished answers: the RRsets of a reply as octets, names compressed against the question and one another.
-
-Owns compression (RFC 1035 section 4.1.4) and the stored form of offsets. Never decides what a reply contains.
-"""
+"""Wire encoding of answers, with name compression (RFC 1035 section 4.1.4)."""
 
 from __future__ import annotations
 
@@ -20,13 +17,12 @@ _QUESTION_TAIL: Final = 4
 _POINTER: Final = 0xC000
 _OWNER_POINTER: Final = b"\xc0\x0c"
 _MAX_POINTER_OFFSET: Final = 0x3FFF - 255
-"""The last place that a pointer can name, less the longest question name that may stand before it."""
+"""The highest pointer target that remains addressable after the longest possible QNAME."""
 
 _MAX_MESSAGE_OCTETS: Final = 65535
-"""What no message is longer than: records behind are not encoded, since an answer that holds so many is never sent whole."""
 
 _MAX_POINTER_HOPS: Final = 8
-"""Pointers that one name may lead through: parsers give up on long ways, as RFC 9267 section 2 has them do."""
+"""Limit on chained compression pointers, because parsers reject long chains (RFC 9267 section 2)."""
 
 COMPRESSIBLE_LAYOUTS: Final = {
     rdtype.NS: (0, 1),
@@ -41,15 +37,15 @@ COMPRESSIBLE_LAYOUTS: Final = {
     rdtype.MINFO: (0, 2),
     rdtype.MX: (2, 1),
 }
-"""By type: octets before the first name and how many names follow it. Only these may be compressed (RFC 3597 section 4)."""
+"""Types whose RDATA may be compressed (RFC 3597 section 4), with the first name's offset and the name count."""
 
 
 class AnswerEncoder:
-    """Appends records after a question whose name is `known` or, where only a suffix of it is certain, ends in `known`.
+    """An encoder for the records that follow a question whose QNAME ends in `known_suffix`.
 
-    With `exact`, the whole question name is `known` and offsets are final; otherwise `step` tells which ones move with it.
-    Records that may stand at any distance from the question are not `adjacent`: names are compressed against the question only.
-    It ends with the record that takes it past `most_octets`.
+    If `exact`, the suffix is the entire QNAME and pointers are final. Otherwise they are relocated per query
+    using `relocation_mask`. If not `adjacent`, other records may precede these, so pointers refer only to the question.
+    Encoding stops after the first record that exceeds `max_octets`.
     """
 
     def __init__(
@@ -70,7 +66,7 @@ class AnswerEncoder:
             name = name[name[0] + 1 :]
 
     def add(self, rrset: RRset, qname: bytes) -> int:
-        """Append a set and return its number of records; `asked` is the owner that stands for the question name."""
+        """Append an RRset and return the number of records written. Owner `qname` points to the question."""
         head = rrset.rdtype.to_bytes(2, "big") + b"\x00\x01" + rrset.ttl_s.to_bytes(4, "big")
         layout = COMPRESSIBLE_LAYOUTS.get(rrset.rdtype)
         body, max_octets, owner, count = self.body, self.max_octets, b"", 0
@@ -85,7 +81,7 @@ class AnswerEncoder:
                 start = len(body)
                 self._write_name(rrset.owner)
                 if self._exact and len(body) - start == len(_OWNER_POINTER):
-                    owner = bytes(body[start:])  # the whole name stands before, and will do so for the rest of the set
+                    owner = bytes(body[start:])  # Reuse this pointer for the rest of the RRset.
             if layout is None:
                 body += head + len(rdata).to_bytes(2, "big") + rdata
             else:
@@ -95,17 +91,16 @@ class AnswerEncoder:
         return count
 
     def add_all(self, rrsets: Iterable[RRset], qname: bytes) -> int:
-        """Append sets and return their number of records."""
+        """Append RRsets and return the number of records written."""
         return sum(self.add(rrset, qname) for rrset in rrsets)
 
     @property
     def may_fit(self) -> bool:
-        """Whether a message may hold what was appended."""
         return len(self.body) <= self.max_octets
 
     @property
     def relocation_mask(self) -> int:
-        """The addend that moves all moving offsets by one octet."""
+        """The integer that, when added to the body, increments every relocatable pointer by one."""
         last = len(self.body)
         return sum(1 << 8 * (last - position - 2) for position in self.relocations)
 
@@ -121,7 +116,7 @@ class AnswerEncoder:
         self.body[length_offset : length_offset + 2] = (len(self.body) - length_offset - 2).to_bytes(2, "big")
 
     def _write_name(self, name: bytes) -> None:
-        """Append a name, ending it in a pointer where a suffix of it stands in the message already."""
+        """Append a name, compressing the longest suffix that is already in the message."""
         new_suffixes: list[bytes] = []
         while len(name) > 1:
             key = name.lower()
@@ -143,7 +138,7 @@ class AnswerEncoder:
         self.body.append(0)
 
     def _record_hops(self, names: list[bytes], hops: int) -> None:
-        """Note that these names end in so many pointers, one after the other; at the bound nothing points to them any more."""
+        """Record the pointer chain length of these names. At the limit, stop using them as pointer targets."""
         for name in names:
             if hops < _MAX_POINTER_HOPS:
                 self._hops[name] = hops
@@ -154,9 +149,9 @@ class AnswerEncoder:
 def encode_reply(
     reply: LookupResult, qname: WireName, known_suffix: WireName, *, exact: bool, max_octets: int = _MAX_MESSAGE_OCTETS
 ) -> Answer:
-    """Return the finished form of a reply; `asked` is the question name as the reply's RRsets spell it.
+    """Encode a lookup result. RRsets owned by `qname` take their owner name from the question.
 
-    A message may take up to `most_octets`: what is longer is never sent whole, and not encoded to its end.
+    Encoding stops beyond `max_octets`, because such an answer is truncated anyway.
     """
     encoder = AnswerEncoder(known_suffix, exact=exact, max_octets=max_octets)
     answers = encoder.add_all(reply.answer, qname)
@@ -172,7 +167,7 @@ def encode_reply(
 
 
 def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> Answer:
-    """Return the finished positive answer that consists of one set, owned by the question name."""
+    """Encode a positive answer that consists of one RRset owned by the QNAME."""
     count = len(rrset.rdatas)
     headers = encode_headers(AUTHORITATIVE, count, 0, 0)
     if rrset.rdtype in COMPRESSIBLE_LAYOUTS:
@@ -184,7 +179,7 @@ def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> An
 
 
 def encode_soa(soa: RRset) -> Answer:
-    """Return the record that denials carry, for any distance from the question."""
+    """Encode the SOA for negative answers so that it can follow any other records."""
     encoder = AnswerEncoder(soa.owner, exact=False, adjacent=False)
     encoder.add(negative_soa(soa), b"")
     return Answer(encode_headers(0, 0, 0, 0), bytes(encoder.body), encoder.relocation_mask)

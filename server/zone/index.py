@@ -1,7 +1,7 @@
-"""A zone's RRsets by owner, with the names that exist because something exists below them.
+"""An index of a zone's RRsets and name hierarchy.
 
-Owns existence: empty non-terminals (RFC 8020), the closest encloser (RFC 4592 section 3.3.1), zone cuts and DNAME owners with
-what they hide (RFC 2181 section 6, RFC 6672 section 2.4). Never builds an answer.
+It tracks empty non-terminals (RFC 8020), closest enclosers (RFC 4592 section 3.3.1), and names occluded by zone
+cuts or DNAME (RFC 2181 section 6, RFC 6672 section 2.4).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ WILDCARD_LABEL: Final = b"\x01*"
 
 
 def parent(name: WireName) -> WireName:
-    """Return the name without its leftmost label; the root has no parent and must not be asked for one."""
+    """Remove the leftmost label. `name` must not be the root."""
     return WireName(name[name[0] + 1 :])
 
 
@@ -34,7 +34,7 @@ def wildcard_name(name: WireName) -> WireName:
 
 @dataclass(frozen=True, slots=True)
 class ZoneChanges:
-    """RRsets that appear or get another content, and (owner, type) pairs that go."""
+    """RRsets to add or replace, and (owner, type) pairs to remove."""
 
     upserted: tuple[RRset, ...]
     removed: tuple[tuple[WireName, int], ...] = ()
@@ -46,10 +46,10 @@ class ZoneChanges:
 
 @dataclass(frozen=True, slots=True)
 class ZoneIndex:
-    """One version of a zone's content.
+    """An immutable version of a zone's content.
 
-    `children` counts the existing names directly below each existing name: its keys are all names that exist, from the apex
-    down. `barriers` are the owners that hide what lies below them: zone cuts and DNAME owners.
+    `children` maps every existing name, including empty non-terminals, to its number of direct children.
+    `barriers` are the zone cuts and DNAME owners, which occlude the names below them.
     """
 
     origin: WireName
@@ -59,7 +59,6 @@ class ZoneIndex:
 
     @classmethod
     def from_zone(cls, zone: ZoneData) -> ZoneIndex:
-        """Arrange a whole zone."""
         sets: dict[WireName, dict[int, RRset]] = {}
         for rrset in zone.rrsets:
             sets.setdefault(rrset.owner, {})[rrset.rdtype] = rrset
@@ -76,7 +75,7 @@ class ZoneIndex:
         )
 
     def with_changes(self, changes: ZoneChanges) -> ZoneIndex:
-        """Return the next version; this one stays as it is."""
+        """Return a new index with the changes applied."""
         sets, children, barriers = self.sets.edit(), self.children.edit(), self.barriers.edit()
         edited: dict[WireName, dict[int, RRset]] = {owner: dict(self.rrsets_at(owner)) for owner in changes.owners}
         for owner, type_ in changes.removed:
@@ -99,14 +98,13 @@ class ZoneIndex:
         return ZoneIndex(self.origin, sets.finish(), children.finish(), barriers.finish())
 
     def rrsets_at(self, name: WireName) -> RRsetsByType:
-        """Return the RRsets of an owner, none when it has none."""
         return self.sets.get(name, NO_RRSETS)
 
     def exists(self, name: WireName) -> bool:
         return name in self.children
 
     def is_cut(self, name: WireName) -> bool:
-        """Say whether a child zone begins at `name`."""
+        """Return whether `name` is a delegation point."""
         return name in self.barriers and name != self.origin and rdtype.NS in self.sets[name]
 
     def ancestors(self, name: WireName) -> Iterator[WireName]:
@@ -116,7 +114,7 @@ class ZoneIndex:
             yield name
 
     def barrier_above(self, name: WireName) -> WireName | None:
-        """Return the topmost zone cut or DNAME owner strictly above `name`, or None when nothing hides it."""
+        """Return the topmost zone cut or DNAME owner strictly above `name`, or None if it is not occluded."""
         if not self.barriers:
             return None
         barrier = None
@@ -126,7 +124,7 @@ class ZoneIndex:
         return barrier
 
     def closest_encloser(self, name: WireName) -> WireName:
-        """Return the longest existing name above `name`, which lies in the zone."""
+        """Return the nearest existing ancestor of `name`, which must be below the apex."""
         return next(ancestor for ancestor in self.ancestors(name) if ancestor in self.children)
 
 
@@ -135,12 +133,12 @@ def is_barrier(owner: WireName, rrsets: RRsetsByType, origin: WireName) -> bool:
 
 
 def _creates_name(rrsets: RRsetsByType) -> bool:
-    """Say whether sets make their owner a name of the zone; hashed owners of NSEC3 records are none (RFC 5155 section 7.2.8)."""
+    """Return whether these RRsets make their owner exist. NSEC3 records do not (RFC 5155 section 7.2.8)."""
     return not rrsets.keys() <= {rdtype.NSEC3, rdtype.RRSIG} or (bool(rrsets) and rdtype.NSEC3 not in rrsets)
 
 
 def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
-    """Make `name` exist, and so every name between it and the apex, which is in `children` already."""
+    """Add `name` and any missing ancestors. The apex must already be in `children`."""
     if name in children:
         return
     children[name] = 0
@@ -153,7 +151,7 @@ def _add_name(children: MutableMapping[WireName, int], name: WireName) -> None:
 def _drop_name(
     children: MutableMapping[WireName, int], name: WireName, sets: Mapping[WireName, RRsetsByType], origin: WireName
 ) -> None:
-    """End the existence of `name` unless something stands below it, and of the names above that existed for it alone."""
+    """Remove `name` if it has no records or children, along with any ancestors that become empty."""
     while children.get(name) == 0 and not _creates_name(sets.get(name, NO_RRSETS)) and name != origin:
         del children[name]
         name = parent(name)

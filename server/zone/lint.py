@@ -1,20 +1,6 @@
-"""One remark about a master file.
+"""A linter for master files.
 
-A master file as the rules see it: all records with their places, arranged as the server arranges a zone.
-
-Owns reading past what only the server refuses, so that one run tells all of it.
-
-Rules about a zone as a whole and about single sets: what may stand where, how often, with which TTL.
-
-Rules about name servers: those of the zone, those of its children, and what stands below a delegation.
-
-Rules about the names that records point to.
-
-Rules about times: those of the SOA, and those of signatures.
-
-Rules about what proves that names do not exist.
-
-Checks a master file by all rules, and at last the way the server loads it.
+Unlike the server's loader, it continues after semantic errors, so one run reports all of them.
 """
 
 from __future__ import annotations
@@ -40,15 +26,13 @@ from zonemodel.zonefile.reader import Location, ParsedRecord, ZoneFileError, Zon
 
 
 class Severity(Enum):
-    """How bad it is."""
-
     ERROR = "error"
     WARNING = "warning"
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Where, how bad, and what: found and allowed."""
+    """An error or warning at a location in a master file."""
 
     severity: Severity
     location: Location
@@ -71,28 +55,27 @@ RRsetKey = tuple[WireName, int]
 
 @dataclass(frozen=True, slots=True)
 class ParsedZone:
-    """`sets` are in the order of the file, and their records too; `index` holds what lies within the apex `origin`."""
+    """A parsed master file. `sets` has all records in file order; `index` has only the in-zone ones."""
 
     origin: WireName
     sets: Mapping[RRsetKey, tuple[ParsedRecord, ...]]
     index: ZoneIndex
 
     def records_of_type(self, *types: int) -> Iterator[ParsedRecord]:
-        """Yield the records of some types."""
         for (_, rrtype), records in self.sets.items():
             if rrtype in types:
                 yield from records
 
     def is_authoritative_for(self, name: WireName) -> bool:
-        """Say whether the name lies in the zone and in no child of it."""
+        """Return whether the name is in the zone and is not delegated."""
         return is_within(name, self.origin) and not self.is_delegated(name)
 
     def is_delegated(self, name: WireName) -> bool:
-        """Say whether a child zone has the name."""
+        """Return whether the name is at or below a zone cut, or below a DNAME."""
         return self.index.is_cut(name) or self.index.barrier_above(name) is not None
 
     def has_address(self, name: WireName) -> bool:
-        """Say whether a question for an address of a name of the zone is answered with one, or with glue."""
+        """Return whether an in-zone name resolves to an address or has glue."""
         for rrtype in (rdtype.A, rdtype.AAAA):
             if rrtype in matching_rrsets(self.index, name):
                 return True
@@ -104,7 +87,7 @@ class ParsedZone:
 
 
 def parse_zone(path: Path, origin: str | None) -> ParsedZone:
-    """Return the content of a file; raises ZoneFileError where it cannot be read on, or has no SOA to tell what it is about."""
+    """Parse a master file. Raises ZoneFileError for a syntax error or if the apex cannot be determined."""
     text = read_file(path, str(path))
     explicit_origin = None if origin is None else parse_origin(origin, Location(str(path), 1))
     sets: dict[RRsetKey, list[ParsedRecord]] = {}
@@ -129,13 +112,13 @@ def _find_apex(
     owner = next((owner for owner, rrtype in sets if rrtype == rdtype.SOA), None)
     if owner is None:
         raise ZoneFileError(
-            end.file, end.line, "found no SOA record up to the end, exactly one is needed (RFC 1035 section 5.2)"
+            end.file, end.line, "the file has no SOA record; exactly one is required (RFC 1035 section 5.2)"
         )
     return owner
 
 
 def _build_rrset(records: list[ParsedRecord]) -> RRset:
-    """Return what the server makes of the records of one set."""
+    """Merge records into an RRset in the same way as the server."""
     first = records[0]
     rdatas = {record.canonical: record.rdata for record in reversed(records)}
     return RRset(first.owner, first.rdtype, min(record.ttl_s for record in records), tuple(rdatas.values()))
@@ -147,51 +130,48 @@ _UNDEFINED_AT_WILDCARD: Final = frozenset({rdtype.NS, rdtype.DNAME, rdtype.DS})
 
 
 def check_out_of_zone(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 1035 section 5.2: a file holds one zone, and one SOA at its apex."""
+    """Report out-of-zone records and SOA records below the apex (RFC 1035 section 5.2)."""
     for (owner, rrtype), records in zone.sets.items():
         if not is_within(owner, zone.origin):
-            problem = f"{format_name(owner)} lies outside the zone {format_name(zone.origin)}"
-            yield warning(records[0].location, f"{problem}; it is left out")
+            problem = f"{format_name(owner)} is outside the zone {format_name(zone.origin)}"
+            yield warning(records[0].location, f"{problem} and is ignored")
         elif rrtype == rdtype.SOA and owner != zone.origin:
-            allowed = f"allowed is one, at {format_name(zone.origin)}"
-            yield error(records[0].location, f"found an SOA record at {format_name(owner)}, {allowed}")
+            problem = f"the SOA record at {format_name(owner)} must be at the apex, {format_name(zone.origin)}"
+            yield error(records[0].location, problem)
 
 
 def check_singleton_types(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 10.1, RFC 6672 section 2.4: one SOA, CNAME or DNAME at a name."""
+    """Report multiple SOA, CNAME or DNAME records at a name (RFC 2181 section 10.1, RFC 6672 section 2.4)."""
     for (owner, rrtype), records in zone.sets.items():
         first = records[0]
         for other in records[1:]:
             if rrtype in _SINGLETON_TYPES and other.canonical != first.canonical:
-                problem = f"found a second {format_type(rrtype)} record at {format_name(owner)}"
-                yield error(other.location, f"{problem}, allowed is one; the first is at {first.location}")
+                problem = f"{format_name(owner)} has a second {format_type(rrtype)} record"
+                yield error(other.location, f"{problem}, but only one is allowed; the first is at {first.location}")
 
 
 def check_cname_exclusive(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 10.1."""
     for (owner, rrtype), records in zone.sets.items():
         others = sorted(zone.index.rrsets_at(owner).keys() - _ALLOWED_WITH_CNAME)
         if rrtype != rdtype.CNAME or not others:
             continue
         first = {other_type: zone.sets[owner, other_type][0] for other_type in others}
         latest = max((records[0], *first.values()), key=lambda record: record.location.line)
-        problem = f"{format_name(owner)} has a CNAME record beside {', '.join(map(format_type, others))}"
+        problem = f"{format_name(owner)} cannot have both CNAME and {', '.join(map(format_type, others))} records"
         where = ", ".join(f"{format_type(other_type)} at {record.location}" for other_type, record in first.items())
-        allowed = "allowed is nothing else (RFC 2181 section 10.1)"
-        yield error(latest.location, f"{problem}, {allowed}: CNAME at {records[0].location}, {where}")
+        yield error(latest.location, f"{problem} (RFC 2181 section 10.1): CNAME at {records[0].location}, {where}")
 
 
 def check_rrset_size(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 1035 section 4.2.2: a set goes in one message, whole."""
+    """Report RRsets that do not fit in one message (RFC 1035 section 4.2.2)."""
     for (owner, rrtype), records in zone.sets.items():
         octets = answer_octets(tuple({record.canonical: record.rdata for record in records}.values()))
         if octets > MAX_ANSWER_OCTETS:
-            problem = f"{format_name(owner)} {format_type(rrtype)} takes {octets} octets in a message"
-            yield error(records[0].location, f"{problem}, allowed are {MAX_ANSWER_OCTETS}")
+            problem = f"{format_name(owner)} {format_type(rrtype)} needs {octets} octets in a message"
+            yield error(records[0].location, f"{problem}; the maximum is {MAX_ANSWER_OCTETS}")
 
 
 def check_below_dname(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 6672 section 2.4."""
     dnames = {record.owner: record for record in zone.records_of_type(rdtype.DNAME)}
     if not dnames:
         return
@@ -200,43 +180,38 @@ def check_below_dname(zone: ParsedZone) -> Iterator[Finding]:
             continue
         above = next((name for name in zone.index.ancestors(owner) if name in dnames), None)
         if above is not None:
-            problem = (
-                f"{format_name(owner)} {format_type(rrtype)} stands below the DNAME record of {format_name(above)}"
-            )
-            yield error(
-                records[0].location, f"{problem} at {dnames[above].location}, allowed is nothing (RFC 6672 section 2.4)"
-            )
+            problem = f"{format_name(owner)} {format_type(rrtype)} is not allowed below the DNAME record of {format_name(above)}"
+            yield error(records[0].location, f"{problem} at {dnames[above].location} (RFC 6672 section 2.4)")
 
 
 def check_duplicates(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 5: a set holds each record once."""
+    """Report duplicate records (RFC 2181 section 5)."""
     for (owner, rrtype), records in zone.sets.items():
         seen = {records[0].canonical: records[0]}
         for record in records[1:]:
             if (first := seen.setdefault(record.canonical, record)) is not record:
-                problem = f"{format_name(owner)} {format_type(rrtype)} is written twice"
-                yield warning(record.location, f"{problem}, first at {first.location}; one counts")
+                problem = f"duplicate {format_name(owner)} {format_type(rrtype)} record is ignored"
+                yield warning(record.location, f"{problem}; the first is at {first.location}")
 
 
 def check_ttl_consistency(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 5.2; each signature has the TTL of what it covers."""
+    """Report differing TTLs within an RRset. RRSIGs are exempt because each has the TTL of the type it covers."""
     for (owner, rrtype), records in zone.sets.items():
         min_ttl_s = min(record.ttl_s for record in records)
         for record in records if rrtype != rdtype.RRSIG else ():
             if record.ttl_s != records[0].ttl_s:
-                problem = f"{format_name(owner)} {format_type(rrtype)} has the TTL {record.ttl_s}"
-                reason = (
-                    f"the records of one set must have the same TTL; {min_ttl_s} counts for all (RFC 2181 section 5.2)"
+                problem = f"{format_name(owner)} {format_type(rrtype)} has TTL {record.ttl_s}"
+                reason = f"an RRset must have a single TTL, so {min_ttl_s} is used (RFC 2181 section 5.2)"
+                yield warning(
+                    record.location, f"{problem} here but {records[0].ttl_s} at {records[0].location}; {reason}"
                 )
-                yield warning(record.location, f"{problem}, and {records[0].ttl_s} at {records[0].location}: {reason}")
 
 
 def check_wildcard_types(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 4592 sections 4.2 and 4.4: what these records mean at a wildcard is not defined."""
     for (owner, rrtype), records in zone.sets.items():
         if owner.startswith(WILDCARD_LABEL) and rrtype in _UNDEFINED_AT_WILDCARD:
-            problem = f"found {format_type(rrtype)} at the wildcard {format_name(owner)}"
-            yield warning(records[0].location, f"{problem}, whose meaning no standard defines (RFC 4592 section 4)")
+            problem = f"{format_type(rrtype)} at the wildcard {format_name(owner)}"
+            yield warning(records[0].location, f"{problem} has undefined behavior (RFC 4592 section 4)")
 
 
 _ADDRESS_TYPES: Final = frozenset({rdtype.A, rdtype.AAAA})
@@ -245,7 +220,6 @@ _MIN_NAME_SERVERS: Final = 2
 
 
 def check_apex_ns(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 1034 section 4.2.1; two of them so that one may fail (RFC 2182 section 5)."""
     soa = zone.sets.get((zone.origin, rdtype.SOA))
     if soa is None:
         return
@@ -253,31 +227,26 @@ def check_apex_ns(zone: ParsedZone) -> Iterator[Finding]:
     if not servers:
         yield error(
             soa[0].location,
-            f"{format_name(zone.origin)} has no NS records, at least one is needed (RFC 1034 section 4.2.1)",
+            f"{format_name(zone.origin)} has no NS records; at least one is required (RFC 1034 section 4.2.1)",
         )
     elif len({record.canonical for record in servers}) < _MIN_NAME_SERVERS:
-        problem = f"{format_name(zone.origin)} has one name server"
-        yield warning(
-            servers[0].location, f"{problem}, two or more are needed to outlive the fault of one (RFC 2182 section 5)"
-        )
+        problem = f"{format_name(zone.origin)} has only one name server"
+        yield warning(servers[0].location, f"{problem}; add a second for redundancy (RFC 2182 section 5)")
 
 
 def check_ns_not_cname(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 10.3."""
     for record in zone.records_of_type(rdtype.NS):
         target = WireName(record.rdata.lower())
         if rdtype.CNAME in zone.index.rrsets_at(target):
             alias = zone.sets[target, rdtype.CNAME][0]
-            problem = (
-                f"the name server {format_name(target)} of {format_name(record.owner)} is an alias, at {alias.location}"
-            )
+            problem = f"the name server {format_name(target)} of {format_name(record.owner)} is a CNAME"
             yield error(
-                record.location, f"{problem}; allowed is a name with addresses of its own (RFC 2181 section 10.3)"
+                record.location, f"{problem} at {alias.location}; use the canonical name (RFC 2181 section 10.3)"
             )
 
 
 def check_ns_addresses(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 1034 section 4.2.2, RFC 9471 section 3: nobody but this zone can tell addresses within it."""
+    """Report in-zone name servers that have no address records (RFC 1034 section 4.2.2, RFC 9471 section 3)."""
     for record in zone.records_of_type(rdtype.NS):
         target = WireName(record.rdata.lower())
         if not is_within(target, zone.origin) or rdtype.CNAME in zone.index.rrsets_at(target):
@@ -286,23 +255,20 @@ def check_ns_addresses(zone: ParsedZone) -> Iterator[Finding]:
             continue
         owner = format_name(record.owner)
         if record.owner != zone.origin and is_within(target, record.owner):
-            needed = f"glue is needed: A or AAAA records of {format_name(target)} (RFC 9471 section 3)"
-            yield error(
-                record.location,
-                f"{owner} is delegated to {format_name(target)}, which lies in it and has no address here; {needed}",
-            )
+            fix = f"add A or AAAA records for {format_name(target)} (RFC 9471 section 3)"
+            yield error(record.location, f"the delegation of {owner} is missing glue; {fix}")
         elif _find_zone_cut(zone, target) is None:
             yield error(
                 record.location,
-                f"the name server {format_name(target)} of {owner} lies in this zone and has no address",
+                f"the name server {format_name(target)} of {owner} is in this zone but has no address",
             )
         else:
-            problem = f"the name server {format_name(target)} of {owner} lies in another child of this zone"
-            yield warning(record.location, f"{problem}; without its address here resolvers have a step more to make")
+            problem = f"the name server {format_name(target)} of {owner} is in a sibling zone"
+            yield warning(record.location, f"{problem}; add glue to save resolvers an extra lookup")
 
 
 def check_occluded_records(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 2181 section 6.1: below a delegation this zone has no say, but for the addresses of name servers."""
+    """Report records other than glue that are occluded by a delegation."""
     servers = {WireName(record.rdata.lower()) for record in zone.records_of_type(rdtype.NS)}
     for (owner, rrtype), records in zone.sets.items():
         if not is_within(owner, zone.origin):
@@ -313,21 +279,16 @@ def check_occluded_records(zone: ParsedZone) -> Iterator[Finding]:
             continue
         location = zone.sets[cut, rdtype.NS][0].location
         problem = f"{format_name(owner)} {format_type(rrtype)} is hidden by the delegation of {format_name(cut)} at {location}"
-        yield warning(
-            records[0].location, f"{problem}; only addresses of name servers are of use there (RFC 2181 section 6.1)"
-        )
+        yield warning(records[0].location, f"{problem}; only glue is served there (RFC 2181 section 6.1)")
 
 
 def check_ds_at_delegation(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 4035 section 2.4."""
-    pktinfo: set[WireName] = set()
+    reported: set[WireName] = set()
     for record in zone.records_of_type(rdtype.DS):
-        if record.owner not in pktinfo and not _is_delegation(zone, record):
-            pktinfo.add(record.owner)
-            problem = f"{format_name(record.owner)} has a DS record and is not delegated"
-            yield error(
-                record.location, f"{problem}; allowed is DS beside the NS records of a child (RFC 4035 section 2.4)"
-            )
+        if record.owner not in reported and not _is_delegation(zone, record):
+            reported.add(record.owner)
+            problem = f"{format_name(record.owner)} has a DS record but is not delegated"
+            yield error(record.location, f"{problem}; DS is only allowed at a delegation (RFC 4035 section 2.4)")
 
 
 def _is_delegation(zone: ParsedZone, record: ParsedRecord) -> bool:
@@ -351,38 +312,39 @@ _TARGET_OFFSETS: Final = {
     rdtype.MX: 2,
     rdtype.SRV: 6,
 }
-"""By type: where the name begins that the record points to, and that ends the record data."""
+"""Offset of the target name, which is the last RDATA field of these types."""
 
 _HOST_TYPE_RFCS: Final = {rdtype.MX: "RFC 2181 section 10.3", rdtype.SRV: "RFC 2782"}
-"""Types that point to a name with addresses of its own."""
+"""Types whose target must not be a CNAME, with the RFC that requires it."""
 
 _IPV4_LABELS: Final = 4
 
 
 def check_target_not_cname(zone: ParsedZone) -> Iterator[Finding]:
-    """The target of MX and SRV must not be an alias."""
+    """Report MX and SRV targets that are CNAMEs."""
     for record, target in _targets(zone, *_HOST_TYPE_RFCS):
         if rdtype.CNAME in zone.index.rrsets_at(target):
             alias = zone.sets[target, rdtype.CNAME][0]
             yield warning(
                 record.location,
-                f"{_describe_target(record, target)} is an alias, at {alias.location}, allowed is none ({_HOST_TYPE_RFCS[record.rdtype]})",
+                f"{_describe_target(record, target)} is a CNAME at {alias.location};"
+                f" use the canonical name ({_HOST_TYPE_RFCS[record.rdtype]})",
             )
 
 
 def check_target_addresses(zone: ParsedZone) -> Iterator[Finding]:
-    """The target of MX and SRV, where it lies in the zone, has an address."""
+    """Report in-zone MX and SRV targets that have no address records."""
     for record, target in _targets(zone, *_HOST_TYPE_RFCS):
         if (
             zone.is_authoritative_for(target)
             and not zone.has_address(target)
             and rdtype.CNAME not in zone.index.rrsets_at(target)
         ):
-            yield warning(record.location, f"{_describe_target(record, target)} lies in this zone and has no address")
+            yield warning(record.location, f"{_describe_target(record, target)} is in this zone but has no address")
 
 
 def check_cname_chains(zone: ParsedZone) -> Iterator[Finding]:
-    """An alias inside the zone leads to a name that exists, in a bounded number of steps."""
+    """Report CNAME loops and dangling in-zone CNAMEs."""
     for record, target in _targets(zone, rdtype.CNAME):
         chain, name = [record.owner], target
         while (
@@ -393,21 +355,21 @@ def check_cname_chains(zone: ParsedZone) -> Iterator[Finding]:
             chain.append(name)
             name = next_name
         if name in chain:
-            if min(chain) == record.owner:  # told once for all names of a circle
+            if min(chain) == record.owner:  # Report each loop only once.
                 yield error(
                     record.location,
-                    f"{' -> '.join(map(format_name, [*chain, name]))}: a circle of aliases leads nowhere",
+                    f"CNAME loop: {' -> '.join(map(format_name, [*chain, name]))}",
                 )
         elif zone.is_authoritative_for(name) and not _exists(zone, name):
-            via = "" if name == target else f" by way of {format_name(target)}"
+            via = "" if name == target else f" via {format_name(target)}"
             yield warning(
                 record.location,
-                f"{format_name(record.owner)} is an alias{via} of {format_name(name)}, which does not exist",
+                f"the CNAME {format_name(record.owner)} points{via} to {format_name(name)}, which does not exist",
             )
 
 
 def check_target_typos(zone: ParsedZone) -> Iterator[Finding]:
-    """A name that ends in the origin twice, or is an address in it, lacks the dot at its end or is none."""
+    """Report targets that seem to lack a trailing dot or that look like an IPv4 address."""
     labels = wire_labels(zone.origin)
     if not labels:
         return
@@ -417,7 +379,7 @@ def check_target_typos(zone: ParsedZone) -> Iterator[Finding]:
             shorter = format_name(target[: -len(zone.origin)] + b"\0")
             yield warning(
                 record.location,
-                f"{_describe_target(record, target)} ends in the zone's name twice; if {shorter} is meant, a dot at its end is missing",
+                f"{_describe_target(record, target)} repeats the zone name; add a trailing dot if you meant {shorter}",
             )
         elif len(target_labels) == len(labels) + _IPV4_LABELS and all(
             label.isdigit() for label in target_labels[:_IPV4_LABELS]
@@ -425,7 +387,8 @@ def check_target_typos(zone: ParsedZone) -> Iterator[Finding]:
             address = b".".join(target_labels[:_IPV4_LABELS]).decode()
             yield warning(
                 record.location,
-                f"{format_type(record.rdtype)} takes a name, and found is the address {address}, read as {format_name(target)}",
+                f"the {format_type(record.rdtype)} target must be a name, got the address {address}"
+                f" (parsed as {format_name(target)})",
             )
 
 
@@ -455,55 +418,56 @@ _SERIAL_HALF_RANGE: Final = 1 << 31
 
 
 def check_soa_timers(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 1912 section 2.2, RFC 2308 section 5."""
+    """Report SOA timers outside the recommended ranges (RFC 1912 section 2.2, RFC 2308 section 5)."""
     for record in zone.records_of_type(rdtype.SOA):
         refresh_s, retry_s, expire_s, minimum_s = (
             int.from_bytes(record.rdata[at : at + 4 or None], "big") for at in (-16, -12, -8, -4)
         )
         if retry_s >= refresh_s:
-            yield warning(record.location, f"SOA retry is {retry_s}, allowed is less than refresh, {refresh_s}")
+            yield warning(record.location, f"SOA retry is {retry_s} but should be less than refresh ({refresh_s})")
         if expire_s < refresh_s + retry_s:
             yield warning(
                 record.location,
-                f"SOA expire is {expire_s}: secondaries drop the zone before a second try, at {refresh_s + retry_s}",
+                f"SOA expire is {expire_s} but should be at least refresh + retry ({refresh_s + retry_s})",
             )
         elif expire_s < _WEEK_S:
-            yield warning(record.location, f"SOA expire is {expire_s}, a week ({_WEEK_S}) or more outlives an outage")
+            yield warning(
+                record.location, f"SOA expire is {expire_s}; use at least a week ({_WEEK_S}) to survive outages"
+            )
         if minimum_s > _DAY_S:
             yield warning(
                 record.location,
-                f"SOA minimum is {minimum_s}: that names are missing is remembered for that long, a day ({_DAY_S}) is much",
+                f"SOA minimum is {minimum_s}; negative answers should be cached for at most a day ({_DAY_S})",
             )
 
 
 def check_signature_expiry(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 4034 section 3.1.5: after its expiration a signature makes its set bogus."""
+    """Report expired RRSIGs, once per expiration time (RFC 4034 section 3.1.5)."""
     now_s = int(time.time())
-    pktinfo: set[int] = set()
+    reported: set[int] = set()
     for record in zone.records_of_type(rdtype.RRSIG):
         expires_s = int.from_bytes(record.rdata[_EXPIRATION_OFFSET : _EXPIRATION_OFFSET + 4], "big")
         age_s = (now_s - expires_s) % (1 << 32)
-        if age_s < _SERIAL_HALF_RANGE and expires_s not in pktinfo:
-            pktinfo.add(expires_s)
+        if age_s < _SERIAL_HALF_RANGE and expires_s not in reported:
+            reported.add(expires_s)
             covered = format_type(int.from_bytes(record.rdata[:2], "big"))
             when = datetime.fromtimestamp(expires_s, UTC).isoformat()
             yield error(
                 record.location,
-                f"the signature of {format_name(record.owner)} {covered} has expired at {when}: sign the zone again",
+                f"the signature of {format_name(record.owner)} {covered} expired at {when}; re-sign the zone",
             )
 
 
 def check_nsec3_iterations(zone: ParsedZone) -> Iterator[Finding]:
-    """RFC 9276 section 3.1, RFC 5155 section 10.3."""
     for record in zone.records_of_type(rdtype.NSEC3PARAM):
         iterations = int.from_bytes(record.rdata[2:4], "big")
         problem = f"{format_name(record.owner)} has {iterations} NSEC3 iterations"
         if iterations > MAX_NSEC3_ITERATIONS:
-            yield error(record.location, f"{problem}, allowed are {MAX_NSEC3_ITERATIONS} (RFC 5155 section 10.3)")
+            yield error(record.location, f"{problem}; the maximum is {MAX_NSEC3_ITERATIONS} (RFC 5155 section 10.3)")
         elif iterations:
             yield warning(
                 record.location,
-                f"{problem}: resolvers may take the zone for unsigned; 0 is right (RFC 9276 section 3.1)",
+                f"{problem}; use 0, or resolvers may treat the zone as unsigned (RFC 9276 section 3.1)",
             )
 
 
@@ -535,7 +499,7 @@ RULES: Final[tuple[Rule, ...]] = (
 
 @dataclass(frozen=True, slots=True)
 class LintReport:
-    """What was found, in the order of the file, and what the zone is where that could be read."""
+    """The findings in file order, with a summary of the zone if it could be parsed."""
 
     findings: tuple[Finding, ...]
     zone: str = ""
@@ -552,7 +516,7 @@ class LintReport:
 
 
 def check_zone_file(path: Path, origin: str | None) -> LintReport:
-    """Check one file; `origin` is the apex, without it the owner of the SOA record is."""
+    """Lint a master file. `origin` defaults to the owner name of the SOA record."""
     try:
         zone = parse_zone(path, origin)
     except ZoneFileError as exc:
@@ -566,7 +530,7 @@ def check_zone_file(path: Path, origin: str | None) -> LintReport:
 
 
 def _check_loadable(path: Path, origin: str | None, zone_start: Location) -> Iterator[Finding]:
-    """What no line is to blame for is told where the zone begins."""
+    """Load the file as the server would. Errors without a line number are reported at `zone_start`."""
     try:
         compile_zone(validate_zone(read_zone_file(path, origin)))
     except ZoneFileError as exc:

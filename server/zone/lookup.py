@@ -1,8 +1,4 @@
-"""The algorithm of RFC 1034 section 4.3.2 over one zone: which RRsets answer a question.
-
-The only place that decides what a reply contains; the compiler finishes its results ahead of time and the responder asks it
-for the rest. Never encodes anything.
-"""
+"""The lookup algorithm of RFC 1034 section 4.3.2, shared by the zone compiler and the slow path."""
 
 from __future__ import annotations
 
@@ -20,20 +16,25 @@ NXDOMAIN: Final = 3
 YXDOMAIN: Final = 6
 
 MAX_CHAIN: Final = 20
-"""How many CNAME and DNAME steps one answer follows; a longer chain is answered up to there."""
+"""Maximum number of CNAME and DNAME steps followed. A longer chain gets a partial answer."""
 
 _MAX_MESSAGE_OCTETS: Final = 65535
 _MIN_RECORD_OCTETS: Final = 11
-"""What a record takes at least: an owner of one octet, and type, class, TTL and length (RFC 1035 section 4.1.3)."""
+"""Size of a record with the root as owner and empty RDATA (RFC 1035 section 4.1.3)."""
 
 
 @dataclass(slots=True)
 class LookupResult:
-    """The RRsets of a reply by section. `glue` is required in the additional section (RFC 9471), `extra` may be left out.
+    """The RRsets of a response, by section.
 
-    `denial` asks for the zone's SOA in the authority section. `chain` are the names of the zone that were looked up, the
-    question name first; `consulted` are all names, beside that one, whose content or absence shaped the reply; `final` is what
-    the last name of the chain holds, by type. Of addresses, each section has all or more than `most_octets` hold.
+    Attributes:
+        max_octets: Size beyond which no more address records are collected.
+        denial: Whether the authority section needs the zone's SOA.
+        glue: Required additional records (RFC 9471).
+        additional: Optional additional records.
+        chain: The names looked up, starting with the QNAME.
+        consulted: The other names whose records or absence affected the result.
+        final_rrsets: The RRsets at the last name in the chain.
     """
 
     max_octets: int = _MAX_MESSAGE_OCTETS
@@ -56,12 +57,10 @@ def resolve(
     is_in_other_zone: Callable[[WireName, int], bool] | None = None,
     max_octets: int = _MAX_MESSAGE_OCTETS,
 ) -> LookupResult:
-    """Return the reply to a question inside the zone; `question` is lowercase.
+    """Look up a lowercase, in-zone QNAME.
 
-    A message may take up to `most_octets`: no more addresses of name servers are looked up than show that not all of them fit.
-
-    A chain of aliases is followed while it stays in the zone and out of those that `is_elsewhere` tells of, which lie within; a loop or
-    a chain past MAX_CHAIN ends where it is found.
+    CNAME and DNAME chains are followed until they leave the zone, enter a nested zone (`is_in_other_zone`), loop
+    or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`.
     """
     result = LookupResult(max_octets)
     name: WireName | None = qname
@@ -76,7 +75,7 @@ def resolve(
 
 
 def _resolve_name(index: ZoneIndex, name: WireName, qtype: int, result: LookupResult) -> WireName | None:
-    """Add what one name of the chain gives; return the name to go on with, if any."""
+    """Add one name's records to `result` and return the next name in the chain, if any."""
     barrier = index.barrier_above(name)
     if barrier is None and qtype != rdtype.DS and index.is_cut(name):
         barrier = name
@@ -95,7 +94,7 @@ def _resolve_name(index: ZoneIndex, name: WireName, qtype: int, result: LookupRe
 
 
 def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, result: LookupResult) -> WireName | None:
-    """Answer from the sets of the name or of the wildcard that covers it (RFC 1034 section 4.3.2 steps 3a and 3c)."""
+    """Answer from the RRsets of the name or its matching wildcard (RFC 1034 section 4.3.2, steps 3a and 3c)."""
     result.final_rrsets = sets
     if qtype == rdtype.ANY and sets:
         result.answer += (
@@ -106,7 +105,7 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
     if rrset is not None:
         for part in _split_rrsigs_by_ttl(rrset, sets):
             owned = _with_owner(name, part)
-            if owned not in result.answer:  # a DNAME may lead to its own owner
+            if owned not in result.answer:  # A DNAME chain can return to the DNAME's owner.
                 result.answer.append(owned)
         if qtype == rdtype.NS:
             result.additional += _address_rrsets(index, rrset, _ns_targets(rrset, result), result)
@@ -120,7 +119,7 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
 
 
 def _split_rrsigs_by_ttl(rrset: RRset, sets: RRsetsByType) -> Iterable[RRset]:
-    """Return a set as it is, signatures by TTL: each has that of the set that it covers (RFC 4034 section 3)."""
+    """Split RRSIGs by the TTL of the RRsets that they cover (RFC 4034 section 3). Other types are unchanged."""
     if rrset.rdtype != rdtype.RRSIG:
         return (rrset,)
     by_ttl: dict[int, list[bytes]] = {}
@@ -131,7 +130,7 @@ def _split_rrsigs_by_ttl(rrset: RRset, sets: RRsetsByType) -> Iterable[RRset]:
 
 
 def _add_referral(index: ZoneIndex, cut: WireName, result: LookupResult) -> None:
-    """Point to the child zone (RFC 1034 section 4.3.2 step 3b); glue inside the child is required, other glue helps."""
+    """Add a referral (RFC 1034 section 4.3.2, step 3b). In-domain glue is required; other glue is optional."""
     if not result.answer:
         result.authoritative = False
     servers = index.rrsets_at(cut)[rdtype.NS]
@@ -159,7 +158,7 @@ def _apply_dname(
 
 
 def negative_soa(soa: RRset) -> RRset:
-    """Return the SOA set as denials carry it: its TTL is the lower of its own and its MINIMUM field (RFC 2308 section 3)."""
+    """Return the SOA for negative answers, with its TTL capped at MINIMUM (RFC 2308 section 3)."""
     minimum_s = int.from_bytes(soa.rdatas[0][-4:], "big")
     return RRset(soa.owner, soa.rdtype, min(soa.ttl_s, minimum_s), soa.rdatas)
 
@@ -173,10 +172,7 @@ def _ns_targets(servers: RRset, result: LookupResult) -> list[WireName]:
 def _address_rrsets(
     index: ZoneIndex, servers: RRset, targets: Iterable[WireName], result: LookupResult
 ) -> Iterator[RRset]:
-    """Yield the address sets that the zone itself holds for targets of an NS set, occluded ones and wildcards' included.
-
-    It ends with the set that takes the reply past its octets: what is left out then could not be sent with the others.
-    """
+    """Yield the A and AAAA RRsets of NS targets, including occluded and wildcard ones, until the response is full."""
     remaining = result.max_octets // _MIN_RECORD_OCTETS - len(servers.rdatas)
     for target in targets:
         if remaining < 0:
@@ -189,12 +185,12 @@ def _address_rrsets(
 
 
 def matching_rrsets(index: ZoneIndex, target: WireName) -> RRsetsByType:
-    """Return what a name holds, or the wildcard that covers it, whatever a zone cut hides."""
+    """Return the RRsets of a name or its matching wildcard, ignoring zone cuts."""
     if index.exists(target) or not is_within(target, index.origin):
         return index.rrsets_at(target)
     return index.rrsets_at(wildcard_name(index.closest_encloser(target)))
 
 
 def _with_owner(name: WireName, rrset: RRset) -> RRset:
-    """Give a wildcard's set the name that was asked for (RFC 4592 section 2.2)."""
+    """Replace a wildcard owner with the queried name (RFC 4592 section 2.2)."""
     return rrset if rrset.owner == name else RRset(name, rrset.rdtype, rrset.ttl_s, rrset.rdatas)

@@ -1,7 +1,6 @@
-"""A mapping whose next version shares nearly all of this one: an edit copies what it touches, not the whole.
+"""Immutable mappings with copy-on-write updates.
 
-Owns how entries are divided up. Never knows what they are. Pages are as many as each has entries, so that the list of pages and one page,
-which is what an edit copies, are both as small as they can be.
+Entries are hashed into about sqrt(n) pages. An edit copies the page list and one page, so it costs O(sqrt(n)).
 """
 
 from __future__ import annotations
@@ -18,11 +17,11 @@ _MIN_PAGES: Final = 8
 _MISSING: Final = object()
 _TOMBSTONE: Final = object()
 _RESIZE_FACTOR: Final = 4
-"""A mapping that has grown by so much is divided up anew."""
+"""A map is rehashed when its ideal page count exceeds the actual count by this factor."""
 
 
 class PersistentMap(Mapping[Key, Value]):
-    """Never changes. `edit` begins the next version."""
+    """An immutable mapping. Use `edit` to derive a new version."""
 
     __slots__ = ("_mask", "_size", "pages")
 
@@ -33,18 +32,17 @@ class PersistentMap(Mapping[Key, Value]):
 
     @classmethod
     def with_capacity(cls, entries: int) -> PersistentMap[Key, Value]:
-        """Return an empty mapping that is divided up for so many entries."""
+        """Return an empty mapping sized for the given number of entries."""
         return cls([{} for _ in range(_page_count(entries))], 0)
 
     @classmethod
     def from_mapping(cls, mapping: Mapping[Key, Value]) -> PersistentMap[Key, Value]:
-        """Return a mapping of these entries."""
         editor = cls.with_capacity(len(mapping)).edit()
         editor.update(mapping)
         return editor.finish()
 
     def edit(self) -> MapEditor[Key, Value]:
-        """Return a copy that may be changed."""
+        """Return a mutable copy-on-write view."""
         return MapEditor(self)
 
     def __getitem__(self, key: Key) -> Value:
@@ -69,7 +67,7 @@ class PersistentMap(Mapping[Key, Value]):
 
 
 class MapEditor(MutableMapping[Key, Value]):
-    """The next version of a mapping, which stays as it is; nobody else may change this one."""
+    """A mutable copy of a `PersistentMap` that shares its unmodified pages."""
 
     __slots__ = ("_copied_pages", "_mask", "_pages", "_size")
 
@@ -80,7 +78,7 @@ class MapEditor(MutableMapping[Key, Value]):
         self._size = len(before)
 
     def finish(self) -> PersistentMap[Key, Value]:
-        """Return the version; this must not be changed after that."""
+        """Return the new mapping. The editor must not be modified afterwards."""
         if self._size > _RESIZE_FACTOR * _RESIZE_FACTOR * len(self._pages) ** 2:
             resized = PersistentMap[Key, Value].with_capacity(self._size).edit()
             resized.update(self)
@@ -110,7 +108,7 @@ class MapEditor(MutableMapping[Key, Value]):
         return self._size
 
     def _writable_page(self, key: Key) -> dict[Key, Value]:
-        """Return the page of a key for a change: copied the first time."""
+        """Return the page for a key, copying it on first write."""
         number = hash(key) & self._mask
         if number not in self._copied_pages:
             self._copied_pages.add(number)
@@ -119,7 +117,7 @@ class MapEditor(MutableMapping[Key, Value]):
 
 
 class OverlayMap(PersistentMap[Key, Value]):
-    """The same over another mapping, which holds most of it and never changes; what is gone from that is marked."""
+    """A `PersistentMap` layered over an immutable base mapping. Deletions are stored as tombstones."""
 
     __slots__ = ("base",)
 
@@ -129,7 +127,7 @@ class OverlayMap(PersistentMap[Key, Value]):
 
     @classmethod
     def over(cls, base: Mapping[Key, Value], overlay: Mapping[Key, Value]) -> OverlayMap[Key, Value]:
-        """Return the mapping of both; of a key in both, the later value holds."""
+        """Combine two mappings, with `overlay` taking precedence."""
         edit = OverlayEditor(
             cls(PersistentMap[Key, Value].with_capacity(len(base) + len(overlay)).pages, len(base), base)
         )
@@ -145,7 +143,7 @@ class OverlayMap(PersistentMap[Key, Value]):
             yield from ((key, value) for key, value in page.items() if value is not _TOMBSTONE)
 
     def overridden_keys(self) -> Iterator[Key]:
-        """Yield the keys for which the base no longer holds."""
+        """Yield the keys that the overlay sets or deletes."""
         for page in self.pages:
             yield from page
 
@@ -153,16 +151,16 @@ class OverlayMap(PersistentMap[Key, Value]):
         value = self.get(key, _MISSING)
         if value is _MISSING:
             raise KeyError(key)
-        return value  # type: ignore[return-value]  # nothing else is absent
+        return value  # type: ignore[return-value]  # Not the sentinel.
 
-    def get(self, key: Key, /, default: object = None) -> object:  # type: ignore[override]  # the overloads above
+    def get(self, key: Key, /, default: object = None) -> object:  # type: ignore[override]  # Same overloads as above.
         value = self.pages[hash(key) & self._mask].get(key, _MISSING)
         if value is _MISSING:
             return self.base.get(key, default)
         return default if value is _TOMBSTONE else value
 
     def __contains__(self, key: object) -> bool:
-        page: dict[object, object] = self.pages[hash(key) & self._mask]  # type: ignore[assignment]  # any key may be asked for
+        page: dict[object, object] = self.pages[hash(key) & self._mask]  # type: ignore[assignment]  # Read-only use.
         value = page.get(key, _MISSING)
         return key in self.base if value is _MISSING else value is not _TOMBSTONE
 
@@ -173,8 +171,6 @@ class OverlayMap(PersistentMap[Key, Value]):
 
 
 class OverlayEditor(MapEditor[Key, Value]):
-    """The next version of a layered mapping."""
-
     __slots__ = ("_base",)
 
     def __init__(self, before: OverlayMap[Key, Value]) -> None:
@@ -190,7 +186,7 @@ class OverlayEditor(MapEditor[Key, Value]):
             return self._base[key]
         if value is _TOMBSTONE:
             raise KeyError(key)
-        return value  # type: ignore[return-value]  # nothing else is absent
+        return value  # type: ignore[return-value]  # Not a sentinel.
 
     def __setitem__(self, key: Key, value: Value) -> None:
         self._size += key not in self
@@ -200,13 +196,13 @@ class OverlayEditor(MapEditor[Key, Value]):
         if key not in self:
             raise KeyError(key)
         if key in self._base:
-            self._writable_page(key)[key] = _TOMBSTONE  # type: ignore[assignment]  # a mark that nobody else sees
+            self._writable_page(key)[key] = _TOMBSTONE  # type: ignore[assignment]  # Never returned to callers.
         else:
             del self._writable_page(key)[key]
         self._size -= 1
 
     def __contains__(self, key: object) -> bool:
-        page: dict[object, object] = self._pages[hash(key) & self._mask]  # type: ignore[assignment]  # any key may be asked for
+        page: dict[object, object] = self._pages[hash(key) & self._mask]  # type: ignore[assignment]  # Read-only use.
         value = page.get(key, _MISSING)
         return key in self._base if value is _MISSING else value is not _TOMBSTONE
 
@@ -215,5 +211,5 @@ class OverlayEditor(MapEditor[Key, Value]):
 
 
 def _page_count(entries: int) -> int:
-    """Return a power of two near the square root, at least a few."""
+    """Return a power of two near the square root of `entries`, and at least _MIN_PAGES."""
     return max(_MIN_PAGES, 1 << isqrt(entries).bit_length())

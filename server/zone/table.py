@@ -1,7 +1,7 @@
-"""The compiled form of a zone: finished answers and a node for every existing name.
+"""The precompiled answer tables that the fast path reads.
 
-Owns the shapes that the matcher reads. An offset that depends on the length of the question name is stored as if that name had
-no octets; `step` then holds a 1 in the last place of every such offset, so that `base + length * step` moves them all at once.
+Compression pointers that depend on the QNAME length are stored as if that length were 0. Treating the body as one
+big integer, `relocation_mask` has a 1 at each such pointer, so adding `length` times the mask relocates them all.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ AUTHORITATIVE: Final = 0x0400
 TRUNCATED: Final = 0x0200
 
 HeaderVariants = tuple[bytes, bytes, bytes, bytes]
-"""The ten header octets after the ID, by variant: 1 where the query has RD, 2 where the reply has an OPT record."""
+"""A response header without its ID, in four variants. Bit 0 of the index is RD, and bit 1 means OPT is present."""
 
 
 @cache
 def encode_headers(flags: int, answers: int, authorities: int, additionals: int) -> HeaderVariants:
-    """Return the header of a reply; `flags` are those beside QR and RD, the RCODE included (RFC 1035 section 4.1.1)."""
+    """Encode all header variants. `flags` includes the RCODE but not QR or RD (RFC 1035 section 4.1.1)."""
 
     def head(variant: int) -> bytes:
         first = 0x8000 | flags | (0x0100 if variant & 1 else 0)
@@ -37,7 +37,7 @@ def encode_headers(flags: int, answers: int, authorities: int, additionals: int)
 
 @dataclass(frozen=True, slots=True)
 class Trim:
-    """A shorter form of an answer: its first `size` octets, without the optional records after them."""
+    """A point at which optional records can be cut from an answer: the remaining body size and its headers."""
 
     size: int
     headers: HeaderVariants
@@ -45,10 +45,10 @@ class Trim:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """Everything of a reply between the question and OPT.
+    """The encoded records between a response's question and its OPT record.
 
-    `body` holds offsets for a question name of no octets when `step` is not 0. `soa` asks for the zone's negative SOA record
-    after the body; `heads` count it. `trims` are the shorter forms allowed where space is short, longest first.
+    A nonzero `relocation_mask` means that `body` needs pointer relocation. If `soa` is set, the zone's negative SOA
+    must be appended, and `headers` already count it. `trims` are ordered longest first.
     """
 
     headers: HeaderVariants
@@ -58,21 +58,21 @@ class Answer:
     trims: tuple[Trim, ...] = ()
 
     def body_for(self, length: int) -> bytes:
-        """Return the body for a question name of `length` octets."""
+        """Return the body with its pointers relocated for a QNAME of `length` octets."""
         if not self.relocation_mask:
             return self.body
         return (int.from_bytes(self.body, "big") + length * self.relocation_mask).to_bytes(len(self.body), "big")
 
 
 COMPUTED: Final = Answer(encode_headers(0, 0, 0, 0), b"")
-"""Stands for an answer that depends on the question name itself; the responder works it out (compared by identity)."""
+"""A sentinel, compared by identity, for answers that the slow path must compute."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cover:
-    """What holds for names that do not exist, below the closest name that does.
+    """The answers for nonexistent names below a closest encloser.
 
-    `source` is the wildcard owner whose answers they get, empty where there is none; `other` is said to all other types.
+    `wildcard` is the matching wildcard name, or empty. `default` answers the types that have no wildcard entry.
     """
 
     wildcard: bytes
@@ -81,7 +81,7 @@ class Cover:
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """What an existing name says to types that it lacks, and what holds below it."""
+    """The fallback answers at an existing name: `default` for missing types, `below` for nonexistent descendants."""
 
     default: Answer
     below: Cover
@@ -89,10 +89,7 @@ class Node:
 
 @dataclass(frozen=True, slots=True)
 class TablePatch:
-    """How a table differs from the one of version `since`: in the nodes and answers of `names`.
-
-    Each name has the types of its answers now, which are none for a name that is gone.
-    """
+    """The names changed since `base_version`, each with the types that it now answers (none if removed)."""
 
     base_version: int
     names: Mapping[WireName, tuple[int, ...]]
@@ -103,12 +100,15 @@ _versions: Final = count()
 
 @dataclass(frozen=True, slots=True)
 class ZoneTable:
-    """One version of a zone: never changed once it is built, but for the count of its questions.
+    """The answer table for one zone version. Only `query_counts` is mutable.
 
-    `answers` are found by owner and type in two octets, joined; every owner is lowercase. `soa` is the negative SOA record,
-    which stands in the authority section of denials (RFC 2308 section 3). The answers of a `signed` zone hold no signatures:
-    those who ask for them are answered by the responder. `asked` counts the questions by `rdtype.SLOTS`. `version` is another one for
-    every table; `patch` is there when the table was made from another one.
+    Attributes:
+        answers: Answers keyed by the lowercase owner name followed by the two-byte type.
+        soa: The SOA record for negative answers (RFC 2308 section 3).
+        signed: Whether queries with the DO bit need the slow path. Precompiled answers omit signatures.
+        query_counts: Query counts, indexed by `rdtype.QTYPE_INDEX`.
+        version: A number that is unique to this table.
+        patch: The changes from the table that this one was derived from, if any.
     """
 
     apex: WireName

@@ -1,7 +1,4 @@
-"""Whether a zone's content can be served at all.
-
-Owns the rules that RFCs set for a zone as a whole. Never reads a source; whoever does says where the content came from.
-"""
+"""Validation that a zone must pass before it is served."""
 
 from __future__ import annotations
 
@@ -23,14 +20,14 @@ _SINGLETON_TYPES: Final = (rdtype.SOA, rdtype.CNAME, rdtype.DNAME)
 
 
 class InvalidZoneError(ValueError):
-    """Content that no zone can have; the message names the record set and the rule."""
+    """Zone content that cannot be served."""
 
 
 def validate_zone(zone: ZoneData) -> ZoneIndex:
-    """Return a zone's content arranged for lookup; raises UnservableError."""
+    """Validate a zone and return its index. Raises InvalidZoneError."""
     for rrset in zone.rrsets:
         if not is_within(rrset.owner, zone.origin):
-            raise InvalidZoneError(f"{format_name(rrset.owner)} lies outside the zone {format_name(zone.origin)}")
+            raise InvalidZoneError(f"{format_name(rrset.owner)} is outside the zone {format_name(zone.origin)}")
     index = ZoneIndex.from_zone(zone)
     if rdtype.SOA not in index.rrsets_at(index.origin):
         raise InvalidZoneError(
@@ -41,9 +38,9 @@ def validate_zone(zone: ZoneData) -> ZoneIndex:
 
 
 def validate_changes(index: ZoneIndex, changes: ZoneChanges) -> None:
-    """Judge the next version of a zone that was judged before, in proportion to what changed; raises UnservableError."""
+    """Validate the changed names of a previously valid zone. Raises InvalidZoneError."""
     if any(rrset.rdtype == rdtype.DNAME for rrset in changes.upserted):
-        _validate(index, index.sets)  # any name may now stand below a DNAME
+        _validate(index, index.sets)  # A new DNAME can invalidate unchanged names below it.
     else:
         _validate(index, {owner: index.rrsets_at(owner) for owner in changes.owners})
 
@@ -61,29 +58,27 @@ def _find_errors(index: ZoneIndex, sets: Mapping[WireName, RRsetsByType]) -> Ite
 
 
 def _check_cname_exclusive(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
-    """RFC 2181 section 10.1."""
     if rdtype.CNAME not in rrsets:
         return None
     others = sorted(rrsets.keys() - _ALLOWED_WITH_CNAME)
     if not others:
         return None
-    return f"{format_name(owner)} has a CNAME record beside {format_type(others[0])}, allowed is nothing else (RFC 2181 section 10.1)"
+    return f"{format_name(owner)} cannot have both CNAME and {format_type(others[0])} records (RFC 2181 section 10.1)"
 
 
 def _check_singleton_types(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
     for type_ in _SINGLETON_TYPES:
         if type_ in rrsets and len(rrsets[type_].rdatas) > 1:
-            return f"{format_name(owner)} has {len(rrsets[type_].rdatas)} {format_type(type_)} records, allowed is one"
+            return f"{format_name(owner)} has {len(rrsets[type_].rdatas)} {format_type(type_)} records, but only one is allowed"
     return None
 
 
 def _check_below_dname(index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
-    """RFC 6672 section 2.4."""
     if not index.barriers or not rrsets.keys() - {rdtype.NSEC3, rdtype.RRSIG}:
         return None
     for ancestor in index.ancestors(owner):
         if rdtype.DNAME in index.rrsets_at(ancestor):
-            return f"{format_name(owner)} stands below the DNAME record of {format_name(ancestor)}, allowed is nothing (RFC 6672 section 2.4)"
+            return f"{format_name(owner)} is not allowed below the DNAME record of {format_name(ancestor)} (RFC 6672 section 2.4)"
     return None
 
 
@@ -91,15 +86,15 @@ def _check_rrset_size(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) 
     for type_, rrset in rrsets.items():
         octets = answer_octets(rrset.rdatas)
         if octets > MAX_ANSWER_OCTETS:
-            return f"{format_name(owner)} {format_type(type_)} takes {octets} octets in a message, allowed are {MAX_ANSWER_OCTETS}"
+            return f"{format_name(owner)} {format_type(type_)} needs {octets} octets in a message; the maximum is {MAX_ANSWER_OCTETS}"
     return None
 
 
 def _check_nsec3_iterations(index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
-    """RFC 5155 section 10.3: each denial costs so many hashes."""
+    """Limit NSEC3 iterations, which every negative answer has to compute."""
     for parameters in rrsets[rdtype.NSEC3PARAM].rdatas if owner == index.origin and rdtype.NSEC3PARAM in rrsets else ():
         if (iterations := int.from_bytes(parameters[2:4], "big")) > MAX_NSEC3_ITERATIONS:
-            return f"{format_name(owner)} has {iterations} NSEC3 iterations, allowed are {MAX_NSEC3_ITERATIONS} (RFC 5155 section 10.3)"
+            return f"{format_name(owner)} has {iterations} NSEC3 iterations; the maximum is {MAX_NSEC3_ITERATIONS} (RFC 5155 section 10.3)"
     return None
 
 

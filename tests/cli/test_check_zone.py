@@ -38,7 +38,7 @@ def test_a_good_file_is_summed_up(file: Path) -> None:
 
 def test_warnings_pass_unless_they_must_not(file: Path) -> None:
     file.write_text(GOOD + "www IN CNAME gone\n")
-    warning = f"{file}:7: warning: www.shop.test. is an alias of gone.shop.test., which does not exist"
+    warning = f"{file}:7: warning: the CNAME www.shop.test. points to gone.shop.test., which does not exist"
     summary = "shop.test. serial 7, 4 record sets: 0 errors, 1 warning"
     assert check(str(file)) == (0, [warning, summary])
     assert check(str(file), "--strict", "-q") == (1, [warning])
@@ -48,7 +48,7 @@ def test_errors_fail(file: Path) -> None:
     file.write_text(GOOD + "child IN NS ns.child\n")
     code, lines = check(str(file))
     assert code == 1
-    assert lines[0].startswith(f"{file}:7: error: child.shop.test. is delegated to ns.child.shop.test.")
+    assert lines[0].startswith(f"{file}:7: error: the delegation of child.shop.test. is missing glue")
     assert lines[-1].endswith("1 error, 0 warnings")
 
 

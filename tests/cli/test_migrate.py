@@ -161,7 +161,7 @@ def test_names_are_asked_for_where_no_transfer_is_allowed(authority: str) -> Non
 def test_a_zone_is_transferred_where_the_server_allows_it(zone_file: str) -> None:
     words = ("server", "--listen", "127.0.0.1:0", "--zonefile", zone_file, "--allow-transfer", "127.0.0.0/8")
     with spawn(*words, environment={}) as process:
-        line = process.stderr.read_until("name server answers")
+        line = process.stderr.read_until("Name server started")
         address = re.search(r"127\.0\.0\.1:\d+", line)
         assert address is not None, line
         result = run("--plan", "--server", address[0])

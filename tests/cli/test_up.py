@@ -177,7 +177,7 @@ def test_keys_that_are_none_are_told(tmp_path: Path, environment: dict[str, str]
     words = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
     result = run_process("up", *ANY_PORTS, *words, environment=environment)
     assert result.code == 1
-    assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has another form, allowed are ")
+    assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has invalid syntax; expected ")
 
 
 def test_a_folder_in_use_is_told(up: Up, environment: dict[str, str]) -> None:

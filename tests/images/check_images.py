@@ -96,7 +96,7 @@ def test_server_answers_with_the_native_data_plane(image: Image) -> None:
     port, http = free_port(), free_port()
     image.config["Cmd"] = [{":5353": f":{port}", ":8080": f":{http}"}.get(word, word) for word in image.config["Cmd"]]
     with image.run("--zonefile", "/mnt/ent.test.zone") as server:
-        server.stderr.read_until("name server answers")
+        server.stderr.read_until("Name server started")
         query = dns.message.make_query("short.ent.test.", "A")
         assert dns.query.udp(query, "127.0.0.1", 30, port).answer
         assert dns.query.tcp(query, "::1", 30, port).answer

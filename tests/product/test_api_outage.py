@@ -135,7 +135,7 @@ def test_without_api_and_cache_it_waits_and_says_so(tmp_path: Path) -> None:
     with run_server(tmp_path, "--kubeconfig", str(kubeconfig), "--cache-dir", str(tmp_path / "cache")) as server:
         status, body = server.readiness()
         assert (status, body["ready"], body["ageSeconds"]) == (503, False, None)
-        assert body["message"] == "waiting for the first view of the API server"
+        assert body["message"] == "waiting for the initial sync with the API server"
         assert server.stop() == 0
 
 

@@ -1,4 +1,4 @@
-"""A name server inside the test's own event loop, and questions that wait for what is to come."""
+"""Helpers that run and query a name server on the test's event loop."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def run_server(config: ServerConfig) -> AsyncIterator[NameServer]:
 
 @asynccontextmanager
 async def run_hosted_server(api: FakeHostedApi, **options: Any) -> AsyncIterator[NameServer]:
-    """A server of the fake API's zones."""
+    """Run a server that watches the fake API."""
     async with Client(ClientConfig(api.url), field_manager="server") as client:
         config = ServerConfig((ANY_PORT,), **{"name": "pod-a", "client": client, "http": (ANY_PORT,), **options})
         async with run_server(config) as server:
@@ -47,7 +47,7 @@ async def query_server(server: NameServer, name: str, rdtype: str = "A") -> dns.
 
 
 async def query_rdata(server: NameServer, name: str, rdtype: str = "A") -> list[str] | str:
-    """The answer's data, sorted, or the RCODE when it is not NOERROR."""
+    """Return the sorted answer RDATA, or the RCODE if it is not NOERROR."""
     reply = await query_server(server, name, rdtype)
     if reply.rcode() != dns.rcode.NOERROR:
         return dns.rcode.to_text(reply.rcode())
@@ -55,24 +55,23 @@ async def query_rdata(server: NameServer, name: str, rdtype: str = "A") -> list[
 
 
 async def wait_for_answer(server: NameServer, name: str, expected: list[str] | str, rdtype: str = "A") -> None:
-    """Wait until a question gets this answer."""
     found: list[str] | str = []
     try:
         async with asyncio.timeout(WAIT_TIMEOUT_S):
-            while (found := await query_rdata(server, name, rdtype)) != expected:  # noqa: ASYNC110 - a reply announces nothing
+            while (found := await query_rdata(server, name, rdtype)) != expected:  # noqa: ASYNC110 - there is no event to await
                 await asyncio.sleep(0.005)
     except TimeoutError:
         raise AssertionError(f"{name} {rdtype} is still {found}, expected {expected}") from None
 
 
 async def wait_until(condition: Callable[[], object], what: str) -> None:
-    """Wait until a condition, which may be a coroutine function, holds."""
+    """Poll a sync or async condition until it is true."""
     try:
         async with asyncio.timeout(WAIT_TIMEOUT_S):
-            while not await _evaluate(condition):  # noqa: ASYNC110 - any condition, so there is no event
+            while not await _evaluate(condition):  # noqa: ASYNC110 - there is no event to await
                 await asyncio.sleep(0.005)
     except TimeoutError:
-        raise AssertionError(f"still not: {what}") from None
+        raise AssertionError(f"Timed out waiting for: {what}") from None
 
 
 async def _evaluate(condition: Callable[[], object]) -> bool:

@@ -1,4 +1,4 @@
-"""Certificates for tests, each with a key of its own."""
+"""Self-signed TLS certificates for tests."""
 
 from __future__ import annotations
 
@@ -33,14 +33,14 @@ def write_certificate(folder: Path, serial: int) -> tuple[Path, Path]:
 
 
 def client_context(certificate: Path) -> ssl.SSLContext:
-    """A client that trusts this certificate and offers what DNS over TLS is called (RFC 7858)."""
+    """Build a DNS over TLS client context that trusts `certificate`."""
     context = ssl.create_default_context(cafile=str(certificate))
     context.set_alpn_protocols(["dot"])
     return context
 
 
 def peer_serial(connection: ssl.SSLSocket) -> int:
-    """The serial number of the certificate that the server showed."""
+    """Return the serial number of the server's certificate."""
     der = connection.getpeercert(binary_form=True)
     assert der is not None
     return x509.load_der_x509_certificate(der).serial_number

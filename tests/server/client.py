@@ -1,4 +1,4 @@
-"""Asks a name server over real sockets, and reads what a case file expects of it."""
+"""A blocking DNS client, and the parser for the lookup case files."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ Record = tuple[str, int, str, str]
 
 @dataclass(frozen=True)
 class DnsClient:
-    """A name server, the one under test or another one to compare with."""
+    """A client for the server under test or for a reference server."""
 
     host: str
     port: int
 
     def query(self, name: str, rdtype: str, *, tcp: bool = False, **options: object) -> dns.message.Message:
-        """One question without EDNS unless `options` say otherwise; they go to dns.message.make_query."""
+        """Send a query. `options` are passed to dns.message.make_query; EDNS is off by default."""
         query = dns.message.make_query(name, rdtype, **{"flags": 0, **options})  # type: ignore[arg-type]  # any option
         return self.send(query, tcp=tcp)
 
@@ -42,7 +42,7 @@ class DnsClient:
         return send(query, self.host, TIMEOUT_S, self.port)
 
     def exchange(self, packet: bytes) -> bytes | None:
-        """Send a datagram as it is; None when nothing comes back."""
+        """Send a raw datagram and return the response, or None on timeout."""
         with socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.connect((self.host, self.port))
             client.settimeout(NO_REPLY_TIMEOUT_S)
@@ -89,7 +89,7 @@ def _canonical(rdata: dns.rdata.Rdata) -> str:
 
 @dataclass
 class Expectation:
-    """One question of a case file; a record without data stands for any data."""
+    """A query and its expected response. An expected record without RDATA matches any RDATA."""
 
     title: str
     name: str
@@ -103,7 +103,6 @@ class Expectation:
         return f"{self.name} {self.rdtype}"[-80:]
 
     def assert_matches(self, reply: dns.message.Message) -> None:
-        """Assert that the reply is what the case says."""
         assert dns.rcode.to_text(reply.rcode()) == self.rcode
         assert bool(reply.flags & dns.flags.AA) is self.authoritative
         assert not reply.flags & dns.flags.TC
@@ -116,9 +115,9 @@ class Expectation:
         assert not missing
 
     def _assert_section(self, section: str, found: set[Record]) -> None:
-        open_ended = {(name, ttl, kind) for name, ttl, kind, data in self.sections.get(section, ()) if data is None}
-        exact = {each for each in found if each[:3] not in open_ended}
-        assert {each[:3] for each in found if each[:3] in open_ended} == open_ended
+        any_rdata = {(name, ttl, kind) for name, ttl, kind, data in self.sections.get(section, ()) if data is None}
+        exact = {each for each in found if each[:3] not in any_rdata}
+        assert {each[:3] for each in found if each[:3] in any_rdata} == any_rdata
         assert exact == self._expected(section)
 
     def _expected(self, section: str) -> set[Record]:
@@ -133,7 +132,6 @@ _QUESTION = re.compile(r"(\S+) +(\S+) +([A-Z]+)( aa)?\Z")
 
 
 def read_cases(path: Path) -> Iterator[Expectation]:
-    """Yield the questions of a case file."""
     title, current = "", None
     for number, line in enumerate(path.read_text().splitlines(), 1):
         if not line.strip() or line.startswith("#"):
@@ -141,13 +139,13 @@ def read_cases(path: Path) -> Iterator[Expectation]:
         if line.startswith("["):
             title = line.strip("[]")
         elif line.startswith(" "):
-            assert current is not None, f"{path}:{number}: a record without a question"
+            assert current is not None, f"{path}:{number}: record before the first query"
             section, owner, ttl, kind, *data = line.split(None, 4)
             name = dns.name.from_text(owner).canonicalize().to_text()
             current.sections.setdefault(section, []).append((name, int(ttl), kind, data[0] if data else None))
         else:
             found = _QUESTION.match(line.strip())
-            assert found, f"{path}:{number}: {line!r} is no question"
+            assert found, f"{path}:{number}: invalid query line {line!r}"
             if current is not None:
                 yield current
             current = Expectation(title, found[1], found[2], found[3], bool(found[4]))

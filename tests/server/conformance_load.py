@@ -1,7 +1,8 @@
-"""`conformance_load.py PORT FILE...`: serve exactly these master files on 127.0.0.1:PORT, for suites that load zones by command.
+"""Zone loader for external conformance suites: `conformance_load.py PORT FILE...`.
 
-Exit status 0 once every zone answers, 1 with the reason on standard error when the server refuses one. Without files, only the
-server of an earlier call is ended. State lies in a folder of the port below the temporary directory, or in CONF_STATE.
+It stops any previous server on 127.0.0.1:PORT and, if files are given, starts one that serves them. It exits with
+0 once the server answers, or prints the error and exits with 1. State is kept under $CONF_STATE or the temporary
+directory.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ def _start(port: int, files: list[str], state: Path, pid_file: Path) -> int:
 
 
 def _stop(pid_file: Path) -> None:
-    """End the server of an earlier call, which the pid file names and its command line confirms."""
+    """Stop the previous server, after checking that its PID has not been reused."""
     try:
         pid = int(pid_file.read_text())
         command = Path(f"/proc/{pid}/cmdline").read_bytes()

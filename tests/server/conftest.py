@@ -1,6 +1,6 @@
-"""The server that the black-box tests ask: our own on the test zones, or the one that DNS_TARGET=HOST:PORT names.
+"""The server fixture for black-box tests.
 
-Another server has to serve the files of `zones/` already.
+Set DNS_TARGET=HOST:PORT to test another server, which must already serve the files in `zones/`.
 """
 
 from __future__ import annotations
@@ -26,4 +26,4 @@ def target(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DnsClient]:
     with run_server_process(sorted(ZONES.glob("*.zone")), tmp_path_factory.mktemp("server")) as server:
         yield server.target
         log = server.log.read_text()
-    assert "query failed" not in log, log
+    assert "Query failed" not in log, log

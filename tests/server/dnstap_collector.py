@@ -1,4 +1,4 @@
-"""A dnstap collector for tests: takes Frame Streams on a socket and keeps the messages."""
+"""A fake dnstap collector."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def control_frame(kind: int, content_type: bytes = b"") -> bytes:
 
 @dataclass
 class DnstapCollector:
-    """Serves one connection after another until it is left; `frames` are the data of all."""
+    """A context manager that accepts Frame Streams connections and records their frames."""
 
     path: Path
     accepts: bytes = CONTENT_TYPE
@@ -54,9 +54,11 @@ class DnstapCollector:
         self.path.unlink()
 
     def wait_for(self, frames: int) -> list[bytes]:
-        """Return the data once there are so many frames."""
+        """Wait for at least `frames` data frames and return them."""
         with self.changed:
-            assert self.changed.wait_for(lambda: len(self.frames) >= frames, 20), f"only {len(self.frames)} frames came"
+            assert self.changed.wait_for(lambda: len(self.frames) >= frames, 20), (
+                f"received only {len(self.frames)} frames"
+            )
             return list(self.frames)
 
     def _run(self) -> None:
@@ -81,13 +83,13 @@ class DnstapCollector:
                         connection.sendall(control_frame(FINISH))
                         break
 
-    def _record(self, kept: list[T], what: T) -> None:
+    def _record(self, items: list[T], item: T) -> None:
         with self.changed:
-            kept.append(what)
+            items.append(item)
             self.changed.notify_all()
 
 
 def as_file(frames: list[bytes]) -> bytes:
-    """The frames as a file that programs for dnstap read."""
+    """Encode frames in the dnstap file format."""
     data = b"".join(struct.pack("!I", len(frame)) + frame for frame in frames)
     return control_frame(START, CONTENT_TYPE) + data + control_frame(STOP)

@@ -1,4 +1,4 @@
-"""EDNS options in tests: queries that carry them, and those that a reply carries."""
+"""Helpers for sending and reading EDNS options."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def with_options(*options: tuple[int, bytes], name: str = "short.ent.test.", rdt
 
 
 def reply_options(reply: dns.message.Message) -> dict[int, bytes]:
-    """The options of a reply; each comes once."""
+    """Return a response's options by code, asserting that there are no duplicates."""
     found = {int(option.otype): option.to_wire() or b"" for option in reply.options}
     assert len(found) == len(reply.options)
     return found
 
 
 def exchange_options(target: DnsClient, *options: tuple[int, bytes], tcp: bool = False) -> dict[int, bytes]:
-    """Ask for a name that exists, with options; return those of the reply."""
+    """Query an existing name with the given options and return the response options."""
     reply = target.send(with_options(*options), tcp=tcp)
     assert reply.answer
     return reply_options(reply)

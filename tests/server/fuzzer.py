@@ -1,6 +1,6 @@
-"""A fuzzer that follows coverage: a packet that takes a new way through the server's readers joins the corpus and is changed further.
+"""A coverage-guided fuzzer for the server's packet parsers.
 
-`python -m tests.server.fuzzer SECONDS` searches for so long and writes the corpus anew, the least packets that take every way found.
+Run `python -m tests.server.fuzzer SECONDS` to fuzz and then write a minimized corpus.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from server.zone.catalog import Catalog
 from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
 from tests.server import packets
-from tests.server.test_fuzz import hold
+from tests.server.test_fuzz import assert_valid_response
 from zonemodel.zonefile.codec import read_zone_file
 
 TEST_DIR: Final = Path(__file__).parent
@@ -63,18 +63,18 @@ DICTIONARY: Final = (
 Trace = Callable[[FrameType, str, object], Any]
 
 Edge = tuple[CodeType, int, int]
-"""A step from one line of a function to another."""
+"""A transition between two lines of a function."""
 
 
 class DecliningDelegate:
-    """Leaves every query to the matcher."""
+    """A delegate that declines every query."""
 
     def handle(self, _query: Query) -> Declined:
         return DECLINED
 
 
 def build_matcher() -> Matcher:
-    """A matcher of all test zones."""
+    """Build a matcher that serves all test zones."""
     catalog = Catalog()
     catalog.complete = True
     for path in sorted((TEST_DIR / "zones").glob("*.zone")):
@@ -83,9 +83,9 @@ def build_matcher() -> Matcher:
 
 
 def check_packet(matcher: Matcher, packet: bytes) -> None:
-    """Give a packet to everything that reads packets; AssertionError when a reply breaks a rule, else what a reader raises by mistake."""
+    """Feed a packet to every parser. Any exception indicates a bug."""
     for over_tcp in (False, True):
-        hold(matcher, packet, over_tcp)
+        assert_valid_response(matcher, packet, over_tcp)
     reply = matcher.answer(packet, "2001:db8::1", Transport.TLS)
     if isinstance(reply, bytes):
         assert read_rcode(reply) < RCODE_COUNT
@@ -99,25 +99,25 @@ def check_packet(matcher: Matcher, packet: bytes) -> None:
 
 @contextmanager
 def trace_edges(edges: set[Edge]) -> Iterator[None]:
-    """Note every edge that is taken in the watched files."""
+    """Add the edges executed in TRACED_FILES to `edges`."""
     last: dict[FrameType, int] = {}
 
-    def in_call(frame: FrameType, _event: str, _argument: object) -> Trace | None:
+    def on_call(frame: FrameType, _event: str, _argument: object) -> Trace | None:
         if not frame.f_code.co_filename.startswith(TRACED_FILES):
             return None
         last[frame] = 0
-        return in_line
+        return on_line
 
-    def in_line(frame: FrameType, event: str, _argument: object) -> Any:
+    def on_line(frame: FrameType, event: str, _argument: object) -> Any:
         if event == "line":
             edges.add((frame.f_code, last.get(frame, 0), frame.f_lineno))
             last[frame] = frame.f_lineno
         elif event == "return":
             last.pop(frame, None)
-        return in_line
+        return on_line
 
     before = sys.gettrace()
-    sys.settrace(in_call)
+    sys.settrace(on_call)
     try:
         yield
     finally:
@@ -132,17 +132,17 @@ def covered_edges(matcher: Matcher, packet: bytes) -> set[Edge]:
 
 
 def mutate_corpus(corpus: Sequence[bytes], rng: random.Random) -> bytes:
-    """Return a packet near one of the corpus, a later one more often than not."""
+    """Mutate a random corpus packet, favoring recent additions."""
     at = max(rng.randrange(len(corpus)), rng.randrange(len(corpus)))
     packet = bytearray(corpus[at])
     for _ in range(rng.choice([1, 1, 2, 4, 8])):
-        where, way = rng.randrange(len(packet) + 1), rng.random()
-        if way < 0.2:
+        where, roll = rng.randrange(len(packet) + 1), rng.random()
+        if roll < 0.2:
             packet[where:where] = rng.choice(DICTIONARY)
-        elif way < 0.35:
+        elif roll < 0.35:
             word = rng.choice(DICTIONARY)
             packet[where : where + len(word)] = word
-        elif way < 0.45:
+        elif roll < 0.45:
             packet[where:] = rng.choice(corpus)[where:]
         elif packet:
             rng.choice(packets.MUTATIONS)(packet, rng)
@@ -150,16 +150,16 @@ def mutate_corpus(corpus: Sequence[bytes], rng: random.Random) -> bytes:
 
 
 def search(matcher: Matcher, corpus: Iterable[bytes], limit_s: float, seed: int) -> tuple[list[bytes], int]:
-    """Return the corpus with what was found in so many seconds, and how many packets were tried.
+    """Fuzz for `limit_s` and return the extended corpus with the number of packets tried.
 
-    Raises AssertionError with the packet when one is not read as it should be.
+    A failure raises AssertionError with the packet in hex.
     """
     rng = random.Random(seed)
     known: set[Edge] = set()
     found = [packets.query(rng) for _ in range(20)]
-    tried, ending_s = 0, time.monotonic() + limit_s
+    tried, deadline_s = 0, time.monotonic() + limit_s
     waiting = [*corpus]
-    while waiting or time.monotonic() < ending_s:
+    while waiting or time.monotonic() < deadline_s:
         packet = waiting.pop() if waiting else mutate_corpus(found, rng)
         tried += 1
         try:
@@ -173,7 +173,7 @@ def search(matcher: Matcher, corpus: Iterable[bytes], limit_s: float, seed: int)
 
 
 def minimize_corpus(matcher: Matcher, corpus: Iterable[bytes]) -> list[bytes]:
-    """Return the packets that are needed to take every way, short ones first."""
+    """Return a subset of the corpus with the same coverage, preferring short packets."""
     known: set[Edge] = set()
     kept = []
     for packet in sorted(set(corpus), key=lambda each: (len(each), each)):

@@ -1,4 +1,4 @@
-"""A fake API that knows what a name server asks of it: status by server-side apply and by JSON patch; and builders of its objects."""
+"""A fake API server for HostedZones, and builders for HostedZone objects."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ NAME_SERVERS = (NameServer(name="ns1.example.net"),)
 
 
 class FakeHostedApi(FakeApi):
-    """The fake API with the two status writes of a name server."""
+    """A fake API that supports server-side apply and JSON patch on `status.servers`."""
 
     def _handle_object(self, request: Request, collection: str, namespace: str, name: str) -> web.Response:
         old = self._objects.get(collection, {}).get((namespace, name))
         kind = request.headers.get("Content-Type", "")
         if request.method != "PATCH" or old is None:
             return super()._handle_object(request, collection, namespace, name)
-        assert request.path.endswith("/status"), f"{request.path}: a name server writes nothing but status"
+        assert request.path.endswith("/status"), f"{request.path}: the name server must only write status"
         servers = list(old.get("status", {}).get("servers", ()))
         try:
             changed = (_server_side_apply if "apply-patch" in kind else _apply_json_patch)(servers, request.body)
@@ -44,7 +44,7 @@ class FakeHostedApi(FakeApi):
         self.remove(COLLECTION, NAMESPACE, name)
 
     def servers(self, name: str) -> dict[str, Json]:
-        """The status entries of a manifest by server name."""
+        """Return a HostedZone's status entries by server name."""
         found = self.stored(COLLECTION, NAMESPACE, name).get("status", {}).get("servers", ())
         return {entry["name"]: entry for entry in found}
 
@@ -64,11 +64,11 @@ def _server_side_apply(servers: list[Json], body: Mapping[str, Any]) -> list[Jso
 def _apply_json_patch(servers: list[Json], operations: Sequence[Mapping[str, Any]]) -> list[Json]:
     changed = list(servers)
     for operation in operations:
-        place = int(operation["path"].removeprefix("/status/servers/"))
-        if operation["op"] == "test" and changed[place] != operation["value"]:
+        index = int(operation["path"].removeprefix("/status/servers/"))
+        if operation["op"] == "test" and changed[index] != operation["value"]:
             raise LookupError("test failed")
         if operation["op"] == "remove":
-            del changed[place]
+            del changed[index]
     return changed
 
 
@@ -93,7 +93,7 @@ def manifest(
     name_servers: tuple[NameServer, ...] = NAME_SERVERS,
     digest: str | None = None,
 ) -> Json:
-    """An inline manifest; `digest` puts another one in place of the right one."""
+    """Build a HostedZone with inline record sets. `digest` overrides the computed digest."""
     apex = Fqdn(domain or f"{name}.example")
     pages = [record_sets_digest(record_sets)] if record_sets else []
     spec = _spec(
@@ -105,14 +105,14 @@ def manifest(
 def paged_manifest(
     name: str, *record_sets: HostedRecordSet, count: int = 2, serial: int = 1
 ) -> tuple[Json, list[Json]]:
-    """A manifest whose record sets stand in pages, and the pages."""
+    """Build a HostedZone manifest and the pages that contain its record sets."""
     apex = Fqdn(f"{name}.example")
-    shares = {record_sets_digest(share): share for share in paginate(record_sets, count)}
-    spec = _spec(apex, serial, NAME_SERVERS, snapshot_digest(apex, SOA_VALUES, NAME_SERVERS, Transfer(), shares))
-    refs = tuple(PageRef(name=page_name(name, digest), digest=digest) for digest in shares)
+    chunks = {record_sets_digest(chunk): chunk for chunk in paginate(record_sets, count)}
+    spec = _spec(apex, serial, NAME_SERVERS, snapshot_digest(apex, SOA_VALUES, NAME_SERVERS, Transfer(), chunks))
+    refs = tuple(PageRef(name=page_name(name, digest), digest=digest) for digest in chunks)
     pages = [
-        _object(page_name(name, digest), HostedZoneSpec(page=Page(zone=name, digest=digest, record_sets=share)), 1)
-        for digest, share in shares.items()
+        _object(page_name(name, digest), HostedZoneSpec(page=Page(zone=name, digest=digest, record_sets=chunk)), 1)
+        for digest, chunk in chunks.items()
     ]
     return _object(name, spec.model_copy(update={"pages": refs}), serial), pages
 

@@ -1,4 +1,4 @@
-"""Packets that are nearly queries: what other programs send by mistake or on purpose."""
+"""Generators of random valid and corrupted queries."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NAMES = [
     b"\x04nsec\x06signed\x04test\x00",
     b"\x01x\x05nsec3\x06signed\x04test\x00",
     b"\x07version\x04bind\x00",
-    b"\x06nobody\x07invalid\x00",
+    b"\x06absent\x07invalid\x00",
     b"\x3f" + b"a" * 63 + b"\x3f" + b"b" * 63 + b"\x3f" + b"c" * 63 + b"\x04test\x00",
     b"\x00",
 ]
@@ -68,7 +68,7 @@ TSIG = (
 
 
 def query(rng: random.Random) -> bytes:
-    """A query that is well-formed, of any kind that the server tells apart."""
+    """Generate a well-formed query with a random name, type, flags and options."""
     flags = rng.choice([0, 0, 0, 0x0100, 0x0110, 0x2000, 0x2800, 0x7800])
     question = rng.choice(NAMES) + struct.pack("!HH", rng.choice(TYPES), rng.choice([1, 1, 1, 1, 3, 254, 255]))
     extra, count = b"", 0
@@ -133,7 +133,7 @@ MUTATIONS: list[Callable[[bytearray, random.Random], None]] = [
 
 
 def mutated_query(rng: random.Random) -> bytes:
-    """A query after one or a few accidents, now and then something that never was one."""
+    """Generate a corrupted query or, occasionally, random bytes."""
     if rng.random() < 0.02:
         return rng.randbytes(rng.randrange(600))
     packet = bytearray(query(rng))

@@ -1,4 +1,4 @@
-"""NSD, Knot and BIND serving many zones from files, to compare answers with: on free ports, ended by their own process handles."""
+"""Helpers that run NSD, Knot and BIND as reference servers."""
 
 from __future__ import annotations
 
@@ -99,13 +99,13 @@ PEERS: dict[str, tuple[str, Configuration, tuple[str, ...]]] = {
 
 
 def find_binary(peer: str) -> str | None:
-    """Where its program lies, None when it is not installed."""
+    """Return the path of a server's executable, or None if it is not installed."""
     return shutil.which(PEERS[peer][0], path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
 
 
 @contextmanager
 def run_peer(peer: str, folder: Path, zones: Mapping[str, Path]) -> Iterator[DnsClient]:
-    """Run a peer with these zones, by name with the trailing dot."""
+    """Run a reference server. `zones` maps absolute zone names to master files."""
     path, port = find_binary(peer), free_port()
     assert path is not None
     _, configuration, arguments = PEERS[peer]
@@ -127,7 +127,7 @@ def run_peer(peer: str, folder: Path, zones: Mapping[str, Path]) -> Iterator[Dns
 
 
 def _wait_until_ready(process: subprocess.Popen[bytes], target: DnsClient, zone: str, log: Path) -> None:
-    """Wait until it answers for its last zone, or refuses to."""
+    """Wait for any response to an SOA query."""
     query = dns.message.make_query(zone, "SOA", flags=0)
     deadline_s = time.monotonic() + START_TIMEOUT_S
     while process.poll() is None and time.monotonic() < deadline_s:
@@ -136,4 +136,4 @@ def _wait_until_ready(process: subprocess.Popen[bytes], target: DnsClient, zone:
         except (dns.exception.Timeout, OSError):
             continue
         return
-    raise AssertionError(f"it does not answer: {log.read_text()[-2000:]}")
+    raise AssertionError(f"The reference server did not start: {log.read_text()[-2000:]}")

@@ -1,4 +1,4 @@
-"""A name server process for tests: started on a free port, ended by its own process handle."""
+"""Helpers that run the name server as a subprocess."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class ServerProcess:
 
 
 def free_port() -> int:
-    """A port that is free for UDP and TCP now, for programs that cannot be asked which one they took."""
+    """Return a port that is currently free for both UDP and TCP."""
     pair = open_dns_sockets(Address("127.0.0.1", 0))
     pair.close()
     return pair.address.port
@@ -44,7 +44,7 @@ def free_port() -> int:
 
 @contextmanager
 def run_server_process(zone_files: Sequence[Path], folder: Path, *options: str) -> Iterator[ServerProcess]:
-    """Run `dns-api server` on the files, with further options; its log lies in `folder`."""
+    """Run `dns-api server` with the given zones and options, logging to `folder`."""
     ready, ready_write = os.pipe()
     command = [
         sys.executable,

@@ -1,4 +1,4 @@
-"""Zones whose signing is incomplete or odd: what is there is told, nothing raises, and what would cost too much is not served."""
+"""Tests for zones with incomplete or inconsistent DNSSEC records."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ TYPES = ("A", "NS", "DS", "TXT", "NSEC", "NSEC3", "RRSIG", "ANY", "DNSKEY")
 DENIALS = {rdtype.NSEC, rdtype.NSEC3}
 Damage = Callable[[RRset], RRset | None]
 
-dice = random.Random(1)
+rng = random.Random(1)
 
 
 def without(*types: int) -> Damage:
     return lambda rrset: None if rrset.rdtype in types else rrset
 
 
-def half(rrset: RRset) -> RRset | None:
-    return None if rrset.rdtype in DENIALS and dice.random() < 0.5 else rrset
+def drop_half_of_denials(rrset: RRset) -> RRset | None:
+    return None if rrset.rdtype in DENIALS and rng.random() < 0.5 else rrset
 
 
-def half_signed(rrset: RRset) -> RRset | None:
+def drop_half_of_signatures(rrset: RRset) -> RRset | None:
     if rrset.rdtype != rdtype.RRSIG:
         return rrset
-    kept = tuple(each for each in rrset.rdatas if dice.random() < 0.5)
+    kept = tuple(each for each in rrset.rdatas if rng.random() < 0.5)
     return RRset(rrset.owner, rrset.rdtype, rrset.ttl_s, kept) if kept else None
 
 
@@ -51,7 +51,7 @@ def unknown_hash(rrset: RRset) -> RRset:
     return RRset(rrset.owner, rrset.rdtype, rrset.ttl_s, tuple(b"\x06" + each[1:] for each in rrset.rdatas))
 
 
-def hashed_so_often(iterations: int) -> Damage:
+def with_iterations(iterations: int) -> Damage:
     def damage(rrset: RRset) -> RRset:
         if rrset.rdtype not in {rdtype.NSEC3, rdtype.NSEC3PARAM}:
             return rrset
@@ -62,12 +62,12 @@ def hashed_so_often(iterations: int) -> Damage:
 
 
 DAMAGES: dict[str, Damage] = {
-    "no denials": without(*DENIALS),
-    "no parameters": without(rdtype.NSEC3PARAM),
-    "half of the denials": half,
-    "half of the signatures": half_signed,
-    "an unknown hash": unknown_hash,
-    "other iterations": hashed_so_often(100),
+    "no NSEC or NSEC3": without(*DENIALS),
+    "no NSEC3PARAM": without(rdtype.NSEC3PARAM),
+    "half of the NSEC records missing": drop_half_of_denials,
+    "half of the signatures missing": drop_half_of_signatures,
+    "unknown hash algorithm": unknown_hash,
+    "wrong iteration count": with_iterations(100),
 }
 
 
@@ -78,7 +78,7 @@ def damaged(path: Path, damage: Damage) -> ZoneData:
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES.keys())
 @pytest.mark.parametrize("path", sorted(ZONES.glob("*.signed.test.zone")), ids=lambda path: path.name.split(".")[0])
-def test_every_question_gets_a_reply_that_can_be_read(path: Path, damage: Damage) -> None:
+def test_damaged_zone_gives_parsable_responses(path: Path, damage: Damage) -> None:
     zone = damaged(path, damage)
     catalog = Catalog()
     catalog.replace(compile_zone(validate_zone(zone)))
@@ -94,14 +94,14 @@ def test_every_question_gets_a_reply_that_can_be_read(path: Path, damage: Damage
             assert query.is_response(dns.message.from_wire(reply))
 
 
-def test_more_iterations_than_any_zone_may_have_are_refused() -> None:
-    with pytest.raises(InvalidZoneError, match="has 2501 NSEC3 iterations, allowed are 2500"):
-        validate_zone(damaged(ZONES / "nsec3.signed.test.zone", hashed_so_often(2501)))
+def test_too_many_nsec3_iterations_are_rejected() -> None:
+    with pytest.raises(InvalidZoneError, match="has 2501 NSEC3 iterations; the maximum is 2500"):
+        validate_zone(damaged(ZONES / "nsec3.signed.test.zone", with_iterations(2501)))
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_denials_are_signed_beside_a_wildcard_that_would_cover_their_owners(kind: str) -> None:
-    """RFC 5155 section 7.2.8: hashed owner names are no names of the zone, so no wildcard stands for them."""
+def test_nsec3_records_keep_signatures_when_apex_has_wildcard(kind: str) -> None:
+    """NSEC3 owner names do not exist in the zone, but must not match the wildcard (RFC 5155 section 7.2.8)."""
     zone = read_zone_file(ZONES / f"{kind}.signed.test.zone", None)
     star = RRset(WireName(b"\x01*" + zone.origin), rdtype.TXT, 60, (b"\x01*",))
     catalog = Catalog()
@@ -130,17 +130,17 @@ def replies(zone: ZoneData, names: Sequence[dns.name.Name]) -> list[bytes]:
 
 @pytest.mark.parametrize("parameters", [b"\x01\x00\x00\x05\x02\xaa\xbb", b"\x01\x01\x00\x05\x00", None])
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_the_records_of_another_chain_prove_nothing_in_this_one(kind: str, parameters: bytes | None) -> None:
-    """RFC 5155 sections 4.1.2 and 7.1: a zone that goes over to other parameters holds two chains, of which one may be in the making."""
+def test_incomplete_second_nsec3_chain_is_ignored(kind: str, parameters: bytes | None) -> None:
+    """A zone has two chains while its NSEC3 parameters change (RFC 5155 sections 4.1.2 and 7.1)."""
     zone = read_zone_file(ZONES / f"{kind}.signed.test.zone", None)
     hashing = parameters or b"\x01\x00\x00\x05\x00"
-    half_made = []
+    partial_chain = []
     for number, rrset in enumerate(each for each in zone.rrsets if each.rdtype == rdtype.NSEC3):
         label = rrset.owner[1:33].translate(bytes.maketrans(b"0123456789abcdef", b"fedcba9876543210"))
         owner = WireName(b"\x20" + label + rrset.owner[33:])
         data = hashing + rrset.rdatas[0][5 + rrset.rdatas[0][4] :]
         if number % 2:
-            half_made.append(RRset(owner, rdtype.NSEC3, rrset.ttl_s, (data,)))
+            partial_chain.append(RRset(owner, rdtype.NSEC3, rrset.ttl_s, (data,)))
     rrsets = [
         RRset(each.owner, each.rdtype, each.ttl_s, (parameters, *each.rdatas))
         if each.rdtype == rdtype.NSEC3PARAM and parameters
@@ -149,11 +149,11 @@ def test_the_records_of_another_chain_prove_nothing_in_this_one(kind: str, param
     ]
     names = [dns.name.from_wire(each, 0)[0] for each in ZoneIndex.from_zone(zone).children]
     names += [dns.name.Name((label, *each.labels)) for each in names for label in (b"absent", b"q")]
-    assert replies(ZoneData(zone.origin, (*half_made, *rrsets)), names) == replies(zone, names)
+    assert replies(ZoneData(zone.origin, (*partial_chain, *rrsets)), names) == replies(zone, names)
 
 
-def test_a_ds_set_at_the_apex_belongs_to_no_denial() -> None:
-    """RFC 4035 section 2.4: it is of no use there, and no child begins at the apex."""
+def test_apex_ds_is_omitted_from_negative_answers() -> None:
+    """DS is only meaningful at a delegation (RFC 4035 section 2.4)."""
     zone = read_zone_file(ZONES / "nsec.signed.test.zone", None)
     ds = RRset(zone.origin, rdtype.DS, 60, (b"\0\x01\x0d\x02" + bytes(32),))
     name = dns.name.from_text("nope.nsec.signed.test.")

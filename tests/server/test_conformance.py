@@ -14,15 +14,15 @@ from tests.server.process import ROOT, free_port
 
 DATA = Path(os.environ.get("DNS_API_DATA", "/nonexistent"))
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not DATA.is_dir(), reason="DNS_API_DATA names no folder")]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not DATA.is_dir(), reason="DNS_API_DATA is not a directory")]
 
 
 @pytest.mark.timeout(1200)
-def test_suites_of_other_servers_pass(tmp_path: Path) -> None:
-    """Replays what RFCs, NSD and CoreDNS expect of an authoritative server."""
+def test_external_conformance_suites_pass(tmp_path: Path) -> None:
+    """Run the test cases derived from the RFCs, NSD and CoreDNS."""
     runner = DATA.parent / "tools" / "conformance" / "run_suite.py"
     if not runner.is_file():
-        pytest.skip(f"{runner} is not there")
+        pytest.skip(f"{runner} does not exist")
     port = free_port()
     load = f"{sys.executable} {ROOT / 'tests/server/conformance_load.py'} {port}"
     summary = tmp_path / "summary.json"

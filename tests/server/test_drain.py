@@ -1,4 +1,4 @@
-"""SIGTERM under load: whatever the server has taken is answered, over every transport, and the process ends soon."""
+"""Tests for graceful shutdown under load."""
 
 from __future__ import annotations
 
@@ -30,22 +30,21 @@ def query(id_: int) -> bytes:
 
 
 class Flood(threading.Thread):
-    """Keeps many queries under way, and notes which were sent and which answered, in their order."""
+    """A client thread that keeps many queries in flight and records the response IDs."""
 
     def __init__(self, target: DnsClient) -> None:
         super().__init__()
         self.target = target
         self.sent = 0
         self.answered: list[int] = []
-        self.begun = threading.Event()
+        self.warmed_up = threading.Event()
 
-    def note(self, reply: bytes) -> None:
+    def record(self, reply: bytes) -> None:
         self.answered.append(int.from_bytes(reply[:2], "big"))
         if len(self.answered) > 200:
-            self.begun.set()
+            self.warmed_up.set()
 
-    def hold(self) -> None:
-        """Queries are answered in their order up to the last one that was taken; none before it is missing."""
+    def assert_no_gaps(self) -> None:
         assert self.answered == list(range(1, len(self.answered) + 1))
 
 
@@ -59,13 +58,13 @@ class UdpFlood(Flood):
                     while self.sent - len(self.answered) < WINDOW:
                         self.sent += 1
                         client.send(query(self.sent & 0xFFFF))
-                    self.note(client.recv(4096))
+                    self.record(client.recv(4096))
             except ConnectionRefusedError:
-                pass  # told that nobody listens any more; replies that came before are still there
+                pass  # The server has stopped, but earlier responses are still queued.
             client.setblocking(False)
             while True:
                 try:
-                    self.note(client.recv(4096))
+                    self.record(client.recv(4096))
                 except ConnectionRefusedError:
                     continue
                 except BlockingIOError:
@@ -73,50 +72,49 @@ class UdpFlood(Flood):
 
 
 class TcpFlood(Flood):
-    """Stops asking when it is told to, as clients do that hear of the end of a server by other ways."""
+    """A TCP flood that runs until `stop_requested` is set."""
 
     def __init__(self, target: DnsClient) -> None:
         super().__init__(target)
-        self.enough = threading.Event()
+        self.stop_requested = threading.Event()
 
     def run(self) -> None:
         with self.target.connect() as client:
-            while not self.enough.is_set():
+            while not self.stop_requested.is_set():
                 self.sent += WINDOW
                 client.sendall(
                     b"".join(framed(query(id_ & 0xFFFF)) for id_ in range(self.sent - WINDOW + 1, self.sent + 1))
                 )
                 for _ in range(WINDOW):
-                    self.note(read_framed(client))
+                    self.record(read_framed(client))
             assert client.recv(1) == b""
 
 
-def test_every_query_that_was_taken_is_answered(tmp_path: Path) -> None:
+def test_sigterm_answers_all_accepted_queries(tmp_path: Path) -> None:
     with run_server_process([ZONES / "ent.test.zone"], tmp_path) as server:
         udp = [UdpFlood(server.target) for _ in range(3)]
         tcp = [TcpFlood(server.target) for _ in range(3)]
         for flood in (*udp, *tcp):
             flood.start()
         for flood in (*udp, *tcp):
-            assert flood.begun.wait(20)
+            assert flood.warmed_up.wait(20)
         server.process.send_signal(signal.SIGTERM)
         for flood in tcp:
-            flood.enough.set()
+            flood.stop_requested.set()
         for flood in (*udp, *tcp):
             flood.join(20)
-            flood.hold()
+            flood.assert_no_gaps()
         for flood in tcp:
             assert len(flood.answered) == flood.sent
         assert server.process.wait(30) == 0
 
 
-def test_clients_that_never_stop_asking_do_not_keep_it_from_ending() -> None:
-    """They get replies to the last, and then the end of the connection."""
+def test_busy_client_does_not_block_shutdown() -> None:
     with run_in_thread(config(limits=Limits(drain_s=0.3))) as server:
         target = server.target
         outcome: list[object] = []
 
-        def ask_on() -> None:
+        def query_forever() -> None:
             with target.connect() as client:
                 try:
                     for number in range(1_000_000):
@@ -125,23 +123,23 @@ def test_clients_that_never_stop_asking_do_not_keep_it_from_ending() -> None:
                 except (EOFError, OSError) as error:
                     outcome.append(error)
 
-        asker = threading.Thread(target=ask_on)
-        asker.start()
+        client_thread = threading.Thread(target=query_forever)
+        client_thread.start()
         server.wait_until(lambda: server.server.counters.tcp[0] > 100, "a stream of queries")
         started_s = time.monotonic()
-    asker.join(20)
+    client_thread.join(20)
     assert len(outcome) == 1
     assert time.monotonic() - started_s < 10
 
 
-def test_it_answers_on_while_it_says_that_it_is_not_ready() -> None:
-    """As balancers need that look at readiness now and then."""
+def test_server_answers_while_not_ready_during_linger() -> None:
+    """Load balancers keep sending queries until their next readiness check."""
     with run_in_thread(config(http=(ANY_PORT,), limits=Limits(linger_s=1.0))) as server:
-        assert ready(server.server.http_port) == 200
+        assert readyz_status(server.server.http_port) == 200
         server.loop.call_soon_threadsafe(server.stop_requested.set)
         started_s = time.monotonic()
         server.wait_until(lambda: server.server.is_draining, "the drain")
-        assert ready(server.server.http_port) == 503
+        assert readyz_status(server.server.http_port) == 503
         assert server.target.query("short.ent.test.", "A").answer
         reply = server.target.send(with_options((KEEPALIVE, b"")), tcp=True)
         assert reply_options(reply)[KEEPALIVE] == b"\x00\x00"
@@ -150,7 +148,7 @@ def test_it_answers_on_while_it_says_that_it_is_not_ready() -> None:
         server.target.query("short.ent.test.", "A", tcp=True)
 
 
-def ready(port: int | None) -> int:
+def readyz_status(port: int | None) -> int:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz") as response:
             return int(response.status)

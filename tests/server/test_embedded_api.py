@@ -1,4 +1,4 @@
-"""A name server against the embedded API server: the fake of the other tests is held to it."""
+"""Tests against the embedded API server, which confirm the behavior that other tests check with a fake."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ DEFINITION_FILE = ROOT / "crds" / "hostedzones.hosted.dns.appthrust.io.yaml"
 
 @pytest.fixture
 async def client(tmp_path: Path) -> AsyncIterator[Client]:
-    """A client of a server that serves HostedZones."""
+    """Yield a client for an API server with the HostedZone CRD installed."""
     definition = yaml.safe_load(DEFINITION_FILE.read_text())
     async with (
         InsecureApiServer(tmp_path / "api") as api,
@@ -40,7 +40,7 @@ async def client(tmp_path: Path) -> AsyncIterator[Client]:
         yield opened
 
 
-def following(client: Client, name: str) -> Any:
+def run_watching_server(client: Client, name: str) -> Any:
     return run_server(ServerConfig((ANY_PORT,), name=name, client=client))
 
 
@@ -50,34 +50,34 @@ async def entries(client: Client, name: str) -> dict[str, Any]:
 
 
 async def put(client: Client, obj: dict[str, Any]) -> None:
-    """Write spec as the manager does."""
+    """Apply a HostedZone as the controller manager would."""
     metadata = {key: value for key, value in obj["metadata"].items() if key in {"namespace", "name"}}
     await client.apply(HOSTED_ZONES, {**obj, "metadata": metadata}, manager="manager", force=True)
 
 
-async def reported(client: Client, name: str, servers: set[str], serial: int) -> None:
-    async def look() -> bool:
+async def wait_for_status(client: Client, name: str, servers: set[str], serial: int) -> None:
+    async def is_reported() -> bool:
         found = await entries(client, name)
         return found.keys() == servers and all(entry["serial"] == serial for entry in found.values())
 
-    await wait_until(look, f"serial {serial} reported by {sorted(servers)}")
+    await wait_until(is_reported, f"serial {serial} reported by {sorted(servers)}")
 
 
-async def test_two_servers_serve_and_report_side_by_side(client: Client) -> None:
+async def test_two_servers_report_separate_status_entries(client: Client) -> None:
     await put(client, manifest("shop", a("www", "192.0.2.1")))
-    async with following(client, "pod-a") as first, following(client, "pod-b") as second:
+    async with run_watching_server(client, "pod-a") as first, run_watching_server(client, "pod-b") as second:
         for server in (first, second):
             await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-        await reported(client, "shop", {"pod-a", "pod-b"}, 1)
+        await wait_for_status(client, "shop", {"pod-a", "pod-b"}, 1)
         await put(client, manifest("shop", a("www", "192.0.2.2"), serial=2))
         for server in (first, second):
             await wait_for_answer(server, "www.shop.example", ["192.0.2.2"])
-        await reported(client, "shop", {"pod-a", "pod-b"}, 2)
-        await _stays_as_it_is(client, "shop", first)
+        await wait_for_status(client, "shop", {"pod-a", "pod-b"}, 2)
+        await _assert_no_more_writes(client, "shop", first)
 
 
-async def _stays_as_it_is(client: Client, name: str, server: NameServer) -> None:
-    """Once all is said, nobody writes: another zone's whole life passes without a change here."""
+async def _assert_no_more_writes(client: Client, name: str, server: NameServer) -> None:
+    """Assert that a HostedZone is not written while another zone is created and deleted."""
     before = (await client.get(HOSTED_ZONES, namespace=NAMESPACE, name=name))["metadata"]["resourceVersion"]
     await put(client, manifest("marker", a("www", "192.0.2.9")))
     await wait_for_answer(server, "www.marker.example", ["192.0.2.9"])
@@ -87,11 +87,11 @@ async def _stays_as_it_is(client: Client, name: str, server: NameServer) -> None
     assert after == before
 
 
-async def test_pages_and_a_rejection(client: Client) -> None:
-    whole, pages = paged_manifest("large", *(a(f"host-{number}", "192.0.2.7") for number in range(60)), count=3)
-    for obj in (*pages, whole):
+async def test_paged_zone_is_served_and_bad_digest_is_rejected(client: Client) -> None:
+    paged, pages = paged_manifest("large", *(a(f"host-{number}", "192.0.2.7") for number in range(60)), count=3)
+    for obj in (*pages, paged):
         await put(client, obj)
-    async with following(client, "pod-a") as server:
+    async with run_watching_server(client, "pod-a") as server:
         await wait_for_answer(server, "host-59.large.example", ["192.0.2.7"])
         await put(client, manifest("shop", a("www", "192.0.2.1"), digest="sha256:" + "0" * 64))
 
@@ -101,7 +101,7 @@ async def test_pages_and_a_rejection(client: Client) -> None:
         await wait_until(rejected, "the rejection reported")
 
 
-async def test_the_entry_of_a_gone_server_is_removed(client: Client) -> None:
+async def test_stale_server_entry_is_pruned(client: Client) -> None:
     await put(client, manifest("shop", a("www", "192.0.2.1")))
     gone = {
         "name": "gone",
@@ -123,5 +123,5 @@ async def test_the_entry_of_a_gone_server_is_removed(client: Client) -> None:
         manager="dns-api-server-gone",
         subresource="status",
     )
-    async with following(client, "pod-a"):
-        await reported(client, "shop", {"pod-a"}, 1)
+    async with run_watching_server(client, "pod-a"):
+        await wait_for_status(client, "shop", {"pod-a"}, 1)

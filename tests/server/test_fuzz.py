@@ -1,4 +1,4 @@
-"""No packet makes the matcher raise, answer a response, or say more than the transport takes."""
+"""Property tests that the matcher never raises, replies to a response or exceeds the size limit."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def matcher() -> Matcher:
 
 @st.composite
 def queries(draw: st.DrawFn) -> bytes:
-    """Nearly well-formed: any header bits, a name that is served or odd, EDNS of any kind, then mutations."""
+    """Generate nearly valid queries with random flags, names, EDNS and mutations."""
     counts = draw(st.sampled_from([(1, 0, 0, 0), (1, 0, 0, 1), (1, 0, 0, 2), (0, 0, 0, 0), (2, 0, 0, 0), (1, 1, 0, 0)]))
     header = struct.pack("!6H", draw(st.integers(0, 65535)), draw(st.integers(0, 65535)), *counts)
     qtype = draw(st.one_of(st.sampled_from([1, 2, 5, 6, 16, 28, 39, 43, *COMPUTED_TYPES]), st.integers(0, 65535)))
@@ -64,19 +64,19 @@ def queries(draw: st.DrawFn) -> bytes:
 
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
 @settings(max_examples=effort(150, full=1000))
-def test_any_packet(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
-    hold(matcher, packet, over_tcp)
+def test_matcher_handles_arbitrary_packets(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
+    assert_valid_response(matcher, packet, over_tcp)
 
 
 @pytest.mark.slow
 @given(packet=st.one_of(queries(), st.binary(max_size=600)), over_tcp=st.booleans())
 @settings(max_examples=effort(4_000, full=50_000))
 @pytest.mark.timeout(1200)
-def test_many_packets(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
-    hold(matcher, packet, over_tcp)
+def test_matcher_handles_many_arbitrary_packets(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
+    assert_valid_response(matcher, packet, over_tcp)
 
 
-def hold(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
+def assert_valid_response(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     reply = matcher.answer(packet, "192.0.2.1", Transport.TCP if over_tcp else Transport.UDP)
     if len(packet) < 12 or packet[2] & 0x80:
         assert reply is None
@@ -86,8 +86,8 @@ def hold(matcher: Matcher, packet: bytes, over_tcp: bool) -> None:
     assert reply[2] & 0xF8 == packet[2] & 0x78 | 0x80
     assert len(reply) <= (MAX_TCP_BYTES if over_tcp else 1232)
     if packet[2] & 0x78:
-        return  # another opcode: what comes back need not be one of its messages
+        return  # An error response need not follow another opcode's message format.
     try:
         dns.message.from_wire(reply)
     except dns.exception.DNSException as error:
-        raise AssertionError(f"the reply to {packet.hex()} cannot be read: {error}") from error
+        raise AssertionError(f"Cannot parse the response to {packet.hex()}: {error}") from error

@@ -1,4 +1,4 @@
-"""Packets that take every known way through the server's readers: they stay harmless, and both matchers answer them alike."""
+"""Tests that replay and extend the coverage-guided fuzzing corpus."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ def matcher() -> Matcher:
     return build_matcher()
 
 
-@pytest.mark.parametrize("packet", CORPUS, ids=lambda packet: packet.hex()[:60] or "nothing")
-def test_a_packet_of_the_corpus_is_read_as_it_should_be(packet: bytes, matcher: Matcher) -> None:
+@pytest.mark.parametrize("packet", CORPUS, ids=lambda packet: packet.hex()[:60] or "empty")
+def test_corpus_packet_is_handled_safely(packet: bytes, matcher: Matcher) -> None:
     check_packet(matcher, packet)
 
 
 def lines_of(code: CodeType) -> set[int]:
-    """The lines within the functions that a code object holds."""
+    """Return the line numbers of all function bodies in a code object."""
     found = set()
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
@@ -42,20 +42,22 @@ def lines_of(code: CodeType) -> set[int]:
 
 
 @pytest.mark.parametrize("module", [wire, query, message_reader], ids=lambda module: module.__name__)
-def test_the_corpus_takes_nearly_every_way_through_the_readers(module: ModuleType, matcher: Matcher) -> None:
+def test_corpus_covers_90_percent_of_parser_lines(module: ModuleType, matcher: Matcher) -> None:
     path = inspect.getfile(module)
     lines = lines_of(compile(Path(path).read_text(), path, "exec"))
-    taken = {line for packet in CORPUS for code, _, line in covered_edges(matcher, packet) if code.co_filename == path}
-    missing = lines - taken
+    covered = {
+        line for packet in CORPUS for code, _, line in covered_edges(matcher, packet) if code.co_filename == path
+    }
+    missing = lines - covered
     assert len(missing) <= len(lines) // 10, sorted(missing)
 
 
-def test_all_readers_are_watched() -> None:
+def test_traced_files_exist() -> None:
     assert [each for each in TRACED_FILES if not Path(each).exists()] == []
 
 
 @pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
-def test_native_and_python_answer_the_corpus_alike() -> None:
+def test_native_and_python_matchers_agree_on_corpus() -> None:
     from tests.server.test_native_matcher import MatcherPair, fixture_zones
 
     both = MatcherPair()
@@ -69,7 +71,7 @@ def test_native_and_python_answer_the_corpus_alike() -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
-def test_fuzz_along_new_ways(matcher: Matcher) -> None:
+def test_guided_fuzzing_finds_no_failures(matcher: Matcher) -> None:
     found, tried = search(matcher, CORPUS, SEARCH_S, seed=1)
     assert tried > len(CORPUS), "no mutated packet was tried"
     if not has_native():

@@ -1,4 +1,4 @@
-"""Zones from HostedZone objects: what is served when, and what is said about it."""
+"""Tests for serving HostedZone objects and reporting their status."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ async def api() -> AsyncIterator[FakeHostedApi]:
         yield server
 
 
-async def test_a_zone_is_served_and_reported(api: FakeHostedApi) -> None:
+async def test_hosted_zone_is_served_and_reported(api: FakeHostedApi) -> None:
     stored = api.write(manifest("shop", a("www", "192.0.2.1"), txt("@", "hello"), serial=7))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -44,7 +44,7 @@ async def test_a_zone_is_served_and_reported(api: FakeHostedApi) -> None:
     }
 
 
-async def test_an_edit_is_served_and_reported(api: FakeHostedApi) -> None:
+async def test_hosted_zone_update_is_served_and_reported(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1"), a("old", "192.0.2.9")))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -56,7 +56,7 @@ async def test_an_edit_is_served_and_reported(api: FakeHostedApi) -> None:
         assert api.servers("shop")["pod-a"]["digest"] == changed["spec"]["digest"]
 
 
-async def test_a_zone_that_is_deleted_is_refused(api: FakeHostedApi) -> None:
+async def test_deleted_zone_returns_refused(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     api.write(manifest("stays", a("www", "192.0.2.2")))
     async with run_hosted_server(api) as server:
@@ -66,7 +66,7 @@ async def test_a_zone_that_is_deleted_is_refused(api: FakeHostedApi) -> None:
         assert await query_rdata(server, "www.stays.example") == ["192.0.2.2"]
 
 
-async def test_name_servers_inside_the_zone_have_their_addresses(api: FakeHostedApi) -> None:
+async def test_in_zone_name_servers_get_address_records(api: FakeHostedApi) -> None:
     inside = (NameServer(name="ns.shop.example", addresses=("192.0.2.53", "2001:db8::53")),)
     api.write(manifest("shop", txt("www", "x"), name_servers=inside))
     async with run_hosted_server(api) as server:
@@ -79,16 +79,16 @@ async def test_name_servers_inside_the_zone_have_their_addresses(api: FakeHosted
         await wait_for_answer(server, "ns.shop.example", ["192.0.2.53"])
 
 
-async def test_a_snapshot_waits_for_all_its_pages(api: FakeHostedApi) -> None:
+async def test_snapshot_is_not_served_until_all_pages_exist(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-        whole, (first, *rest) = paged_manifest(
+        paged, (first, *rest) = paged_manifest(
             "shop", *(a(f"host-{number}", f"192.0.2.{number}") for number in range(50)), count=4, serial=2
         )
         assert rest
         api.write(first)
-        api.write(whole)
+        api.write(paged)
         for page in rest[:-1]:
             api.write(page)
         api.write(manifest("marker", a("www", "192.0.2.99")))
@@ -99,17 +99,17 @@ async def test_a_snapshot_waits_for_all_its_pages(api: FakeHostedApi) -> None:
         assert await query_rdata(server, "www.shop.example") == "NXDOMAIN"
 
 
-async def test_an_edit_of_a_paged_zone_takes_effect_whole(api: FakeHostedApi) -> None:
+async def test_paged_zone_update_is_atomic(api: FakeHostedApi) -> None:
     hosts = {number: a(f"host-{number}", "192.0.2.1") for number in range(200)}
-    whole, pages = paged_manifest("shop", *hosts.values(), count=4)
-    for obj in (*pages, whole):
+    paged, pages = paged_manifest("shop", *hosts.values(), count=4)
+    for obj in (*pages, paged):
         api.write(obj)
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "host-199.shop.example", ["192.0.2.1"])
         hosts[7] = a("host-7", "192.0.2.7")
         del hosts[8]
-        whole, pages = paged_manifest("shop", *hosts.values(), count=4, serial=2)
-        for obj in (*pages, whole):
+        paged, pages = paged_manifest("shop", *hosts.values(), count=4, serial=2)
+        for obj in (*pages, paged):
             api.write(obj)
         await wait_for_answer(server, "host-7.shop.example", ["192.0.2.7"])
         assert await query_rdata(server, "host-8.shop.example") == "NXDOMAIN"
@@ -117,23 +117,21 @@ async def test_an_edit_of_a_paged_zone_takes_effect_whole(api: FakeHostedApi) ->
 
 
 REJECTED = {
-    "another digest": (manifest("shop", a("www", "192.0.2.2"), serial=2, digest="sha256:" + "0" * 64), "the digest"),
-    "an alias beside data": (
+    "wrong digest": (manifest("shop", a("www", "192.0.2.2"), serial=2, digest="sha256:" + "0" * 64), "has digest"),
+    "CNAME and other data": (
         manifest("shop", cname("www", "elsewhere.example"), a("www", "192.0.2.2"), serial=2),
-        "www.shop.example. has a CNAME record beside A",
+        "www.shop.example. cannot have both CNAME and A",
     ),
-    "no address": (manifest("shop", a("www", "nonsense"), serial=2), "nonsense"),
-    "a record set twice": (
+    "invalid address": (manifest("shop", a("www", "nonsense"), serial=2), "nonsense"),
+    "duplicate record set": (
         manifest("shop", a("www", "192.0.2.2"), a("www", "192.0.2.3"), serial=2),
-        "www.shop.example. A stands twice",
+        "www.shop.example. A appears twice",
     ),
 }
 
 
 @pytest.mark.parametrize(("bad", "reason"), REJECTED.values(), ids=REJECTED.keys())
-async def test_a_bad_snapshot_is_rejected_and_the_previous_one_stays(
-    api: FakeHostedApi, bad: Json, reason: str
-) -> None:
+async def test_invalid_snapshot_is_rejected_and_previous_is_served(api: FakeHostedApi, bad: Json, reason: str) -> None:
     good = api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -153,7 +151,7 @@ async def test_a_bad_snapshot_is_rejected_and_the_previous_one_stays(
         assert api.servers("shop")["pod-a"]["message"] == ""
 
 
-async def test_a_fault_in_the_server_is_reported_and_the_previous_version_stays(
+async def test_internal_error_is_reported_and_previous_snapshot_is_served(
     api: FakeHostedApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     others = [txt(f"other{number}", "x") for number in range(20)]
@@ -167,10 +165,10 @@ async def test_a_fault_in_the_server_is_reported_and_the_previous_version_stays(
             broken.setattr(server.catalog, "_put", fail)
             api.write(manifest("shop", a("www", "192.0.2.2"), cname("alias", "other.shop.example"), *others, serial=2))
             await wait_until(
-                lambda: api.servers("shop").get("pod-a", {}).get("observedGeneration") == 2, "the fault reported"
+                lambda: api.servers("shop").get("pod-a", {}).get("observedGeneration") == 2, "the error in status"
             )
             entry = api.servers("shop")["pod-a"]
-            assert (entry["state"], entry["serial"], entry["message"]) == ("Rejected", 1, "made to fail")
+            assert (entry["state"], entry["serial"], entry["message"]) == ("Rejected", 1, "injected failure")
             assert await query_rdata(server, "alias.shop.example") == ["192.0.2.1", "www.shop.example."]
         api.write(manifest("shop", a("www", "192.0.2.5"), cname("alias", "www.shop.example"), *others, serial=3))
         await wait_for_answer(server, "alias.shop.example", ["192.0.2.5", "www.shop.example."])
@@ -180,10 +178,10 @@ async def test_a_fault_in_the_server_is_reported_and_the_previous_version_stays(
 
 
 def fail(table: object) -> None:
-    raise InvalidZoneError("made to fail")
+    raise InvalidZoneError("injected failure")
 
 
-async def test_a_bad_first_snapshot_is_rejected_and_nothing_is_served(api: FakeHostedApi) -> None:
+async def test_invalid_first_snapshot_leaves_zone_unserved(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.2"), digest="sha256:" + "0" * 64))
     async with run_hosted_server(api) as server:
         await wait_until(lambda: api.servers("shop"), "the rejection reported")
@@ -192,18 +190,22 @@ async def test_a_bad_first_snapshot_is_rejected_and_nothing_is_served(api: FakeH
         await wait_for_answer(server, "www.shop.example", "REFUSED")
 
 
-async def test_the_oldest_manifest_of_a_domain_is_served(api: FakeHostedApi) -> None:
+async def test_oldest_hosted_zone_wins_domain_conflict(api: FakeHostedApi) -> None:
     api.write(manifest("younger", a("www", "192.0.2.2"), domain="shop.example", created="2026-01-02T00:00:00Z"))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.2"])
         api.write(manifest("older", a("www", "192.0.2.1"), domain="shop.example", created="2026-01-01T00:00:00Z"))
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-        await wait_until(lambda: api.servers("younger")["pod-a"]["state"] == "Rejected", "the younger one rejected")
+        await wait_until(
+            lambda: api.servers("younger")["pod-a"]["state"] == "Rejected", "rejection of the newer HostedZone"
+        )
         assert "team/older" in api.servers("younger")["pod-a"]["message"]
-        await wait_until(lambda: api.servers("older"), "the older one reported")
+        await wait_until(lambda: api.servers("older"), "status of the older HostedZone")
         api.delete("older")
         await wait_for_answer(server, "www.shop.example", ["192.0.2.2"])
-        await wait_until(lambda: api.servers("younger")["pod-a"]["state"] == "Serving", "the younger one served again")
+        await wait_until(
+            lambda: api.servers("younger")["pod-a"]["state"] == "Serving", "recovery of the newer HostedZone"
+        )
 
 
 @pytest.mark.parametrize("defect", ["wrong digest", "missing page", "CNAME at the apex"])
@@ -223,7 +225,7 @@ async def test_invalid_older_manifest_does_not_take_the_domain_offline(api: Fake
         await wait_for_answer(server, "www.shop.example", ["192.0.2.2"])
 
 
-async def test_manifests_of_the_same_second_are_ordered_by_name(api: FakeHostedApi) -> None:
+async def test_name_breaks_creation_time_tie(api: FakeHostedApi) -> None:
     for name, address in (("b", "192.0.2.2"), ("a", "192.0.2.1"), ("c", "192.0.2.3")):
         api.write(manifest(name, a("www", address), domain="shop.example"))
     async with run_hosted_server(api) as server:
@@ -236,7 +238,7 @@ async def test_manifests_of_the_same_second_are_ordered_by_name(api: FakeHostedA
         }
 
 
-async def test_a_master_file_goes_before_a_manifest(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_master_file_takes_precedence_over_hosted_zone(api: FakeHostedApi, tmp_path: Path) -> None:
     file = tmp_path / "zone"
     file.write_text("shop.example. 300 IN SOA ns. h. 1 2 3 4 5\nwww.shop.example. 300 IN A 192.0.2.200\n")
     api.write(manifest("shop", a("www", "192.0.2.1")))
@@ -246,17 +248,16 @@ async def test_a_master_file_goes_before_a_manifest(api: FakeHostedApi, tmp_path
         assert await query_rdata(server, "www.shop.example") == ["192.0.2.200"]
 
 
-async def test_a_pulled_zone_goes_before_a_manifest(api: FakeHostedApi) -> None:
-    nobody = Peer(Address("127.0.0.1", 9))
-    pulled = SecondaryConfig(to_wire("shop.example"), (nobody,))
+async def test_secondary_zone_takes_precedence_over_hosted_zone(api: FakeHostedApi) -> None:
+    unreachable = Peer(Address("127.0.0.1", 9))
+    secondary = SecondaryConfig(to_wire("shop.example"), (unreachable,))
     api.write(manifest("shop", a("www", "192.0.2.1")))
-    async with run_hosted_server(api, transfer=TransferConfig(secondaries=(pulled,))):
+    async with run_hosted_server(api, transfer=TransferConfig(secondaries=(secondary,))):
         await wait_until(lambda: api.servers("shop"), "the rejection reported")
-        assert "shop.example is pulled from another name server" in api.servers("shop")["pod-a"]["message"]
+        assert "shop.example is served as a secondary zone" in api.servers("shop")["pod-a"]["message"]
 
 
-async def test_before_the_first_view_nothing_is_refused(api: FakeHostedApi) -> None:
-    """A zone that has not been seen yet is unknown, not absent."""
+async def test_unknown_zone_returns_servfail_before_initial_sync(api: FakeHostedApi) -> None:
     remove = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     async with run_hosted_server(api) as server:
         assert await query_rdata(server, "www.shop.example") == "SERVFAIL"
@@ -266,7 +267,7 @@ async def test_before_the_first_view_nothing_is_refused(api: FakeHostedApi) -> N
         assert server.is_ready
 
 
-async def test_the_server_reads_hosted_zones_and_writes_their_status_only(api: FakeHostedApi) -> None:
+async def test_server_only_reads_hosted_zones_and_writes_status(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api):
         await wait_until(lambda: api.servers("shop"), "an entry in status")

@@ -1,4 +1,4 @@
-"""Which records answer which question: the case files, over UDP and over TCP."""
+"""Tests that run the lookup case files over UDP and TCP."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ CASES = [case for path in sorted((Path(__file__).parent / "cases").glob("*.cases
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.id)
-def test_a_question_gets_the_records_that_the_rfcs_name(case: Expectation, target: DnsClient) -> None:
+def test_lookup_case_over_udp(case: Expectation, target: DnsClient) -> None:
     case.assert_matches(target.query(case.name, case.rdtype))
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.id)
-def test_edns_and_tcp_change_nothing_about_them(case: Expectation, target: DnsClient) -> None:
+def test_lookup_case_over_tcp_with_edns(case: Expectation, target: DnsClient) -> None:
     case.assert_matches(target.query(case.name, case.rdtype, tcp=True, use_edns=0, payload=1232))

@@ -1,4 +1,4 @@
-"""What is told about queries: metrics, the query log, dnstap."""
+"""Tests for metrics, the query log and dnstap."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.server.dnstap_collector import READY, START, STOP, DnstapCollector, a
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from zonemodel.name import WireName, to_wire
 
-dnstap_pb2: Any = importlib.import_module("dnstap_pb.dnstap_pb2")  # generated, without types
+dnstap_pb2: Any = importlib.import_module("dnstap_pb.dnstap_pb2")  # Generated code without type hints.
 
 
 def scrape(server: ThreadedServer) -> dict[str, float]:
@@ -37,7 +37,7 @@ def scrape(server: ThreadedServer) -> dict[str, float]:
     }
 
 
-def test_metrics_tell_types_zones_transports_and_durations(tmp_path: Path) -> None:
+def test_metrics_count_queries_by_type_zone_and_transport(tmp_path: Path) -> None:
     tls = TlsConfig((ANY_PORT,), *write_certificate(tmp_path, 1))
     with run_in_thread(config(http=(ANY_PORT,), tls=tls)) as server:
         target = server.target
@@ -46,7 +46,7 @@ def test_metrics_tell_types_zones_transports_and_durations(tmp_path: Path) -> No
         target.query("no.ent.test.", "MX", tcp=True)
         target.query("ent.test.", "ANY")
         target.query("x.star.test.", "TYPE65400")
-        target.query("nobody.invalid.", "A")
+        target.query("absent.invalid.", "A")
         context = client_context(tls.certificate)
         with server.tls_target.connect() as plain, context.wrap_socket(plain, server_hostname=NAME) as client:
             client.sendall(framed(dns.message.make_query("short.ent.test.", "A").to_wire()))
@@ -69,14 +69,14 @@ def test_metrics_tell_types_zones_transports_and_durations(tmp_path: Path) -> No
     assert found['dns_api_server_rate_limited_total{action="dropped"}'] == 0
 
 
-def test_an_rcode_is_not_looked_for_within_a_name() -> None:
+def test_read_rcode_ignores_opt_lookalike_in_qname() -> None:
     name = b"\x0ba\0bcde\0\0\x29xy\4test\0"
     assert read_rcode(bytes(3) + b"\5\0\1" + bytes(5) + b"\1" + name + b"\0\1\0\1\0\0\x29\4\xd0\1\0\0\0\0\0") == 0x15
     assert read_rcode(bytes(3) + b"\5" + bytes(7) + b"\1" + b"\0\0\x29\4\xd0\0\0\0\0\0\0") == 5
 
 
 @pytest.mark.parametrize("tcp", [False, True])
-def test_metrics_tell_rcodes_that_edns_extends(tcp: bool) -> None:
+def test_metrics_count_extended_rcodes(tcp: bool) -> None:
     with run_in_thread(config(http=(ANY_PORT,))) as server:
         assert server.target.query("short.ent.test.", "A", use_edns=1, tcp=tcp).rcode() == dns.rcode.BADVERS
         server.target.query("ent.ent.test.", "A", use_edns=0, tcp=tcp)
@@ -90,7 +90,7 @@ def test_metrics_tell_rcodes_that_edns_extends(tcp: bool) -> None:
     }
 
 
-def test_counts_go_over_to_the_next_version_of_a_zone(tmp_path: Path) -> None:
+def test_query_counts_survive_zone_reload(tmp_path: Path) -> None:
     with run_in_thread(config(http=(ANY_PORT,))) as server:
         server.target.query("short.ent.test.", "A")
         server.reload()
@@ -102,28 +102,28 @@ def zone(number: int) -> WireName:
     return to_wire(f"z{number}.test")
 
 
-def test_the_busiest_zones_have_a_series_and_the_others_share_one_that_never_falls() -> None:
+def test_zone_series_are_capped_and_never_decrease() -> None:
     series = ZoneSeries()
-    asked = {zone(number): number for number in range(MAX_ZONE_SERIES + 10)}
-    first = dict(series.update(asked))
+    counts = {zone(number): number for number in range(MAX_ZONE_SERIES + 10)}
+    first = dict(series.update(counts))
     assert len(first) == MAX_ZONE_SERIES + 1
     assert first["z109.test."] == 109
     assert first["other"] == sum(range(10))
-    asked[zone(3)] += 1000
-    second = dict(series.update(asked))
+    counts[zone(3)] += 1000
+    second = dict(series.update(counts))
     assert second["other"] == first["other"] + 1000
-    del asked[zone(109)]
-    third = dict(series.update(asked))
+    del counts[zone(109)]
+    third = dict(series.update(counts))
     assert "z109.test." not in third
     assert third["other"] == second["other"]
-    asked[zone(3)] += 1
-    fourth = dict(series.update(asked))
+    counts[zone(3)] += 1
+    fourth = dict(series.update(counts))
     assert fourth["z3.test."] == 1
     assert fourth["other"] == third["other"]
-    assert sum(fourth.values()) == sum(asked.values())
+    assert sum(fourth.values()) == sum(counts.values())
 
 
-def test_a_zone_that_goes_and_comes_back_counts_from_nothing() -> None:
+def test_zone_series_restarts_when_zone_is_recreated() -> None:
     series = ZoneSeries()
     assert dict(series.update({zone(1): 5})) == {"z1.test.": 5}
     assert dict(series.update({zone(1): 2})) == {"z1.test.": 7}
@@ -131,7 +131,7 @@ def test_a_zone_that_goes_and_comes_back_counts_from_nothing() -> None:
     assert dict(series.update({zone(1): 2})) == {"z1.test.": 2}
 
 
-def test_one_query_in_so_many_is_logged() -> None:
+def test_query_log_samples_every_nth_query() -> None:
     with structlog.testing.capture_logs() as lines:
         with run_in_thread(config(observability=ObservabilityConfig(log_one_in=3))) as server:
             for number in range(7):
@@ -153,14 +153,14 @@ def test_one_query_in_so_many_is_logged() -> None:
     }
 
 
-def test_without_a_log_or_a_tap_nothing_is_noted() -> None:
+def test_query_log_is_disabled_by_default() -> None:
     with structlog.testing.capture_logs() as lines, run_in_thread(config()) as server:
         server.target.query("short.ent.test.", "A")
     assert not [line for line in lines if line["event"] == "query"]
 
 
 @pytest.mark.parametrize("query", [b"", b"\0" * 12, b"\0" * 11 + b"\xff" * 30])
-def test_a_line_can_be_made_of_any_packet(query: bytes) -> None:
+def test_query_log_handles_malformed_packets(query: bytes) -> None:
     fields = query_fields(Exchange(Transport.TCP, ("::1", 1), ("::1", 53), query, None))
     assert fields["name"] in {"", "."}
     assert (fields["transport"], fields["rcode"], fields["size"]) == ("tcp", "none", 0)
@@ -174,7 +174,7 @@ def message(frame: bytes) -> Any:
     return tap.message
 
 
-def test_dnstap_carries_every_query_and_reply(tmp_path: Path) -> None:
+def test_dnstap_records_every_query_and_response(tmp_path: Path) -> None:
     path = tmp_path / "tap"
     with DnstapCollector(path) as collector:
         with run_in_thread(config(name="me", observability=ObservabilityConfig(dnstap=path))) as server:
@@ -202,7 +202,7 @@ def test_dnstap_carries_every_query_and_reply(tmp_path: Path) -> None:
         assert each.query_time_sec > 1_600_000_000
 
 
-def test_a_collector_may_come_late_go_and_come_back_and_costs_no_reply(tmp_path: Path) -> None:
+def test_dnstap_reconnects_without_affecting_queries(tmp_path: Path) -> None:
     path = tmp_path / "tap"
     with run_in_thread(config(name="me", observability=ObservabilityConfig(dnstap=path))) as server:
         tap = server.server.listeners.dnstap
@@ -213,18 +213,18 @@ def test_a_collector_may_come_late_go_and_come_back_and_costs_no_reply(tmp_path:
                 server.wait_until(lambda: START in collector.controls, "the handshake")
                 server.target.query("short.ent.test.", "A")
                 collector.wait_for(2)
-            server.wait_until(lambda: _is_gone(tap), "the end noticed")
+            server.wait_until(lambda: _is_disconnected(tap), "the disconnect")
         assert tap.dropped >= 2
 
 
-def _is_gone(tap: DnstapSender) -> bool:
-    """Give it something to send, which shows whether somebody takes it."""
+def _is_disconnected(tap: DnstapSender) -> bool:
+    """Submit an exchange and return whether it was dropped."""
     before = tap.dropped
     tap.observe(Exchange(Transport.UDP, ("127.0.0.1", 1), ("127.0.0.1", 53), b"\0" * 12, None))
     return tap.dropped > before
 
 
-def test_what_a_slow_collector_has_to_take_is_bounded_in_octets(tmp_path: Path) -> None:
+def test_dnstap_queue_is_limited_by_size(tmp_path: Path) -> None:
     exchange = Exchange(Transport.TCP, ("127.0.0.1", 1), ("127.0.0.1", 53), b"\0" * 12, bytes(65_000))
     path = tmp_path / "tap"
     with (
@@ -236,24 +236,24 @@ def test_what_a_slow_collector_has_to_take_is_bounded_in_octets(tmp_path: Path) 
         assert tap is not None
         server.read(lambda: [*map(tap.observe, [exchange] * 1000)])
         assert 400 < tap.dropped < 600
-        server.wait_until(lambda: tap.sent + 2 * tap.dropped == 2000, "the others sent")
+        server.wait_until(lambda: tap.sent + 2 * tap.dropped == 2000, "the queue to drain")
         server.read(lambda: tap.observe(exchange))
-        server.wait_until(lambda: tap.sent + 2 * tap.dropped == 2002, "room again")
+        server.wait_until(lambda: tap.sent + 2 * tap.dropped == 2002, "another exchange to be sent")
         assert tap.dropped < 600
 
 
-def test_a_collector_of_something_else_is_left_alone(tmp_path: Path) -> None:
+def test_dnstap_does_not_start_when_content_type_differs(tmp_path: Path) -> None:
     path = tmp_path / "tap"
     with (
         DnstapCollector(path, accepts=b"something else") as collector,
         run_in_thread(config(observability=ObservabilityConfig(dnstap=path))) as server,
     ):
-        server.wait_until(lambda: collector.controls.count(READY) >= 2, "another try")
+        server.wait_until(lambda: collector.controls.count(READY) >= 2, "a retry")
         assert server.target.query("short.ent.test.", "A").answer
     assert START not in collector.controls
 
 
-def test_other_programs_read_what_is_sent(tmp_path: Path) -> None:
+def test_dnstap_read_parses_output(tmp_path: Path) -> None:
     reader = shutil.which("dnstap-read")
     if reader is None:
         pytest.skip("dnstap-read is not installed")
@@ -273,9 +273,9 @@ def test_other_programs_read_what_is_sent(tmp_path: Path) -> None:
     assert f"127.0.0.1:{server.server.ports[0]} UDP" in text
 
 
-def test_replies_are_counted_although_nobody_listens(tmp_path: Path) -> None:
+def test_dnstap_counts_drops_when_collector_is_missing(tmp_path: Path) -> None:
     with run_in_thread(
-        config(http=(ANY_PORT,), observability=ObservabilityConfig(log_one_in=1, dnstap=tmp_path / "nobody"))
+        config(http=(ANY_PORT,), observability=ObservabilityConfig(log_one_in=1, dnstap=tmp_path / "absent"))
     ) as server:
         server.target.query("short.ent.test.", "A")
         found = scrape(server)

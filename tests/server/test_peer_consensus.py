@@ -1,4 +1,4 @@
-"""Answers on which other name servers agree, where DNS_API_DATA names a folder that has them."""
+"""Tests against answers on which other name servers agree, read from the directory in DNS_API_DATA."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
 FILE = Path(os.environ.get("DNS_API_DATA", "/nonexistent")) / "auth_vectors.json"
 
-pytestmark = pytest.mark.skipif(not FILE.is_file(), reason="DNS_API_DATA names no folder with auth_vectors.json")
+pytestmark = pytest.mark.skipif(not FILE.is_file(), reason="auth_vectors.json not found in DNS_API_DATA")
 
 
 def vectors() -> dict[str, Any]:
@@ -39,7 +39,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ThreadedServer]
 
 
 def lines(section: list[dns.rrset.RRset]) -> set[str]:
-    """The records as the file has them: of an SOA only that it is there."""
+    """Format records like the vector file, which omits SOA RDATA."""
     found = set()
     for rrset in section:
         kind = dns.rdatatype.to_text(rrset.rdtype)
@@ -52,7 +52,7 @@ def lines(section: list[dns.rrset.RRset]) -> set[str]:
 @pytest.mark.parametrize(
     "case", vectors()["queries"], ids=lambda case: f"{case['case']} {case['qname'][-30:]} {case['qtype']}"
 )
-def test_an_answer_that_others_agree_on(case: dict[str, Any], server: ThreadedServer) -> None:
+def test_answer_matches_reference_server_consensus(case: dict[str, Any], server: ThreadedServer) -> None:
     edns = {} if case["edns_size"] is None else {"use_edns": 0, "payload": case["edns_size"]}
     reply = server.target.query(case["qname"], case["qtype"], tcp=case["transport"] == "tcp", **edns)
     assert dns.rcode.to_text(reply.rcode()) == case["rcode"]

@@ -1,4 +1,4 @@
-"""Versions of a mapping that share what they have in common."""
+"""Tests for the copy-on-write `PersistentMap`."""
 
 from __future__ import annotations
 
@@ -15,45 +15,45 @@ EDITS = st.lists(st.tuples(st.integers(0, 300), st.none() | st.integers()), max_
 
 
 @given(ENTRIES, st.lists(EDITS, max_size=5))
-def test_each_version_is_what_a_dict_would_be_and_stays_so(
+def test_each_version_matches_dict_and_is_immutable(
     first: dict[int, int], versions: list[list[tuple[int, int | None]]]
 ) -> None:
     expected = [dict(first)]
     found = [PersistentMap.from_mapping(first)]
     for edits in versions:
-        plain, later = dict(expected[-1]), found[-1].edit()
+        model, editor = dict(expected[-1]), found[-1].edit()
         for key, value in edits:
             if value is None:
-                assert later.pop(key, None) == plain.pop(key, None)
+                assert editor.pop(key, None) == model.pop(key, None)
             else:
-                plain[key] = later[key] = value
-            assert (len(later), key in later) == (len(plain), key in plain)
-        expected.append(plain)
-        found.append(later.finish())
-    for plain, mapping in zip(expected, found, strict=True):
-        assert mapping == plain
-        assert len(mapping) == len(plain)
-        assert all(mapping.get(key) == plain.get(key) and (key in mapping) == (key in plain) for key in range(301))
+                model[key] = editor[key] = value
+            assert (len(editor), key in editor) == (len(model), key in model)
+        expected.append(model)
+        found.append(editor.finish())
+    for model, mapping in zip(expected, found, strict=True):
+        assert mapping == model
+        assert len(mapping) == len(model)
+        assert all(mapping.get(key) == model.get(key) and (key in mapping) == (key in model) for key in range(301))
 
 
-def test_a_mapping_that_grows_is_divided_up_anew() -> None:
+def test_map_is_rehashed_when_it_grows() -> None:
     mapping = PersistentMap[int, int].with_capacity(0)
     for start in range(0, 20_000, 500):
-        later = mapping.edit()
-        later.update((number, number) for number in range(start, start + 500))
-        mapping = later.finish()
+        editor = mapping.edit()
+        editor.update((number, number) for number in range(start, start + 500))
+        mapping = editor.finish()
     assert mapping == {number: number for number in range(20_000)}
     assert len(mapping.pages) > len(PersistentMap[int, int].with_capacity(0).pages)
 
 
-def test_an_edit_copies_only_a_small_part_of_a_large_mapping() -> None:
+def test_edit_copies_small_fraction_of_large_map() -> None:
     entries = {number: number for number in range(50_000)}
     mapping = PersistentMap.from_mapping(entries)
     tracemalloc.start()
     try:
-        later = mapping.edit()
-        later[7] = -1
-        assert later.finish()[7] == -1
+        editor = mapping.edit()
+        editor[7] = -1
+        assert editor.finish()[7] == -1
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

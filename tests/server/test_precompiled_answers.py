@@ -1,4 +1,4 @@
-"""Finished answers are what the algorithm of RFC 1034 section 4.3.2 gives for the question, whatever the zone and the question."""
+"""Property tests that precompiled answers match the lookup algorithm, including after incremental updates."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def query(name: bytes, rdtype: int) -> bytes:
 
 
 def content(reply: Reply) -> tuple[object, ...]:
-    """What a reply says: header, and the records of each section in their order; how it is compressed does not matter."""
+    """Return a response's header and ordered records, ignoring case and compression."""
     assert isinstance(reply, bytes)
     message = dns.message.from_wire(reply, one_rr_per_rrset=True)
     sections = [
@@ -39,7 +39,7 @@ def content(reply: Reply) -> tuple[object, ...]:
 
 @settings(deadline=None)
 @given(zone_strategy.zones)
-def test_the_matcher_says_what_the_responder_works_out(zone: ZoneData) -> None:
+def test_fast_path_matches_slow_path(zone: ZoneData) -> None:
     catalog = Catalog()
     catalog.complete = True
     catalog.replace(compile_zone(ZoneIndex.from_zone(zone)))
@@ -54,33 +54,33 @@ def test_the_matcher_says_what_the_responder_works_out(zone: ZoneData) -> None:
 
 @settings(deadline=None)
 @given(zone_strategy.zones, st.data())
-def test_mixed_case_finds_the_same_answer(zone: ZoneData, data: st.DataObject) -> None:
+def test_lookup_is_case_insensitive(zone: ZoneData, data: st.DataObject) -> None:
     catalog = Catalog()
     catalog.replace(compile_zone(ZoneIndex.from_zone(zone)))
     matcher = Matcher(catalog)
     name = data.draw(st.sampled_from(zone_strategy.names_around(zone)))
     rdtype = data.draw(st.sampled_from(zone_strategy.TYPES))
     question = query(name, rdtype)
-    shouted = question.replace(name, name.upper())
-    assert content(matcher.answer(shouted, CLIENT)) == content(matcher.answer(question, CLIENT))
+    uppercase = question.replace(name, name.upper())
+    assert content(matcher.answer(uppercase, CLIENT)) == content(matcher.answer(question, CLIENT))
 
 
 @settings(deadline=None)
 @given(st.lists(zone_strategy.zones, min_size=2, max_size=4))
-def test_a_zone_that_is_changed_becomes_the_zone_that_is_made_anew(versions: list[ZoneData]) -> None:
+def test_incremental_compile_matches_full_compile(versions: list[ZoneData]) -> None:
     zone = compile_zone(ZoneIndex.from_zone(versions[0]))
     for before, after in itertools.pairwise(versions):
         changes = difference(before, after)
         zone = recompile(zone, zone.index.with_changes(changes), changes)
-        anew = compile_zone(ZoneIndex.from_zone(after))
-        assert zone.index == anew.index
-        assert zone.table == anew.table
+        expected = compile_zone(ZoneIndex.from_zone(after))
+        assert zone.index == expected.index
+        assert zone.table == expected.table
 
 
 @settings(deadline=None)
 @given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), min_size=1, max_size=6))
-def test_small_changes_one_after_another(zone: ZoneData, edits: list[RRset]) -> None:
-    """Each edit puts a set in, or takes it out when it is there; an edit that the zone does not bear is left out."""
+def test_successive_rrset_edits_match_full_compile(zone: ZoneData, edits: list[RRset]) -> None:
+    """Each edit adds or removes one RRset. Edits that would make the zone invalid are skipped."""
     version, compiled = zone, compile_zone(ZoneIndex.from_zone(zone))
     for edit in edits:
         later = zone_strategy.apply_edit(version, edit)
@@ -99,8 +99,7 @@ def difference(before: ZoneData, after: ZoneData) -> ZoneChanges:
     return ZoneChanges(tuple(rrset for key, rrset in new.items() if old.get(key) != rrset), gone)
 
 
-def test_one_changed_record_leaves_the_other_answers_as_they_are() -> None:
-    """The next version of a large zone shares everything that did not change, so that an edit costs what it changes."""
+def test_recompile_shares_unchanged_answers() -> None:
     hosts = [
         RRset(
             from_labels([f"host-{number}".encode(), *zone_strategy.APEX_LABELS]), 1, 300, (number.to_bytes(4, "big"),)

@@ -1,4 +1,4 @@
-"""The PROXY protocol, version 2: the client behind a proxy counts, and only proxies may speak for others."""
+"""Tests for PROXY protocol version 2."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import NO_REPLY_TIMEOUT_S, DnsClient, framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
-BEHIND = NetworkSet.parse(["198.51.100.0/24", "2001:db8::/32"])
-HERE = NetworkSet.parse(["127.0.0.1"])
-TELLS_THEM = ChaosConfig("v1", "", BEHIND)
-"""What only clients behind the proxy are told: it shows whom the server takes a query to be from."""
+PROXIED_CLIENTS = NetworkSet.parse(["198.51.100.0/24", "2001:db8::/32"])
+LOCALHOST = NetworkSet.parse(["127.0.0.1"])
+CHAOS = ChaosConfig("v1", "", PROXIED_CLIENTS)
+"""Only proxied clients may query the version, so the RCODE shows which client address the server used."""
 
 QUERY = dns.message.make_query("version.bind.", "TXT", dns.rdataclass.CH, id=7).to_wire()
 
@@ -56,7 +56,7 @@ def over_tcp(target: DnsClient, octets: bytes) -> bytes | None:
 
 @pytest.fixture(scope="module")
 def server() -> object:
-    with run_in_thread(config(proxies=HERE, chaos=TELLS_THEM)) as found:
+    with run_in_thread(config(proxies=LOCALHOST, chaos=CHAOS)) as found:
         yield found
 
 
@@ -66,7 +66,7 @@ def send(server: ThreadedServer, octets: bytes, *, tcp: bool) -> bytes | None:
 
 @pytest.mark.parametrize("tcp", [False, True])
 @pytest.mark.parametrize("source", ["198.51.100.7", "2001:db8::7", "::ffff:198.51.100.7"])
-def test_the_client_behind_the_proxy_counts(source: str, tcp: bool, server: ThreadedServer) -> None:
+def test_client_address_comes_from_proxy_header(source: str, tcp: bool, server: ThreadedServer) -> None:
     assert rcode(send(server, header(source), tcp=tcp)) == dns.rcode.NOERROR
     assert rcode(send(server, header(source, extra=b"\x04\x00\x04abcd"), tcp=tcp)) == dns.rcode.NOERROR
     other = "203.0.113.7" if "." in source else "2001:db9::7"
@@ -74,8 +74,7 @@ def test_the_client_behind_the_proxy_counts(source: str, tcp: bool, server: Thre
 
 
 @pytest.mark.parametrize("tcp", [False, True])
-def test_a_proxy_may_speak_for_itself(tcp: bool, server: ThreadedServer) -> None:
-    """LOCAL, and addresses that are no internet ones: the query is the proxy's own."""
+def test_proxy_address_is_used_for_local_command_or_non_ip_family(tcp: bool, server: ThreadedServer) -> None:
     local = SIGNATURE + b"\x20\x00\x00\x00"
     assert rcode(send(server, local, tcp=tcp)) == dns.rcode.REFUSED
     assert rcode(send(server, header(command=0), tcp=tcp)) == dns.rcode.REFUSED
@@ -83,24 +82,24 @@ def test_a_proxy_may_speak_for_itself(tcp: bool, server: ThreadedServer) -> None
 
 
 BROKEN = {
-    "nothing": b"",
-    "another version": header(version=1),
-    "another command": header(command=2),
-    "addresses cut short": SIGNATURE + b"\x21\x11\x00\x04abcd",
-    "version 1 of the protocol": b"PROXY TCP4 198.51.100.7 192.0.2.53 4242 53\r\n",
-    "more than any proxy sends": SIGNATURE + b"\x21\x11\xff\xff" + bytes(12),
+    "missing": b"",
+    "unknown version": header(version=1),
+    "unknown command": header(command=2),
+    "truncated addresses": SIGNATURE + b"\x21\x11\x00\x04abcd",
+    "PROXY v1": b"PROXY TCP4 198.51.100.7 192.0.2.53 4242 53\r\n",
+    "too long": SIGNATURE + b"\x21\x11\xff\xff" + bytes(12),
 }
 
 
 @pytest.mark.parametrize("tcp", [False, True])
 @pytest.mark.parametrize("octets", BROKEN.values(), ids=BROKEN.keys())
-def test_a_proxy_must_begin_with_a_header(octets: bytes, tcp: bool, server: ThreadedServer) -> None:
+def test_invalid_proxy_header_drops_query(octets: bytes, tcp: bool, server: ThreadedServer) -> None:
     before = server.read(lambda: server.server.counters.proxy_errors)
     assert send(server, octets, tcp=tcp) is None
     assert server.read(lambda: server.server.counters.proxy_errors) == before + 1
 
 
-def test_a_header_may_arrive_octet_by_octet(server: ThreadedServer) -> None:
+def test_proxy_header_can_arrive_one_byte_at_a_time(server: ThreadedServer) -> None:
     with server.target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for octet in header() + framed(QUERY):
@@ -110,10 +109,10 @@ def test_a_header_may_arrive_octet_by_octet(server: ThreadedServer) -> None:
         assert rcode(read_framed(client)) == dns.rcode.NOERROR
 
 
-def test_a_header_stands_before_tls(tmp_path: Path) -> None:
+def test_proxy_header_precedes_tls_handshake(tmp_path: Path) -> None:
     files = write_certificate(tmp_path, 1)
     with (
-        run_in_thread(config(proxies=HERE, chaos=TELLS_THEM, tls=TlsConfig((ANY_PORT,), *files))) as server,
+        run_in_thread(config(proxies=LOCALHOST, chaos=CHAOS, tls=TlsConfig((ANY_PORT,), *files))) as server,
         server.tls_target.connect() as plain,
     ):
         plain.sendall(header())
@@ -123,16 +122,16 @@ def test_a_header_stands_before_tls(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("tcp", [False, True])
-def test_nobody_else_may_speak_for_others(tcp: bool) -> None:
-    with run_in_thread(config(proxies=NetworkSet.parse(["192.0.2.0/24"]), chaos=TELLS_THEM)) as server:
+def test_proxy_header_is_not_accepted_from_untrusted_peer(tcp: bool) -> None:
+    with run_in_thread(config(proxies=NetworkSet.parse(["192.0.2.0/24"]), chaos=CHAOS)) as server:
         assert rcode(send(server, header(), tcp=tcp)) != dns.rcode.NOERROR
         assert rcode(send(server, b"", tcp=tcp)) == dns.rcode.REFUSED
 
 
-def test_connections_are_bounded_by_the_client_behind_the_proxy() -> None:
+def test_per_client_connection_limit_uses_proxied_address() -> None:
     limits = Limits(tcp_connections_per_client=2)
     with (
-        run_in_thread(config(proxies=HERE, chaos=TELLS_THEM, limits=limits)) as server,
+        run_in_thread(config(proxies=LOCALHOST, chaos=CHAOS, limits=limits)) as server,
         contextlib.ExitStack() as stack,
     ):
         for number, expected in ((1, True), (1, True), (1, False), (2, True)):
@@ -148,7 +147,7 @@ def test_connections_are_bounded_by_the_client_behind_the_proxy() -> None:
 
 
 @given(st.one_of(st.binary(max_size=80), st.binary(max_size=80).map(lambda tail: SIGNATURE + tail)))
-def test_any_octets_are_a_header_the_beginning_of_one_or_none(octets: bytes) -> None:
+def test_proxy_parser_handles_arbitrary_bytes(octets: bytes) -> None:
     try:
         found = decode_proxy_header(octets)
     except ProxyError:

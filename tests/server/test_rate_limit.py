@@ -1,4 +1,4 @@
-"""Response rate limiting: what goes to one network over UDP is bounded by kind, and honest clients get through."""
+"""Tests for response rate limiting."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from server.protocol.address import NetworkSet
 from tests.server.edns import COOKIE, reply_options, with_options
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
-NOBODY = NetworkSet()
-LOW = RateLimitConfig(responses_per_s=5, slip=2, exempt=NOBODY)
+NO_NETWORKS = NetworkSet()
+LOW = RateLimitConfig(responses_per_s=5, slip=2, exempt=NO_NETWORKS)
 
 
-looked_up_and_worked_out = pytest.mark.parametrize("rdtype", ["A", "ANY"])
+fast_and_slow_path = pytest.mark.parametrize("rdtype", ["A", "ANY"])
 
 
 def limiter_of(server: ThreadedServer) -> ResponseRateLimiter:
@@ -34,13 +34,13 @@ def limiter_of(server: ThreadedServer) -> ResponseRateLimiter:
     return limiter
 
 
-def hold(server: ThreadedServer) -> None:
-    """Begin a second that lasts for the whole test."""
+def freeze_window(server: ThreadedServer) -> None:
+    """Reset the limiter and keep it in the same one-second window for the rest of the test."""
     limiter = limiter_of(server)
 
     def step() -> None:
         limiter.tick()
-        limiter.tick = lambda: None  # type: ignore[method-assign]  # time stands still
+        limiter.tick = lambda: None  # type: ignore[method-assign]
 
     server.read(step)
 
@@ -52,10 +52,10 @@ def replies(server: ThreadedServer, query: dns.message.Message, times: int) -> l
     return [None if each is None else dns.message.from_wire(each) for each in found]
 
 
-@looked_up_and_worked_out
-def test_past_the_limit_one_reply_in_slip_is_short_and_the_others_are_dropped(rdtype: str) -> None:
+@fast_and_slow_path
+def test_responses_over_limit_are_slipped_or_dropped(rdtype: str) -> None:
     with run_in_thread(config(rate_limit=LOW)) as server:
-        hold(server)
+        freeze_window(server)
         found = replies(server, dns.message.make_query("short.ent.test.", rdtype, flags=0), 11)
         assert all(each is not None and each.answer for each in found[:5])
         rest = found[5:]
@@ -67,14 +67,14 @@ def test_past_the_limit_one_reply_in_slip_is_short_and_the_others_are_dropped(rd
         assert server.read(lambda: (limiter_of(server).dropped, limiter_of(server).slipped)) == (3, 3)
 
 
-def test_other_kinds_of_replies_and_tcp_are_not_touched() -> None:
+def test_limit_does_not_affect_other_response_kinds_or_tcp() -> None:
     with run_in_thread(config(rate_limit=LOW)) as server:
-        hold(server)
+        freeze_window(server)
         replies(server, dns.message.make_query("short.ent.test.", "A", flags=0), 8)
         for name, rdtype, rcode in (
             ("no.ent.test.", "A", dns.rcode.NXDOMAIN),
             ("short.ent.test.", "MX", dns.rcode.NOERROR),
-            ("nobody.invalid.", "A", dns.rcode.REFUSED),
+            ("absent.invalid.", "A", dns.rcode.REFUSED),
             ("x.inside.cut.test.", "A", dns.rcode.NOERROR),
         ):
             reply = server.target.query(name, rdtype)
@@ -83,10 +83,10 @@ def test_other_kinds_of_replies_and_tcp_are_not_touched() -> None:
             assert server.target.query("short.ent.test.", "A", tcp=True).answer
 
 
-@looked_up_and_worked_out
-def test_a_client_that_sends_its_cookie_back_has_no_limit(rdtype: str) -> None:
-    with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=5, slip=1, exempt=NOBODY))) as server:
-        hold(server)
+@fast_and_slow_path
+def test_valid_cookie_bypasses_rate_limit(rdtype: str) -> None:
+    with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=5, slip=1, exempt=NO_NETWORKS))) as server:
+        freeze_window(server)
         query = partial(with_options, rdtype=rdtype)
         first = query((COOKIE, b"12345678"))
         found = replies(server, first, 8)
@@ -99,18 +99,18 @@ def test_a_client_that_sends_its_cookie_back_has_no_limit(rdtype: str) -> None:
         for each in replies(server, query((COOKIE, cookie)), 20):
             assert each is not None
             assert each.answer
-        stolen = cookie[:-1] + bytes((cookie[-1] ^ 1,))
-        assert all(each is not None and not each.answer for each in replies(server, query((COOKIE, stolen)), 3))
+        forged = cookie[:-1] + bytes((cookie[-1] ^ 1,))
+        assert all(each is not None and not each.answer for each in replies(server, query((COOKIE, forged)), 3))
 
 
-def test_a_slip_of_0_drops_them_all() -> None:
-    with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=2, slip=0, exempt=NOBODY))) as server:
-        hold(server)
+def test_slip_zero_drops_all_limited_responses() -> None:
+    with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=2, slip=0, exempt=NO_NETWORKS))) as server:
+        freeze_window(server)
         found = replies(server, dns.message.make_query("no.ent.test.", "A", flags=0), 5)
         assert [each is None for each in found] == [False, False, True, True, True]
 
 
-def test_a_new_second_begins_anew() -> None:
+def test_rate_limit_resets_every_second() -> None:
     with run_in_thread(config(rate_limit=LOW)) as server:
         query = dns.message.make_query("short.ent.test.", "A", flags=0)
         replies(server, query, 6)
@@ -122,7 +122,7 @@ def test_a_new_second_begins_anew() -> None:
 
 
 @pytest.mark.parametrize("limit", [RateLimitConfig(), RateLimitConfig(responses_per_s=0)])
-def test_this_machine_is_exempt_by_default_and_the_limit_can_be_turned_off(limit: RateLimitConfig) -> None:
+def test_loopback_is_not_limited_by_default_or_when_disabled(limit: RateLimitConfig) -> None:
     with run_in_thread(config(rate_limit=limit)) as server:
         for _ in range(3000):
             assert server.target.query("short.ent.test.", "A").answer
@@ -146,11 +146,11 @@ REFUSED = b"\0\0\x80\5\0\1\0\0\0\0\0\0"
         (REFUSED, ResponseKind.ERROR),
     ],
 )
-def test_kinds_are_told_apart_by_the_header(reply: bytes, kind: ResponseKind) -> None:
+def test_response_kind_is_derived_from_header(reply: bytes, kind: ResponseKind) -> None:
     assert classify_response(reply) is kind
 
 
-def test_a_network_shares_one_limit_and_another_has_its_own() -> None:
+def test_rate_limit_applies_per_network_prefix() -> None:
     limiter = ResponseRateLimiter(LOW)
     for number in range(6):
         limiter.count(f"192.0.2.{number}", ANSWER)
@@ -163,7 +163,7 @@ def test_a_network_shares_one_limit_and_another_has_its_own() -> None:
     assert not limiter.is_limited("2001:db8:0:100::9", ANSWER)
 
 
-def test_an_exempt_client_is_not_counted_and_does_not_open_the_door_to_its_network() -> None:
+def test_exempt_client_does_not_exempt_its_network() -> None:
     limiter = ResponseRateLimiter(RateLimitConfig(responses_per_s=5, exempt=NetworkSet.parse(["192.0.2.1"])))
     for _ in range(100):
         limiter.count("192.0.2.1", ANSWER)
@@ -175,10 +175,10 @@ def test_an_exempt_client_is_not_counted_and_does_not_open_the_door_to_its_netwo
 
 
 @given(st.integers(0, 5), st.integers(1, 60))
-def test_slip_shares_out_exactly(slip: int, times: int) -> None:
+def test_exactly_every_nth_limited_response_slips(slip: int, times: int) -> None:
     limiter = ResponseRateLimiter(RateLimitConfig(slip=slip))
-    verdicts = [limiter.next_action() for _ in range(times)]
-    assert verdicts.count(RrlAction.SLIP) == (times // slip if slip else 0)
+    actions = [limiter.next_action() for _ in range(times)]
+    assert actions.count(RrlAction.SLIP) == (times // slip if slip else 0)
     assert (limiter.slipped, limiter.dropped) == (
         times // slip if slip else 0,
         times - (times // slip if slip else 0),
@@ -186,8 +186,8 @@ def test_slip_shares_out_exactly(slip: int, times: int) -> None:
 
 
 @pytest.mark.parametrize(("ipv4", "ipv6"), [(33, 56), (20, 56), (24, 0), (24, 129)])
-def test_prefixes_are_whole_octets(ipv4: int, ipv6: int) -> None:
-    with pytest.raises(ValueError, match="allowed are multiples of 8"):
+def test_prefix_length_must_be_multiple_of_8(ipv4: int, ipv6: int) -> None:
+    with pytest.raises(ValueError, match="must be a multiple of 8"):
         RateLimitConfig(ipv4_prefix=ipv4, ipv6_prefix=ipv6)
 
 
@@ -196,7 +196,7 @@ def test_defaults_exempt_cluster_resolvers_and_limit_public_clients() -> None:
     public = ["198.51.100.7", "172.32.0.5", "100.128.0.5", "2001:db8::5"]
     defaults = LimitOptions().rate
     with run_in_thread(config(rate_limit=defaults)) as server:
-        hold(server)
+        freeze_window(server)
         for limiter in (ResponseRateLimiter(defaults), limiter_of(server)):
             for client in (private + public) * (3000 // limiter.stride):
                 limiter.count(client, ANSWER)
@@ -204,7 +204,7 @@ def test_defaults_exempt_cluster_resolvers_and_limit_public_clients() -> None:
 
 
 def test_the_server_logs_when_limiting_starts() -> None:
-    limit = RateLimitConfig(responses_per_s=1, slip=1, exempt=NOBODY)
+    limit = RateLimitConfig(responses_per_s=1, slip=1, exempt=NO_NETWORKS)
     with capture_logs() as logs, run_in_thread(config(rate_limit=limit)) as server:
         deadline_s = time.monotonic() + 30
         while not any("limiting started" in each["event"] for each in logs):

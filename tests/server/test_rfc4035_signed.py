@@ -1,6 +1,6 @@
-"""RFC 4035 section 3.1, RFC 5155 section 7.2: zones that come signed are served with their signatures and proofs.
+"""Tests for serving pre-signed zones (RFC 4035 section 3.1, RFC 5155 section 7.2).
 
-The zones `nsec`, `nsec3` and `optout` below signed.test. have the same content and were signed by another program.
+The `nsec`, `nsec3` and `optout` zones under signed.test. have the same content and were signed externally.
 """
 
 from __future__ import annotations
@@ -26,19 +26,19 @@ WITHIN_VALIDITY = calendar.timegm((2030, 1, 1, 0, 0, 0))
 NSEC3_PARAMETERS = {"nsec3": ("AABBCCDD", 2), "optout": ("", 0)}
 
 
-def ask(target: DnsClient, name: str, rdtype: str = "A") -> dns.message.Message:
+def query_dnssec(target: DnsClient, name: str, rdtype: str = "A") -> dns.message.Message:
     return target.query(name, rdtype, tcp=True, want_dnssec=True)
 
 
 @cache
 def keys(target: DnsClient, apex: str) -> dict[dns.name.Name, dns.node.Node | dns.rdataset.Rdataset]:
-    return {dns.name.from_text(apex): ask(target, apex, "DNSKEY").answer[0]}
+    return {dns.name.from_text(apex): query_dnssec(target, apex, "DNSKEY").answer[0]}
 
 
 def validated(target: DnsClient, apex: str, section: list[dns.rrset.RRset]) -> dict[tuple[str, str], dns.rrset.RRset]:
-    """The sets of a section by name, relative to the apex, and type, each with a signature that holds.
+    """Validate a section's signed RRsets and return them by (relative name, type).
 
-    The CNAME that a DNAME makes has no signature, and the NS set of a referral has none.
+    Unsigned RRsets, such as synthesized CNAMEs and referral NS records, are omitted.
     """
     signatures = {(rrset.name, rrset.covers): rrset for rrset in section if rrset.rdtype == dns.rdatatype.RRSIG}
     found = {}
@@ -53,7 +53,7 @@ def validated(target: DnsClient, apex: str, section: list[dns.rrset.RRset]) -> d
 
 
 def covers(kind: str, apex: str, name: str, rrset: dns.rrset.RRset) -> bool:
-    """Whether an NSEC3 set's interval holds the name's hash."""
+    """Return whether an NSEC3 RRset covers the name's hash."""
     salt, iterations = NSEC3_PARAMETERS[kind]
     digest = dns.dnssec.nsec3_hash(f"{name}.{apex}" if name else apex, salt, iterations, "SHA1")
     first = rrset.name.labels[0].decode().upper()
@@ -68,7 +68,7 @@ def matches(kind: str, apex: str, name: str, rrset: dns.rrset.RRset) -> bool:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_answers_are_signed(kind: str, target: DnsClient) -> None:
+def test_answers_have_valid_signatures(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     for name, rdtype, expected in (
         (apex, "SOA", {("@", "SOA")}),
@@ -78,13 +78,13 @@ def test_answers_are_signed(kind: str, target: DnsClient) -> None:
         (f"www.old.{apex}", "A", {("old", "DNAME"), ("www.new", "A")}),
         (f"secure.{apex}", "DS", {("secure", "DS")}),
     ):
-        reply = ask(target, name, rdtype)
+        reply = query_dnssec(target, name, rdtype)
         assert reply.flags & dns.flags.AA
         assert validated(target, apex, reply.answer).keys() == expected
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_without_do_there_are_no_signatures(kind: str, target: DnsClient) -> None:
+def test_dnssec_records_are_omitted_without_do_bit(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
     for name in (f"www.{apex}", f"nope.{apex}", f"x.secure.{apex}", f"www.old.{apex}"):
         reply = target.query(name, "A", tcp=True, use_edns=0)
@@ -93,8 +93,8 @@ def test_without_do_there_are_no_signatures(kind: str, target: DnsClient) -> Non
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_signatures_themselves_can_be_asked_for(kind: str, target: DnsClient) -> None:
-    reply = ask(target, f"www.{kind}.signed.test.", "RRSIG")
+def test_rrsig_query_returns_signatures(kind: str, target: DnsClient) -> None:
+    reply = query_dnssec(target, f"www.{kind}.signed.test.", "RRSIG")
     assert {rrset.rdtype for rrset in reply.answer} == {dns.rdatatype.RRSIG}
 
 
@@ -112,9 +112,9 @@ NSEC_PROOFS = {
 
 
 @pytest.mark.parametrize(("name", "rdtype"), NSEC_PROOFS)
-def test_nsec_records_prove_what_is_not_there(name: str, rdtype: str, target: DnsClient) -> None:
+def test_nsec_proves_nonexistence(name: str, rdtype: str, target: DnsClient) -> None:
     apex = "nsec.signed.test."
-    reply = ask(target, f"{name}.{apex}", rdtype)
+    reply = query_dnssec(target, f"{name}.{apex}", rdtype)
     found = validated(target, apex, reply.authority)
     assert {owner for owner, kind in found if kind == "NSEC"} == NSEC_PROOFS[name, rdtype]
     if name != "x.insecure" and (name, rdtype) != ("x.wild", "A"):
@@ -122,10 +122,10 @@ def test_nsec_records_prove_what_is_not_there(name: str, rdtype: str, target: Dn
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_nsec3_records_prove_that_a_name_is_missing(kind: str, target: DnsClient) -> None:
-    """RFC 5155 section 7.2.2: the closest encloser, the next closer name, the wildcard."""
+def test_nsec3_proves_nxdomain(kind: str, target: DnsClient) -> None:
+    """The proof has the closest encloser, the next closer name and the wildcard (RFC 5155 section 7.2.2)."""
     apex = f"{kind}.signed.test."
-    reply = ask(target, f"a.b.nope.{apex}")
+    reply = query_dnssec(target, f"a.b.nope.{apex}")
     assert reply.rcode() == dns.rcode.NXDOMAIN
     proofs = [rrset for (_, type_), rrset in validated(target, apex, reply.authority).items() if type_ == "NSEC3"]
     assert any(matches(kind, apex, "", proof) for proof in proofs)
@@ -135,9 +135,9 @@ def test_nsec3_records_prove_that_a_name_is_missing(kind: str, target: DnsClient
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
 @pytest.mark.parametrize(("name", "rdtype"), [("www", "AAAA"), ("top", "A"), ("mid.top", "A"), ("secure", "DS")])
-def test_nsec3_records_prove_that_a_type_is_missing(kind: str, name: str, rdtype: str, target: DnsClient) -> None:
+def test_nsec3_proves_nodata(kind: str, name: str, rdtype: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
-    reply = ask(target, f"{name}.{apex}", rdtype)
+    reply = query_dnssec(target, f"{name}.{apex}", rdtype)
     proofs = [rrset for (_, type_), rrset in validated(target, apex, reply.authority).items() if type_ == "NSEC3"]
     if name == "secure":
         assert not proofs
@@ -147,14 +147,14 @@ def test_nsec3_records_prove_that_a_type_is_missing(kind: str, name: str, rdtype
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_nsec3_records_prove_that_a_wildcard_was_right(kind: str, target: DnsClient) -> None:
+def test_nsec3_proves_wildcard_answer_and_nodata(kind: str, target: DnsClient) -> None:
     """RFC 5155 sections 7.2.5 and 7.2.6."""
     apex = f"{kind}.signed.test."
-    answer = ask(target, f"x.y.wild.{apex}")
+    answer = query_dnssec(target, f"x.y.wild.{apex}")
     assert validated(target, apex, answer.answer).keys() == {("x.y.wild", "A")}
     (proof,) = validated(target, apex, answer.authority).values()
     assert covers(kind, apex, "y.wild", proof)
-    denial = ask(target, f"x.y.wild.{apex}", "TXT")
+    denial = query_dnssec(target, f"x.y.wild.{apex}", "TXT")
     proofs = [rrset for (_, type_), rrset in validated(target, apex, denial.authority).items() if type_ == "NSEC3"]
     assert any(matches(kind, apex, "wild", proof) for proof in proofs)
     assert any(covers(kind, apex, "y.wild", proof) for proof in proofs)
@@ -162,19 +162,19 @@ def test_nsec3_records_prove_that_a_wildcard_was_right(kind: str, target: DnsCli
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_signed_delegation_comes_with_its_ds(kind: str, target: DnsClient) -> None:
+def test_signed_delegation_includes_ds(kind: str, target: DnsClient) -> None:
     apex = f"{kind}.signed.test."
-    reply = ask(target, f"x.secure.{apex}")
+    reply = query_dnssec(target, f"x.secure.{apex}")
     assert not reply.flags & dns.flags.AA
     assert reply.authority[0].rdtype == dns.rdatatype.NS
     assert validated(target, apex, reply.authority).keys() == {("secure", "DS")}
 
 
 @pytest.mark.parametrize("kind", ["nsec3", "optout"])
-def test_an_unsigned_delegation_is_proved_to_be_one(kind: str, target: DnsClient) -> None:
-    """RFC 5155 sections 7.2.4 and 7.2.7: where the child opted out, by the closest encloser."""
+def test_nsec3_proves_unsigned_delegation(kind: str, target: DnsClient) -> None:
+    """Opt-out uses a closest encloser proof (RFC 5155 sections 7.2.4 and 7.2.7)."""
     apex = f"{kind}.signed.test."
-    reply = ask(target, f"x.insecure.{apex}")
+    reply = query_dnssec(target, f"x.insecure.{apex}")
     proofs = list(validated(target, apex, reply.authority).values())
     if kind == "optout":
         assert any(matches(kind, apex, "", proof) for proof in proofs)
@@ -184,18 +184,20 @@ def test_an_unsigned_delegation_is_proved_to_be_one(kind: str, target: DnsClient
         assert matches(kind, apex, "insecure", proofs[0])
 
 
-def test_hashed_owner_names_are_no_names(target: DnsClient) -> None:
+def test_nsec3_owner_name_returns_nxdomain(target: DnsClient) -> None:
     """RFC 5155 section 7.2.8."""
     apex = "nsec3.signed.test."
-    (proof, *_) = [each for each in ask(target, f"nope.{apex}").authority if each.rdtype == dns.rdatatype.NSEC3]
+    (proof, *_) = [
+        each for each in query_dnssec(target, f"nope.{apex}").authority if each.rdtype == dns.rdatatype.NSEC3
+    ]
     for rdtype in ("NSEC3", "A"):
-        assert ask(target, str(proof.name), rdtype).rcode() == dns.rcode.NXDOMAIN
+        assert query_dnssec(target, str(proof.name), rdtype).rcode() == dns.rcode.NXDOMAIN
 
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("rdtype", ["RRSIG", "ANY"])
 @pytest.mark.parametrize("want_dnssec", [False, True])
-def test_each_signature_comes_once_and_with_the_ttl_of_its_set(
+def test_rrsigs_are_unique_and_have_ttl_of_covered_rrset(
     kind: str, rdtype: str, want_dnssec: bool, target: DnsClient
 ) -> None:
     """RFC 4034 section 3."""
@@ -203,10 +205,10 @@ def test_each_signature_comes_once_and_with_the_ttl_of_its_set(
     signatures = [rrset for rrset in reply.answer if rrset.rdtype == dns.rdatatype.RRSIG]
     assert {rrset.ttl for rrset in signatures} == ({60, 3600} if kind == "nsec" else {0, 3600})
     assert all(rdata.original_ttl == rrset.ttl for rrset in signatures for rdata in rrset)
-    assert len(one_by_one(reply)) == len(set(one_by_one(reply)))
+    assert len(answer_records(reply)) == len(set(answer_records(reply)))
 
 
-def one_by_one(reply: dns.message.Message) -> list[tuple[str, str]]:
+def answer_records(reply: dns.message.Message) -> list[tuple[str, str]]:
     assert reply.wire is not None
     each = dns.message.from_wire(reply.wire, one_rr_per_rrset=True)
     return [(str(rrset.name), str(rdata)) for rrset in each.answer for rdata in rrset]

@@ -1,4 +1,4 @@
-"""RFC 6672 section 2.2, RFC 1034 section 3.6.2: chains that do not end are cut, in bounded time."""
+"""Tests for DNAME loops (RFC 6672 section 2.2, RFC 1034 section 3.6.2)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.server.client import DnsClient
 
 
 @pytest.mark.parametrize("name", ["x.circle.redirect.test.", "x.spiral.redirect.test."])
-def test_a_dname_into_itself_gives_a_bounded_answer(name: str, target: DnsClient) -> None:
+def test_dname_loop_gives_bounded_answer(name: str, target: DnsClient) -> None:
     reply = target.query(name, "A", tcp=True)
     assert reply.rcode() in (dns.rcode.NOERROR, dns.rcode.YXDOMAIN)
     kinds = [rrset.rdtype for rrset in reply.answer]

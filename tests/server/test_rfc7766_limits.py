@@ -1,4 +1,4 @@
-"""RFC 7766 and RFC 9210: what clients of a stream can and cannot do to others, and replies that are overtaken."""
+"""Tests for TCP connection limits, fairness and out-of-order responses (RFC 7766, RFC 9210)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from tests.server.client import DnsClient, framed, read_framed
 from tests.server.threaded_server import ALL_ZONES, ThreadedServer, config, run_in_thread
 from zonemodel import rdtype
 
-CROWD = 500
+BATCH_SIZE = 500
 
 
 def query(name: str = "short.ent.test.", kind: str = "A", *, id_: int = 1) -> bytes:
@@ -73,16 +73,16 @@ def until_open(server: ThreadedServer, count: int) -> None:
 
 
 @contextlib.contextmanager
-def thousands(server: ThreadedServer, count: int) -> Iterator[list[socket.socket]]:
-    """Open connections many at a time: no more than the kernel keeps for a server that has not come to accept them."""
+def open_connections(server: ThreadedServer, count: int) -> Iterator[list[socket.socket]]:
+    """Open connections in batches that fit in the listen backlog."""
     clients: list[socket.socket] = []
     try:
-        for first in range(0, count, CROWD):
-            clients += (socket.socket() for _ in range(CROWD))
+        for first in range(0, count, BATCH_SIZE):
+            clients += (socket.socket() for _ in range(BATCH_SIZE))
             for client in clients[first:]:
                 client.setblocking(False)
                 client.connect_ex((server.target.host, server.target.port))
-            until_open(server, first + CROWD)
+            until_open(server, first + BATCH_SIZE)
         for client in clients:
             client.settimeout(WAIT_TIMEOUT_S)
         yield clients
@@ -91,8 +91,8 @@ def thousands(server: ThreadedServer, count: int) -> Iterator[list[socket.socket
             client.close()
 
 
-def test_thousands_of_idle_connections_are_held_and_others_are_served(many_descriptors: None) -> None:
-    with run_in_thread(config(limits=Limits(tcp_idle_s=300))) as server, thousands(server, 5000) as clients:
+def test_server_answers_with_thousands_of_idle_connections(many_descriptors: None) -> None:
+    with run_in_thread(config(limits=Limits(tcp_idle_s=300))) as server, open_connections(server, 5000) as clients:
         for number in (0, 2500, 4999):
             clients[number].sendall(b"\x00")
         started_s = time.monotonic()
@@ -104,11 +104,10 @@ def test_thousands_of_idle_connections_are_held_and_others_are_served(many_descr
         assert dns.message.from_wire(read_framed(clients[17])).answer
 
 
-def test_a_client_that_asks_all_at_once_leaves_others_their_turn() -> None:
-    """A hundred thousand questions wait on one connection; another client's are answered meanwhile."""
+def test_pipelining_client_does_not_starve_new_connections() -> None:
     with run_in_thread(config()) as server, server.target.connect() as greedy:
         greedy.settimeout(WAIT_TIMEOUT_S)
-        server.loop.call_soon_threadsafe(time.sleep, 0.3)  # so that all of them have arrived when it looks
+        server.loop.call_soon_threadsafe(time.sleep, 0.3)  # Block the server so that the queries queue up.
         greedy.setblocking(False)
         sent = 0
         burst = framed(query()) * 2000
@@ -121,8 +120,7 @@ def test_a_client_that_asks_all_at_once_leaves_others_their_turn() -> None:
         assert answered < sent
 
 
-def test_turns_are_short() -> None:
-    """Between two turns of one connection everybody else has theirs."""
+def test_connections_are_served_concurrently() -> None:
     with run_in_thread(config()) as server, server.target.connect() as greedy, server.target.connect() as other:
         other.sendall(framed(query()))
         ids(other, 1)
@@ -137,7 +135,7 @@ def test_turns_are_short() -> None:
             assert before == 0 or after >= before
 
 
-def test_queries_in_segments_of_one_octet_are_answered_while_others_ask(target: DnsClient) -> None:
+def test_slow_sender_does_not_block_other_clients(target: DnsClient) -> None:
     octets = b"".join(framed(query(id_=number)) for number in range(5))
     with target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -148,8 +146,7 @@ def test_queries_in_segments_of_one_octet_are_answered_while_others_ask(target: 
         assert ids(client, 5) == list(range(5))
 
 
-def test_a_client_that_trickles_is_closed_when_no_message_comes_of_it() -> None:
-    """Octets alone are no progress: a length and a header, one octet at a time, do not keep a connection open."""
+def test_partial_message_does_not_reset_idle_timeout() -> None:
     with run_in_thread(config(limits=Limits(tcp_idle_s=0.5))) as server, server.target.connect() as client:
         client.settimeout(0.05)
         started_s = time.monotonic()
@@ -162,10 +159,10 @@ def test_a_client_that_trickles_is_closed_when_no_message_comes_of_it() -> None:
             else:
                 pytest.fail("The server kept the connection open for the whole message.")
         assert time.monotonic() - started_s > 0.3
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection gone")
+        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
 
 
-def test_questions_keep_a_connection_open() -> None:
+def test_queries_reset_idle_timeout() -> None:
     with run_in_thread(config(limits=Limits(tcp_idle_s=0.4))) as server, server.target.connect() as client:
         started_s = time.monotonic()
         while time.monotonic() - started_s < 1:
@@ -174,27 +171,27 @@ def test_questions_keep_a_connection_open() -> None:
         assert closed(client)
 
 
-def test_half_closed_connections_get_every_reply() -> None:
-    """More questions than one turn answers, and more replies than fit the buffers; then the end."""
+def test_half_closed_connection_receives_all_responses() -> None:
+    """The queries span several batches, and the responses overflow the write buffer."""
     count = 3000
     with run_in_thread(config()) as server, server.target.connect() as client:
         client.sendall(b"".join(framed(query("huge.large.test.", "TXT", id_=number)) for number in range(count)))
         client.shutdown(socket.SHUT_WR)
         assert ids(client, count) == list(range(count))
         assert closed(client)
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection gone")
+        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
 
 
-def test_a_client_that_never_reads_is_dropped_although_it_said_all() -> None:
+def test_half_closed_client_that_never_reads_is_dropped() -> None:
     with run_in_thread(config(limits=Limits(tcp_idle_s=0.3))) as server, server.target.connect() as client:
         client.sendall(framed(query("huge.large.test.", "TXT")) * 3000)
         client.shutdown(socket.SHUT_WR)
         server.wait_until(lambda: server.server.counters.tcp_opened == 1, "the connection")
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection gone")
+        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
         assert server.read(lambda: server.server.counters.tcp_closed_slow) == 1
 
 
-def test_one_client_has_so_many_connections_and_another_is_not_touched() -> None:
+def test_per_client_connection_limit_does_not_affect_other_clients() -> None:
     listen = (Address("0.0.0.0", 0),)
     with run_in_thread(config(listen=listen, limits=Limits(tcp_connections_per_client=3))) as server:
         with idle(server.target, 3) as clients:
@@ -207,11 +204,11 @@ def test_one_client_has_so_many_connections_and_another_is_not_touched() -> None
                 assert ids(other, 1) == [1]
             clients[0].sendall(framed(query()))
             assert ids(clients[0], 1) == [1]
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "all gone")
+        server.wait_until(lambda: server.server.counters.tcp_open == 0, "all connections to close")
         assert server.target.query("short.ent.test.", "A", tcp=True).answer
 
 
-def test_when_all_places_are_taken_the_longest_silent_connection_makes_room() -> None:
+def test_longest_idle_connection_is_evicted_at_limit() -> None:
     with run_in_thread(config(limits=Limits(tcp_connections=3, tcp_idle_s=60))) as server:
         with idle(server.target, 3) as clients:
             server.wait_until(lambda: server.server.counters.tcp_open == 3, "three connections")
@@ -229,12 +226,12 @@ def test_when_all_places_are_taken_the_longest_silent_connection_makes_room() ->
 
 
 def _age(server: ThreadedServer) -> None:
-    """Have a minute of silence pass."""
+    """Make all connections idle for long enough to be evicted."""
     for connection in server.server.listeners.connections:
         connection.last_activity_s -= 2
 
 
-def test_connections_in_use_are_not_closed_for_newcomers() -> None:
+def test_active_connections_are_not_evicted() -> None:
     with run_in_thread(config(limits=Limits(tcp_connections=2, tcp_idle_s=60))) as server:
         with idle(server.target, 2) as clients:
             for client in clients:
@@ -251,9 +248,9 @@ def test_connections_in_use_are_not_closed_for_newcomers() -> None:
 @pytest.mark.parametrize(
     "octets",
     [framed(bytes(65_000))[:60_000], framed(query("huge.large.test.", "TXT")) * 3000],
-    ids=["half a message", "replies that are not read"],
+    ids=["partial message", "unread responses"],
 )
-def test_connections_that_hold_much_hold_so_much_together(octets: bytes) -> None:
+def test_connections_are_evicted_at_total_buffer_limit(octets: bytes) -> None:
     with (
         run_in_thread(config(limits=Limits(tcp_buffered_bytes=200_000, tcp_idle_s=60))) as server,
         idle(server.target, 8) as clients,
@@ -264,14 +261,14 @@ def test_connections_that_hold_much_hold_so_much_together(octets: bytes) -> None
             client.setblocking(False)
             with contextlib.suppress(BlockingIOError):
                 client.send(octets)
-        server.wait_until(lambda: server.server.counters.tcp_evicted >= 4, "those that hold most gone")
+        server.wait_until(lambda: server.server.counters.tcp_evicted >= 4, "four evictions")
         clients[0].sendall(framed(query(id_=9)))
         assert ids(clients[0], 1) == [9]
 
 
 @dataclass(eq=False)
-class Reader:
-    """Stands for a connection with replies that its client has not taken."""
+class FakeConnection:
+    """A connection with a configurable buffer size."""
 
     buffered_bytes: int
     last_activity_s: float = 0.0
@@ -281,22 +278,22 @@ class Reader:
         self.is_closed = True
 
 
-def test_a_connection_whose_replies_have_been_taken_is_not_closed_for_what_it_held() -> None:
-    admission = ConnectionLimiter(Limits(tcp_buffered_bytes=100_000), Counters())
-    done, slow, other = readers = [Reader(60_000), Reader(30_000), Reader(0)]
+def test_connection_is_not_evicted_after_its_buffer_drains() -> None:
+    limiter = ConnectionLimiter(Limits(tcp_buffered_bytes=100_000), Counters())
+    done, slow, other = readers = [FakeConnection(60_000), FakeConnection(30_000), FakeConnection(0)]
     for reader in readers:
-        assert admission.acquire(reader)
-        admission.enforce_buffer_limit(reader)
+        assert limiter.acquire(reader)
+        limiter.enforce_buffer_limit(reader)
     done.buffered_bytes, other.buffered_bytes = 0, 60_000
-    admission.enforce_buffer_limit(other)
+    limiter.enforce_buffer_limit(other)
     assert not any(reader.is_closed for reader in readers)
     slow.buffered_bytes, other.buffered_bytes = 50_000, 60_000
-    admission.enforce_buffer_limit(other)
-    admission.enforce_buffer_limit(slow)
+    limiter.enforce_buffer_limit(other)
+    limiter.enforce_buffer_limit(slow)
     assert [reader.is_closed for reader in readers] == [False, True, False]
 
 
-def test_connections_leave_file_descriptors_for_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_connection_limit_reserves_file_descriptors(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: (8, 8))
     with run_in_thread(config(limits=Limits(tcp_idle_s=60))) as server, idle(server.target, 6) as clients:
         until_open(server, 6)
@@ -307,13 +304,13 @@ def test_connections_leave_file_descriptors_for_the_rest(monkeypatch: pytest.Mon
         assert closed(clients[0])
 
 
-class Transfers:
-    """Stands for what answers with many messages, each when it is told to."""
+class StreamingDelegate:
+    """A delegate that streams one AXFR message, and three more once `resume` is set."""
 
     listeners: Listeners
 
     def __init__(self) -> None:
-        self.may_go_on = asyncio.Event()
+        self.resume = asyncio.Event()
         self.seen: list[Query] = []
 
     def handle(self, query: Query) -> Reply | Declined:
@@ -327,13 +324,13 @@ class Transfers:
     async def _messages(self, packet: bytes) -> AsyncGenerator[bytes, None]:
         head = packet[:2] + b"\x84\x00" + packet[4:]
         yield head
-        await self.may_go_on.wait()
+        await self.resume.wait()
         for _ in range(3):
             yield head
 
 
 @contextlib.asynccontextmanager
-async def with_transfers(delegate: Transfers, idle_s: float = 10.0) -> AsyncIterator[int]:
+async def run_listeners(delegate: StreamingDelegate, idle_s: float = 10.0) -> AsyncIterator[int]:
     plane = PythonPlane()
     plane.catalog.complete = True
     for file in ALL_ZONES:
@@ -353,73 +350,73 @@ async def read_id(reader: asyncio.StreamReader) -> int:
     return int.from_bytes((await reader.readexactly(size))[:2], "big")
 
 
-async def test_quick_answers_overtake_a_long_one_on_the_same_connection() -> None:
+async def test_queries_are_answered_during_transfer_on_same_connection() -> None:
     """RFC 7766 section 6.2.1.1."""
-    delegate = Transfers()
-    async with with_transfers(delegate) as port:
+    delegate = StreamingDelegate()
+    async with run_listeners(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)) + framed(query(id_=2)) + framed(query(id_=3)))
         first = [await read_id(reader) for _ in range(3)]
         assert sorted(first) == [1, 2, 3]
         writer.write(framed(query(id_=4)))
         assert await read_id(reader) == 4
-        delegate.may_go_on.set()
+        delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         writer.write_eof()
         assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
         writer.close()
 
 
-async def test_a_half_closed_connection_gets_all_of_a_long_reply() -> None:
-    delegate = Transfers()
-    async with with_transfers(delegate) as port:
+async def test_half_closed_connection_receives_full_transfer() -> None:
+    delegate = StreamingDelegate()
+    async with run_listeners(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         writer.write_eof()
         assert await read_id(reader) == 1
-        delegate.may_go_on.set()
+        delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
         writer.close()
 
 
-async def test_a_client_whose_turn_has_not_come_is_not_idle() -> None:
-    delegate = Transfers()
-    async with with_transfers(delegate, idle_s=0.1) as port:
+async def test_connection_waiting_for_transfer_does_not_time_out() -> None:
+    delegate = StreamingDelegate()
+    async with run_listeners(delegate, idle_s=0.1) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
         for _ in range(3):
-            with DnsClient("127.0.0.1", port).connect() as silent:
-                assert await asyncio.to_thread(closed, silent)
-        delegate.may_go_on.set()
+            with DnsClient("127.0.0.1", port).connect() as idle_client:
+                assert await asyncio.to_thread(closed, idle_client)
+        delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         writer.close()
 
 
-async def test_long_replies_under_way_are_bounded_and_the_rest_comes_after_them() -> None:
-    delegate = Transfers()
-    async with with_transfers(delegate) as port:
+async def test_concurrent_transfers_per_connection_are_limited() -> None:
+    delegate = StreamingDelegate()
+    async with run_listeners(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"".join(framed(query("ent.test.", "AXFR", id_=number)) for number in range(20)))
         writer.write(framed(query(id_=99)))
         begun = {await read_id(reader) for _ in range(8)}
         assert begun == set(range(8))
         assert len(delegate.seen) == 8
-        delegate.may_go_on.set()
+        delegate.resume.set()
         rest = [await read_id(reader) for _ in range(8 * 3 + 12 * 4 + 1)]
         assert rest.count(99) == 1
         assert {number: rest.count(number) for number in range(8, 20)} == dict.fromkeys(range(8, 20), 4)
         writer.close()
 
 
-async def test_a_long_reply_that_breaks_off_ends_the_connection() -> None:
-    class Broken(Transfers):
+async def test_failed_transfer_aborts_connection() -> None:
+    class Broken(StreamingDelegate):
         async def _messages(self, packet: bytes) -> AsyncGenerator[bytes, None]:
             yield packet[:2] + b"\x84\x00" + packet[4:]
             raise OSError("the journal is gone")
 
-    async with with_transfers(Broken()) as port:
+    async with run_listeners(Broken()) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
@@ -428,9 +425,9 @@ async def test_a_long_reply_that_breaks_off_ends_the_connection() -> None:
         writer.close()
 
 
-async def test_what_the_delegate_declines_is_answered_as_if_there_was_none() -> None:
-    delegate = Transfers()
-    async with with_transfers(delegate) as port:
+async def test_query_declined_by_delegate_is_answered_normally() -> None:
+    delegate = StreamingDelegate()
+    async with run_listeners(delegate) as port:
         target = DnsClient("127.0.0.1", port)
         reply = await asyncio.to_thread(target.query, "ent.test.", "IXFR", tcp=True)
         assert reply.rcode() == dns.rcode.REFUSED
@@ -439,30 +436,30 @@ async def test_what_the_delegate_declines_is_answered_as_if_there_was_none() -> 
     assert [each.question.qtype for each in delegate.seen if each.question] == [rdtype.IXFR, rdtype.AXFR]
 
 
-class Long(Transfers):
-    """Stands for what takes long to work out, each when it is told to."""
+class DeferringDelegate(StreamingDelegate):
+    """A delegate whose deferred replies block until `proceed` is set."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.go_on = threading.Event()
-        self.made: list[int] = []
+        self.proceed = threading.Event()
+        self.computed: list[int] = []
 
     def handle(self, query: Query) -> Reply | Declined:
         declined = super().handle(query)
         return declined if isinstance(declined, Declined) else DeferredReply(lambda: self._make(query.packet))
 
     def _make(self, packet: bytes) -> bytes:
-        assert self.go_on.wait(WAIT_TIMEOUT_S)
-        self.made.append(packet[1])
+        assert self.proceed.wait(WAIT_TIMEOUT_S)
+        self.computed.append(packet[1])
         if packet[1] == 13:
-            raise ValueError("made to fail")
+            raise ValueError("injected failure")
         return packet[:2] + b"\x84\x00" + packet[4:]
 
 
-async def test_a_fault_in_a_long_answer_costs_nobody_else_theirs() -> None:
-    delegate = Long()
-    delegate.go_on.set()
-    async with with_transfers(delegate) as port:
+async def test_failed_deferred_reply_does_not_affect_other_queries() -> None:
+    delegate = DeferringDelegate()
+    delegate.proceed.set()
+    async with run_listeners(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"".join(framed(query("ent.test.", "AXFR", id_=number)) for number in (13, 14)))
         assert await read_id(reader) == 14
@@ -471,35 +468,35 @@ async def test_a_fault_in_a_long_answer_costs_nobody_else_theirs() -> None:
         writer.close()
 
 
-async def test_nothing_long_is_worked_out_for_a_client_that_has_gone() -> None:
-    delegate = Long()
+async def test_deferred_reply_is_cancelled_when_client_disconnects() -> None:
+    delegate = DeferringDelegate()
 
-    def is_asked(count: int) -> bool:
+    def has_received(count: int) -> bool:
         return len(delegate.seen) == count
 
-    async with with_transfers(delegate) as port:
+    async with run_listeners(delegate) as port:
         clients = [await asyncio.open_connection("127.0.0.1", port) for _ in range(3)]
         for number, (_, writer) in enumerate(clients):
             writer.write(framed(query("ent.test.", "AXFR", id_=number)))
-            await wait_until(partial(is_asked, number + 1), "it is asked")
-        reset = struct.pack("ii", 1, 0)  # a client that merely closes may still read
+            await wait_until(partial(has_received, number + 1), "the query to arrive")
+        reset = struct.pack("ii", 1, 0)  # Send RST, because after FIN the client could still be reading.
         clients[1][1].get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, reset)
         clients[1][1].transport.abort()
-        await wait_until(lambda: len(delegate.listeners.connections) == 2, "it is gone")
-        delegate.go_on.set()
+        await wait_until(lambda: len(delegate.listeners.connections) == 2, "the disconnect")
+        delegate.proceed.set()
         assert await read_id(clients[2][0]) == 2
-        assert delegate.made == [0, 2]
+        assert delegate.computed == [0, 2]
         for _, writer in clients:
             writer.close()
 
 
-async def test_a_server_that_stops_finishes_a_long_answer() -> None:
-    delegate = Long()
-    async with with_transfers(delegate) as port:
+async def test_shutdown_waits_for_deferred_reply() -> None:
+    delegate = DeferringDelegate()
+    async with run_listeners(delegate) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
-        await wait_until(lambda: delegate.seen, "it is asked")
-        asyncio.get_running_loop().call_later(0.3, delegate.go_on.set)
+        await wait_until(lambda: delegate.seen, "the query to arrive")
+        asyncio.get_running_loop().call_later(0.3, delegate.proceed.set)
     assert await read_id(reader) == 1
     assert await reader.read() == b""
     writer.close()

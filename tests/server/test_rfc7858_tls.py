@@ -1,4 +1,4 @@
-"""RFC 7858, RFC 7830 and RFC 8467: DNS over TLS, padding, and certificates that are replaced."""
+"""Tests for DNS over TLS (RFC 7858), padding (RFC 7830, RFC 8467) and certificate reloading."""
 
 from __future__ import annotations
 
@@ -52,10 +52,10 @@ def exchange(client: ssl.SSLSocket, query: dns.message.Message) -> dns.message.M
     return dns.message.from_wire(read_framed(client))
 
 
-def test_questions_are_answered_in_tls(server: ThreadedServer, files: tuple[Path, Path]) -> None:
+def test_queries_are_answered_over_tls(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     with connected(server.tls_target, files[0]) as client:
         assert client.selected_alpn_protocol() == "dot"
-        for name in ("short.ent.test.", "huge.large.test.", "nobody.invalid."):
+        for name in ("short.ent.test.", "huge.large.test.", "absent.invalid."):
             reply = exchange(client, dns.message.make_query(name, "TXT"))
             assert reply.question[0].name.to_text() == name
         client.sendall(
@@ -65,7 +65,7 @@ def test_questions_are_answered_in_tls(server: ThreadedServer, files: tuple[Path
     assert server.read(lambda: sum(server.server.counters.tls)) == 203
 
 
-def test_a_stub_resolver_gets_its_answer(server: ThreadedServer, files: tuple[Path, Path]) -> None:
+def test_dnspython_client_can_query_over_tls(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     query = dns.message.make_query("huge.large.test.", "TXT")
     target = server.tls_target
     reply = dns.query.tls(
@@ -74,9 +74,9 @@ def test_a_stub_resolver_gets_its_answer(server: ThreadedServer, files: tuple[Pa
     assert len(reply.answer[0]) == 8
 
 
-@pytest.mark.parametrize("name", ["short.ent.test.", "no.ent.test.", "nobody.invalid.", "huge.large.test."])
-def test_a_padded_query_gets_a_padded_reply(name: str, server: ThreadedServer, files: tuple[Path, Path]) -> None:
-    """RFC 8467 section 4.1: in blocks of 468 octets."""
+@pytest.mark.parametrize("name", ["short.ent.test.", "no.ent.test.", "absent.invalid.", "huge.large.test."])
+def test_padded_query_gets_padded_response(name: str, server: ThreadedServer, files: tuple[Path, Path]) -> None:
+    """The block size is 468 octets (RFC 8467 section 4.1)."""
     with connected(server.tls_target, files[0]) as client:
         client.sendall(framed(wire(with_options((PADDING, bytes(40)), (COOKIE, bytes(8)), name=name, rdtype="TXT"))))
         octets = read_framed(client)
@@ -86,32 +86,28 @@ def test_a_padded_query_gets_a_padded_reply(name: str, server: ThreadedServer, f
     assert len(options[COOKIE]) == 24
 
 
-def test_a_query_without_padding_gets_none(server: ThreadedServer, files: tuple[Path, Path]) -> None:
+def test_unpadded_query_gets_unpadded_response(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     with connected(server.tls_target, files[0]) as client:
         assert reply_options(exchange(client, with_options((KEEPALIVE, b"")))) == {KEEPALIVE: (50).to_bytes(2, "big")}
 
 
-def test_a_query_may_arrive_octet_by_octet_and_in_one_segment_with_the_handshake(
-    server: ThreadedServer, files: tuple[Path, Path]
-) -> None:
+def test_query_can_span_many_tls_records(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     with connected(server.tls_target, files[0]) as client:
         for octet in framed(wire(dns.message.make_query("short.ent.test.", "A"))):
             client.sendall(bytes((octet,)))
         assert dns.message.from_wire(read_framed(client)).answer
 
 
-def test_the_server_says_farewell_to_a_client_that_has_said_all(
-    server: ThreadedServer, files: tuple[Path, Path]
-) -> None:
+def test_server_replies_to_close_notify(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     with connected(server.tls_target, files[0]) as client:
         client.sendall(framed(wire(dns.message.make_query("short.ent.test.", "A"))))
         assert dns.message.from_wire(read_framed(client)).answer
         client.settimeout(30)
-        client.unwrap()  # waits for the other end's farewell
+        client.unwrap()  # Waits for the server's close_notify.
 
 
 @pytest.mark.parametrize("octets", [b"GET / HTTP/1.0\r\n\r\n", b"\x00\x1d" + bytes(29), b"\x16\x03\x01\x00\x05hello"])
-def test_what_is_no_tls_ends_the_connection_alone(
+def test_invalid_tls_closes_only_that_connection(
     octets: bytes, server: ThreadedServer, files: tuple[Path, Path]
 ) -> None:
     with server.tls_target.connect() as client:
@@ -125,7 +121,7 @@ def test_what_is_no_tls_ends_the_connection_alone(
         assert exchange(other, dns.message.make_query("short.ent.test.", "A")).answer
 
 
-def test_old_versions_are_not_spoken(server: ThreadedServer, files: tuple[Path, Path]) -> None:
+def test_tls_below_1_2_is_rejected(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     context = client_context(files[0])
     with pytest.warns(DeprecationWarning, match="TLSv1 is deprecated"):
         context.minimum_version = ssl.TLSVersion.TLSv1
@@ -136,16 +132,16 @@ def test_old_versions_are_not_spoken(server: ThreadedServer, files: tuple[Path, 
         context.wrap_socket(plain, server_hostname=NAME)
 
 
-def test_a_handshake_that_stalls_is_given_up(files: tuple[Path, Path]) -> None:
+def test_stalled_handshake_times_out(files: tuple[Path, Path]) -> None:
     with run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files), limits=Limits(tcp_idle_s=0.2))) as server:
         with server.tls_target.connect() as client:
             client.sendall(b"\x16\x03\x01")
             client.settimeout(30)
             assert client.recv(1) == b""
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection gone")
+        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
 
 
-def test_records_that_never_end_hold_so_much_together(files: tuple[Path, Path]) -> None:
+def test_partial_tls_records_count_towards_buffer_limit(files: tuple[Path, Path]) -> None:
     limits = Limits(tcp_buffered_bytes=30_000, tcp_idle_s=60)
     with (
         run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files), limits=limits)) as server,
@@ -153,10 +149,10 @@ def test_records_that_never_end_hold_so_much_together(files: tuple[Path, Path]) 
     ):
         for _ in range(4):
             stack.enter_context(server.tls_target.connect()).sendall(b"\x16\x03\x01\x3f\xff\x01" + bytes(12_000))
-        server.wait_until(lambda: server.server.counters.tcp_evicted == 2, "those that came first gone")
+        server.wait_until(lambda: server.server.counters.tcp_evicted == 2, "two evictions")
 
 
-def test_a_new_certificate_is_shown_to_new_connections_and_old_ones_live_on(
+def test_certificate_reload_affects_only_new_connections(
     server: ThreadedServer, files: tuple[Path, Path], tmp_path: Path
 ) -> None:
     with connected(server.tls_target, files[0]) as before:
@@ -169,7 +165,7 @@ def test_a_new_certificate_is_shown_to_new_connections_and_old_ones_live_on(
         assert exchange(before, dns.message.make_query("short.ent.test.", "A")).answer
 
 
-def test_a_broken_certificate_leaves_the_one_in_use(
+def test_invalid_certificate_reload_keeps_previous_certificate(
     server: ThreadedServer, files: tuple[Path, Path], tmp_path: Path
 ) -> None:
     trusted = tmp_path / "trusted.crt"
@@ -186,7 +182,7 @@ def test_a_broken_certificate_leaves_the_one_in_use(
         assert peer_serial(client) == 1
 
 
-def test_files_that_an_issuer_replaces_are_noticed(files: tuple[Path, Path], tmp_path: Path) -> None:
+def test_replaced_certificate_files_are_detected(files: tuple[Path, Path], tmp_path: Path) -> None:
     certificate = CertificateStore(TlsConfig((), *files))
     first = certificate.context
     certificate.reload_if_changed()
@@ -199,7 +195,7 @@ def test_files_that_an_issuer_replaces_are_noticed(files: tuple[Path, Path], tmp
     assert certificate.context is not first
 
 
-def test_what_cannot_be_used_at_the_start_is_named(files: tuple[Path, Path], tmp_path: Path) -> None:
+def test_missing_or_invalid_key_raises_certificate_error(files: tuple[Path, Path], tmp_path: Path) -> None:
     with pytest.raises(CertificateError, match=r"tls\.crt with the key .*absent: No such file"):
         CertificateStore(TlsConfig((), files[0], tmp_path / "absent"))
     files[1].write_text("no key\n")
@@ -207,7 +203,7 @@ def test_what_cannot_be_used_at_the_start_is_named(files: tuple[Path, Path], tmp
         CertificateStore(TlsConfig((), *files))
 
 
-def test_a_key_with_a_passphrase_is_refused_without_asking_for_it(files: tuple[Path, Path]) -> None:
+def test_encrypted_key_is_rejected_without_prompt(files: tuple[Path, Path]) -> None:
     key = serialization.load_pem_private_key(files[1].read_bytes(), None)
     files[1].write_bytes(
         key.private_bytes(
@@ -220,7 +216,7 @@ def test_a_key_with_a_passphrase_is_refused_without_asking_for_it(files: tuple[P
         CertificateStore(TlsConfig((), *files))
 
 
-def test_many_connections_at_once(server: ThreadedServer, files: tuple[Path, Path]) -> None:
+def test_concurrent_tls_connections_are_served(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     query = dns.message.make_query("short.ent.test.", "A")
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(connected(server.tls_target, files[0])) for _ in range(50)]
@@ -229,7 +225,7 @@ def test_many_connections_at_once(server: ThreadedServer, files: tuple[Path, Pat
         assert all(dns.message.from_wire(read_framed(client)).answer for client in clients)
 
 
-def test_the_address_is_given_back(files: tuple[Path, Path]) -> None:
+def test_tls_port_is_released_on_stop(files: tuple[Path, Path]) -> None:
     with run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files))) as server:
         address = server.server.tls_addresses[0]
     with socket.socket() as again:

@@ -1,4 +1,4 @@
-"""RFC 7873 and RFC 9018: cookies that prove the address of a client to any server that shares the secret."""
+"""Tests for DNS cookies (RFC 7873, RFC 9018)."""
 
 from __future__ import annotations
 
@@ -33,22 +33,22 @@ class Clock:
         return self.now_s
 
 
-def test_a_client_learns_the_cookie_of_the_first_example() -> None:
+def test_new_cookie_matches_rfc_vector() -> None:
     """RFC 9018 appendix A.1."""
     cookies = ServerCookies([SECRET], Clock(1559731985))
     answer = cookies.answer(bytes.fromhex("2464c4abcf10c957"), "198.51.100.100")
     assert answer == bytes.fromhex("2464c4abcf10c957010000005cf79f111f8130c3eee29480")
 
 
-def test_the_cookie_of_the_second_example_is_made_later() -> None:
+def test_renewed_cookie_matches_rfc_vector() -> None:
     """RFC 9018 appendix A.2."""
     theirs = bytes.fromhex("2464c4abcf10c957010000005cf79f111f8130c3eee29480")
     answer = ServerCookies([SECRET], Clock(1559734385)).answer(theirs, "198.51.100.100")
     assert answer == bytes.fromhex("2464c4abcf10c957010000005cf7a871d4a564a1442aca77")
 
 
-def test_a_good_cookie_of_half_an_hour_comes_back_and_an_older_one_is_renewed() -> None:
-    """RFC 9018 section 4.3: good for an hour, renewed after half of it."""
+def test_cookie_is_renewed_after_30_minutes_and_expires_after_60() -> None:
+    """RFC 9018 section 4.3."""
     clock = Clock(1559731985)
     cookies = ServerCookies([SECRET], clock)
     first = cookies.answer(CLIENT, "198.51.100.100")
@@ -65,8 +65,8 @@ def test_a_good_cookie_of_half_an_hour_comes_back_and_an_older_one_is_renewed() 
     assert cookies.is_valid(renewed, "198.51.100.100")
 
 
-def test_reserved_octets_are_hashed_as_they_came() -> None:
-    """RFC 9018 appendix A.3: the example cookie has others than zero, and is renewed when it is too old."""
+def test_nonzero_reserved_bytes_are_included_in_hash() -> None:
+    """RFC 9018 appendix A.3."""
     clock = Clock(1559728085)
     cookies = ServerCookies([SECRET], clock)
     theirs = bytes.fromhex("fc93fc62807ddb8601abcdef5cf78f71a314227b6679ebf5")
@@ -78,8 +78,8 @@ def test_reserved_octets_are_hashed_as_they_came() -> None:
     assert answer == bytes.fromhex("fc93fc62807ddb86010000005cf7a9acf73a7810aca2381e")
 
 
-def test_an_address_of_ipv6_and_a_secret_that_is_rolled_over() -> None:
-    """RFC 9018 appendix A.4 and section 5: the old secret is still taken, new cookies are made with the new one."""
+def test_secret_rollover_accepts_old_cookie_and_issues_new_one() -> None:
+    """RFC 9018 section 5 and appendix A.4."""
     old = bytes.fromhex("dd3bdf9344b678b185a6f5cb60fca715")
     theirs = bytes.fromhex("22681ab97d52c298010000005cf7c57926556bd0934c72f8")
     client = "2001:db8:220:1:59de:d0f4:8769:82b8"
@@ -89,7 +89,7 @@ def test_an_address_of_ipv6_and_a_secret_that_is_rolled_over() -> None:
     assert not ServerCookies([LATER_SECRET], Clock(1559741961)).is_valid(theirs, client)
 
 
-def test_time_stamps_are_serial_numbers() -> None:
+def test_cookie_timestamp_wraps_around() -> None:
     clock = Clock((1 << 32) - 10)
     cookies = ServerCookies([SECRET], clock)
     made = cookies.answer(CLIENT, "192.0.2.1")
@@ -103,7 +103,7 @@ def test_time_stamps_are_serial_numbers() -> None:
 
 
 @given(st.binary(max_size=50), st.sampled_from(["192.0.2.1", "2001:db8::1"]))
-def test_only_cookies_of_an_allowed_length_are_answered_and_only_own_ones_are_ours(cookie: bytes, client: str) -> None:
+def test_random_cookie_is_invalid_and_is_replaced_when_length_is_legal(cookie: bytes, client: str) -> None:
     cookies = ServerCookies([SECRET])
     answer = cookies.answer(cookie, client)
     assert not cookies.is_valid(cookie, client)
@@ -117,7 +117,9 @@ def test_only_cookies_of_an_allowed_length_are_answered_and_only_own_ones_are_ou
 
 
 @given(st.lists(st.tuples(st.sampled_from([3, 8, 10, 11, 12, UNKNOWN]), st.binary(max_size=30)), max_size=5), st.data())
-def test_any_options_are_answered_or_refused(options: list[tuple[int, bytes]], data: st.DataObject) -> None:
+def test_arbitrary_options_are_processed_or_raise_value_error(
+    options: list[tuple[int, bytes]], data: st.DataObject
+) -> None:
     octets = b"".join(struct.pack("!HH", code, len(value)) + value for code, value in options)
     cut = data.draw(st.integers(0, len(octets)))
     replies = OptionHandler(ServerCookies([SECRET]), b"me")
@@ -129,26 +131,26 @@ def test_any_options_are_answered_or_refused(options: list[tuple[int, bytes]], d
         assert answer.count(struct.pack("!HH", COOKIE, 24)) <= 1
 
 
-def test_a_client_cookie_comes_back_with_a_server_part_over_any_transport(target: DnsClient) -> None:
+def test_server_cookie_is_issued_over_udp_and_tcp(target: DnsClient) -> None:
     for tcp in (False, True):
         cookie = exchange_options(target, (COOKIE, CLIENT), tcp=tcp)[COOKIE]
         assert (len(cookie), cookie[:9]) == (24, CLIENT + b"\x01")
         assert exchange_options(target, (COOKIE, cookie), tcp=tcp)[COOKIE] == cookie
 
 
-def test_a_foreign_server_part_is_answered_with_ours(target: DnsClient) -> None:
-    """RFC 7873 section 5.2.4: a wrong one counts as none, and the answer comes all the same."""
+def test_invalid_server_cookie_is_replaced(target: DnsClient) -> None:
+    """RFC 7873 section 5.2.4."""
     for length in (8, 16, 32):
         cookie = exchange_options(target, (COOKIE, CLIENT + secrets.token_bytes(length)))[COOKIE]
         assert (len(cookie), cookie[:8]) == (24, CLIENT)
 
 
-def test_of_several_cookies_the_first_counts(target: DnsClient) -> None:
+def test_only_first_cookie_option_is_used(target: DnsClient) -> None:
     assert exchange_options(target, (UNKNOWN, b""), (COOKIE, CLIENT), (COOKIE, bytes(8)))[COOKIE][:8] == CLIENT
 
 
 @pytest.mark.parametrize("length", [0, 1, 7, 9, 15, 41])
-def test_a_cookie_of_a_wrong_length_is_formerr(length: int, target: DnsClient) -> None:
+def test_invalid_cookie_length_returns_formerr(length: int, target: DnsClient) -> None:
     """RFC 7873 section 5.2.2."""
     reply = target.send(with_options((COOKIE, bytes(length))))
     assert reply.rcode() == dns.rcode.FORMERR
@@ -156,21 +158,21 @@ def test_a_cookie_of_a_wrong_length_is_formerr(length: int, target: DnsClient) -
     assert COOKIE not in reply_options(reply)
 
 
-def test_without_a_cookie_there_is_none_in_the_reply(target: DnsClient) -> None:
+def test_response_has_no_cookie_when_query_has_none(target: DnsClient) -> None:
     assert COOKIE not in exchange_options(target)
 
 
 @pytest.mark.parametrize(
     ("name", "rdtype", "rcode"),
-    [("no.ent.test.", "A", "NXDOMAIN"), ("nobody.invalid.", "A", "REFUSED"), ("ent.test.", "ANY", "NOERROR")],
+    [("no.ent.test.", "A", "NXDOMAIN"), ("absent.invalid.", "A", "REFUSED"), ("ent.test.", "ANY", "NOERROR")],
 )
-def test_refusals_and_slow_answers_carry_cookies_too(name: str, rdtype: str, rcode: str, target: DnsClient) -> None:
+def test_error_and_slow_path_responses_include_cookie(name: str, rdtype: str, rcode: str, target: DnsClient) -> None:
     reply = target.send(with_options((COOKIE, CLIENT), name=name, rdtype=rdtype))
     assert dns.rcode.to_text(reply.rcode()) == rcode
     assert len(reply_options(reply)[COOKIE]) == 24
 
 
-def test_a_question_is_not_needed_to_learn_a_cookie(target: DnsClient) -> None:
+def test_cookie_only_query_returns_cookie(target: DnsClient) -> None:
     """RFC 7873 section 5.4."""
     opt = b"\x00" + struct.pack("!HHIH", 41, 1232, 0, 12) + struct.pack("!HH", COOKIE, 8) + CLIENT
     reply = target.exchange(struct.pack("!6H", 0x1234, 0, 0, 0, 0, 1) + opt)
@@ -180,14 +182,14 @@ def test_a_question_is_not_needed_to_learn_a_cookie(target: DnsClient) -> None:
     assert reply_options(message)[COOKIE][:8] == CLIENT
 
 
-def test_no_question_and_no_cookie_is_formerr(target: DnsClient) -> None:
+def test_query_without_question_or_cookie_returns_formerr(target: DnsClient) -> None:
     opt = b"\x00" + struct.pack("!HHIH", 41, 1232, 0, 0)
     reply = target.exchange(struct.pack("!6H", 0x1234, 0, 0, 0, 0, 1) + opt)
     assert reply is not None
     assert reply[3] & 0xF == dns.rcode.FORMERR
 
 
-def test_servers_that_share_a_file_of_secrets_take_one_anothers_cookies(tmp_path: Path) -> None:
+def test_servers_with_shared_secrets_accept_same_cookies(tmp_path: Path) -> None:
     file = tmp_path / "secrets"
     file.write_text(f"# in use\n{SECRET.hex()}\n\n{LATER_SECRET.hex()} # to come\n")
     with run_in_thread(config(cookie_secrets=file)) as one, run_in_thread(config(cookie_secrets=file)) as other:
@@ -205,27 +207,27 @@ def test_servers_that_share_a_file_of_secrets_take_one_anothers_cookies(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("text", "complaint"),
+    ("text", "expected_error"),
     [
-        ("", "holds no cookie secret"),
-        ("# none\n", "holds no cookie secret"),
-        (SECRET.hex() + "\nabc\n", ":2: found 3 characters"),
-        ("zz" * 16, ":1: found 32 characters, allowed are 32 hexadecimal digits"),
-        (SECRET.hex()[:-2], "found 30 characters"),
+        ("", "contains no cookie secret"),
+        ("# none\n", "contains no cookie secret"),
+        (SECRET.hex() + "\nabc\n", ":2: .* got 3 characters"),
+        ("zz" * 16, ":1: a cookie secret must be 32 hexadecimal digits, got 32 characters"),
+        (SECRET.hex()[:-2], "got 30 characters"),
         ("\N{SNOWMAN}", "cannot read"),
     ],
 )
-def test_a_file_of_secrets_is_checked(text: str, complaint: str, tmp_path: Path) -> None:
+def test_invalid_secret_file_is_rejected(text: str, expected_error: str, tmp_path: Path) -> None:
     file = tmp_path / "secrets"
     file.write_text(text)
-    with pytest.raises(CookieSecretError, match=complaint):
+    with pytest.raises(CookieSecretError, match=expected_error):
         read_secrets(file)
     with pytest.raises(CookieSecretError, match="cannot read"):
         read_secrets(tmp_path / "absent")
 
 
-def test_secrets_that_are_replaced_are_found_without_a_signal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As a Secret is that a pod has mounted: another file stands there under the same name."""
+def test_replaced_secret_file_is_reloaded_without_signal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Kubernetes updates a mounted Secret by replacing the file."""
     monkeypatch.setattr("server.listeners._TICK_INTERVAL_S", 0.01)
     monkeypatch.setattr("server.listeners._FILE_POLL_INTERVAL_S", 0.01)
     file, next_file = tmp_path / "secrets", tmp_path / "next"

@@ -1,4 +1,4 @@
-"""The server as a process: start, reload, end; ports and files that cannot be had."""
+"""Tests for server startup, reload and shutdown."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ def zone_text(address: str, serial: int = 1) -> str:
     )
 
 
-def asked(target: DnsClient, name: str) -> str:
+def query_address(target: DnsClient, name: str) -> str:
     reply = target.query(name, "A")
     return str(reply.answer[0][0]) if reply.answer else str(reply.rcode())
 
 
 def wait_for(server: ServerProcess, text: str) -> None:
-    """Wait until the log says it."""
+    """Wait for `text` to appear in the server log."""
     for _ in range(2000):
         if text in server.log.read_text():
             return
@@ -47,63 +47,63 @@ def wait_for(server: ServerProcess, text: str) -> None:
         except subprocess.TimeoutExpired:
             continue
         break
-    raise AssertionError(f"{text!r} never came: {server.log.read_text()}")
+    raise AssertionError(f"{text!r} was not logged: {server.log.read_text()}")
 
 
-def test_sighup_reads_the_files_again_and_a_broken_one_keeps_its_zone(tmp_path: Path) -> None:
+def test_sighup_reloads_zone_and_keeps_it_when_file_is_invalid(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
     with run_server_process([file], tmp_path) as server:
-        assert asked(server.target, "www.shop.example.") == "192.0.2.1"
+        assert query_address(server.target, "www.shop.example.") == "192.0.2.1"
         file.write_text(zone_text("192.0.2.2", serial=2))
         server.reload()
-        wait_for(server, "master files read again")
-        assert asked(server.target, "www.shop.example.") == "192.0.2.2"
+        wait_for(server, "Reloaded master files")
+        assert query_address(server.target, "www.shop.example.") == "192.0.2.2"
         file.write_text(zone_text("not-an-address", serial=3))
         server.reload()
-        wait_for(server, "master file is broken")
+        wait_for(server, "Cannot reload master file")
         assert f"{file}:4" in server.log.read_text()
-        assert asked(server.target, "www.shop.example.") == "192.0.2.2"
+        assert query_address(server.target, "www.shop.example.") == "192.0.2.2"
         assert server.stop() == 0
 
 
-def test_sighup_while_the_server_starts_is_obeyed_once_it_has_started(tmp_path: Path) -> None:
+def test_sighup_during_startup_reloads_after_start(tmp_path: Path) -> None:
     file, log = tmp_path / "shop.zone", tmp_path / "server.log"
     os.mkfifo(file)
     listen = f"127.0.0.1:{free_port()}"
     command = [sys.executable, "-m", "cli.main", "server", "--listen", listen, "--zonefile", str(file)]
     with log.open("wb") as output, subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output) as process:
         try:
-            with file.open("w") as first:  # opens once the server reads: it waits for the text within its start
+            with file.open("w") as first:  # The FIFO opens when the starting server reads it.
                 process.send_signal(signal.SIGHUP)
                 file.unlink()
                 file.write_text(zone_text("192.0.2.2", serial=2))
                 first.write(zone_text("192.0.2.1"))
             host, _, port = listen.rpartition(":")
             server = ServerProcess(DnsClient(host, int(port)), process, log)
-            wait_for(server, "master files read again")
-            assert asked(server.target, "www.shop.example.") == "192.0.2.2"
+            wait_for(server, "Reloaded master files")
+            assert query_address(server.target, "www.shop.example.") == "192.0.2.2"
             assert server.stop() == 0
         finally:
             process.kill()
 
 
-def test_files_that_cannot_be_read_again_are_told_until_they_can(tmp_path: Path) -> None:
+def test_readyz_lists_failed_files_until_they_reload(tmp_path: Path) -> None:
     file, port = tmp_path / "shop.zone", free_port()
     file.write_text(zone_text("192.0.2.1"))
     with run_server_process([file], tmp_path, "--http", f"127.0.0.1:{port}") as server:
         file.unlink()
         server.reload()
-        wait_for(server, "some master files could not be read again")
-        assert "master files read again" not in server.log.read_text()
+        wait_for(server, "Some master files failed to reload")
+        assert "Reloaded master files" not in server.log.read_text()
         status = readiness(port)
         assert (status["ready"], list(status["brokenFiles"])) == (True, [str(file)])
-        assert "; 1 master file broken and served as before" in status["message"]
+        assert "; 1 master file failed to reload" in status["message"]
         file.write_text(zone_text("192.0.2.2", serial=2))
         server.reload()
-        wait_for(server, "master files read again")
+        wait_for(server, "Reloaded master files")
         assert readiness(port)["brokenFiles"] == {}
-        assert asked(server.target, "www.shop.example.") == "192.0.2.2"
+        assert query_address(server.target, "www.shop.example.") == "192.0.2.2"
 
 
 def readiness(port: int) -> dict[str, Any]:
@@ -113,7 +113,7 @@ def readiness(port: int) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_ends_it_after_what_was_asked_is_answered(number: signal.Signals, tmp_path: Path) -> None:
+def test_shutdown_signal_answers_pending_queries(number: signal.Signals, tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
     query = dns.message.make_query("www.shop.example.", "A").to_wire()
@@ -135,7 +135,7 @@ def test_a_signal_ends_it_after_what_was_asked_is_answered(number: signal.Signal
         assert server.process.wait(30) == 0
 
 
-def started(*arguments: str) -> subprocess.CompletedProcess[str]:
+def run_command(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "cli.main", "server", *arguments],
         cwd=ROOT,
@@ -147,60 +147,60 @@ def started(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_DGRAM, socket.SOCK_STREAM])
-def test_a_port_that_is_taken_is_named_with_what_to_do(kind: socket.SocketKind, tmp_path: Path) -> None:
+def test_port_in_use_error_names_port_and_fix(kind: socket.SocketKind, tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
-    with socket.socket(socket.AF_INET, kind) as taken:
-        taken.bind(("127.0.0.1", 0))
+    with socket.socket(socket.AF_INET, kind) as occupied:
+        occupied.bind(("127.0.0.1", 0))
         if kind == socket.SOCK_STREAM:
-            taken.listen()
-        port = taken.getsockname()[1]
-        result = started("--listen", f"127.0.0.1:{port}", "--zonefile", str(file))
+            occupied.listen()
+        port = occupied.getsockname()[1]
+        result = run_command("--listen", f"127.0.0.1:{port}", "--zonefile", str(file))
     assert result.returncode == 1
     assert f"cannot listen on 127.0.0.1:{port}" in result.stderr
     assert "sport = :" in result.stderr
     assert "Traceback" not in result.stderr
 
 
-def test_a_broken_file_at_the_start_is_named_by_line(tmp_path: Path) -> None:
+def test_invalid_zone_file_fails_startup_with_line_number(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("nonsense"))
-    result = started("--listen", "127.0.0.1:0", "--zonefile", str(file))
+    result = run_command("--listen", "127.0.0.1:0", "--zonefile", str(file))
     assert result.returncode == 1
     assert f"{file}:4" in result.stderr
     assert "Traceback" not in result.stderr
 
 
-def test_a_zone_that_no_server_may_serve_is_refused_with_the_rfc(tmp_path: Path) -> None:
+def test_cname_conflict_fails_startup_with_rfc_reference(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1") + "www.shop.example. IN CNAME elsewhere.example.\n")
-    result = started("--listen", "127.0.0.1:0", "--zonefile", str(file))
+    result = run_command("--listen", "127.0.0.1:0", "--zonefile", str(file))
     assert result.returncode == 1
     assert "RFC 2181 section 10.1" in result.stderr
 
 
 @pytest.mark.parametrize("text", ["127.0.0.1", "127.0.0.1:x", "127.0.0.1:70000", ":x", ":70000"])
-def test_a_listen_address_is_checked(text: str) -> None:
-    result = started("--listen", text)
+def test_invalid_listen_address_is_usage_error(text: str) -> None:
+    result = run_command("--listen", text)
     assert result.returncode == 2
     assert "HOST:PORT" in result.stderr
 
 
-async def test_a_host_name_is_no_listen_address() -> None:
+async def test_hostname_is_rejected_as_listen_address() -> None:
     with pytest.raises(ListenError, match="must be an IPv4 or IPv6 address"):
         async with run_server(ServerConfig((Address("localhost", 0),))):
             pass
 
 
-async def test_a_failed_start_leaves_nothing_open() -> None:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
-        taken.bind(("127.0.0.1", 0))
+async def test_failed_start_closes_sockets() -> None:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as occupied:
+        occupied.bind(("127.0.0.1", 0))
         with pytest.raises(ListenError):
-            async with run_server(ServerConfig((ANY_PORT, Address("127.0.0.1", taken.getsockname()[1])))):
+            async with run_server(ServerConfig((ANY_PORT, Address("127.0.0.1", occupied.getsockname()[1])))):
                 pass
 
 
-async def test_several_addresses_of_both_families_answer(tmp_path: Path) -> None:
+async def test_server_listens_on_multiple_ipv4_and_ipv6_addresses(tmp_path: Path) -> None:
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1"))
     config = ServerConfig((ANY_PORT, ANY_PORT, Address("::1", 0)), zone_files=(ZoneFile(file),))
@@ -215,7 +215,7 @@ async def test_several_addresses_of_both_families_answer(tmp_path: Path) -> None
             assert str(reply.answer[0][0]) == "192.0.2.1"
 
 
-async def test_an_origin_may_be_given(tmp_path: Path) -> None:
+async def test_same_file_can_be_served_under_two_origins(tmp_path: Path) -> None:
     file = tmp_path / "zone"
     file.write_text("$TTL 60\n@ IN SOA ns. h. 1 2 3 4 5\n@ IN NS ns.\nwww IN A 192.0.2.1\n")
     async with run_server(
@@ -225,7 +225,7 @@ async def test_an_origin_may_be_given(tmp_path: Path) -> None:
         assert await query_rdata(server, "www.two.example") == ["192.0.2.1"]
 
 
-async def test_tcp_clients_are_bounded_and_dropped_when_idle(tmp_path: Path) -> None:
+async def test_tcp_per_client_limit_and_idle_timeout_are_enforced(tmp_path: Path) -> None:
     limits = Limits(tcp_idle_s=0.2, tcp_connections_per_client=3)
     async with run_server(ServerConfig((ANY_PORT,), limits=limits)) as server:
         opened = [await asyncio.open_connection("127.0.0.1", server.ports[0]) for _ in range(5)]
@@ -238,7 +238,7 @@ async def test_tcp_clients_are_bounded_and_dropped_when_idle(tmp_path: Path) -> 
             writer.close()
 
 
-async def test_a_client_that_does_not_read_is_dropped_and_others_are_served(tmp_path: Path) -> None:
+async def test_client_that_stops_reading_is_dropped(tmp_path: Path) -> None:
     file = tmp_path / "zone"
     texts = "".join(f'big IN TXT "{number:03}{"x" * 240}"\n' for number in range(200))
     file.write_text(f"$ORIGIN shop.example.\n$TTL 60\n@ IN SOA ns. h. 1 2 3 4 5\n@ IN NS ns.\n{texts}")
@@ -259,7 +259,7 @@ async def test_metrics_count_replies_by_transport_and_rcode(tmp_path: Path) -> N
     file.write_text(zone_text("192.0.2.1"))
     async with run_server(ServerConfig((ANY_PORT,), zone_files=(ZoneFile(file),), http=(ANY_PORT,))) as server:
         await query_server(server, "www.shop.example")
-        await query_server(server, "nobody.example")
+        await query_server(server, "absent.example")
         await asyncio.to_thread(DnsClient("127.0.0.1", server.ports[0]).query, "no.shop.example.", "A", tcp=True)
         async with aiohttp.ClientSession() as session:
             async with session.get(f"http://127.0.0.1:{server.http_port}/metrics") as response:

@@ -1,8 +1,7 @@
-"""RFC 4035 section 3.1, RFC 5155 section 7.2: random zones that BIND's signer signed, asked for with DO beside NSD, Knot and BIND.
+"""Differential DNSSEC tests against NSD, Knot and BIND, on random zones signed by dnssec-signzone.
 
-Peers may add a proof that is not needed, or leave one out that another record tells already, so that they differ from one another. Each
-of our replies answers as at least one of them does, proves what all of those prove, and proves nothing that none of them does. Everything
-in it that the zone has the say about is signed.
+The reference servers differ in which redundant proofs they include. Our answer must match at least one server.
+Among the matching servers, our authority section must lie between the intersection and the union of theirs.
 """
 
 from __future__ import annotations
@@ -31,28 +30,28 @@ from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.peer import PEERS, find_binary, run_peer
-from tests.server.test_differential import CROWD, Asked, needs_a_peer, write_zones
+from tests.server.test_differential import BATCH_SIZE, QueryCase, requires_reference_server, write_zones
 from tests.server.threaded_server import config, run_in_thread
 from zonemodel.name import WireName
 from zonemodel.rrset import RRset, ZoneData
 
-WAYS: tuple[tuple[str, ...], ...] = (
+SIGNING_MODES: tuple[tuple[str, ...], ...] = (
     (),
     ("-3", "-", "-H", "0"),
     ("-3", "aabb", "-H", "3"),
     ("-3", "-", "-H", "0", "-A"),
 )
-"""NSEC; NSEC3 without and with a salt; NSEC3 with opt-out: by the place of the zone."""
+"""dnssec-signzone options, used in rotation: NSEC, NSEC3, salted NSEC3 and NSEC3 with opt-out."""
 
 NOT_COMPARED = {"SOA", "MX", "TYPE65280"}
-FEWEST_PEERS = 2
+MIN_PEERS = 2
 
 Row = tuple[str, int, str, str, str]
 
 
 @dataclass(frozen=True)
-class Said:
-    """One reply; signatures count by what they cover."""
+class Response:
+    """A response normalized for comparison. RRSIGs are compared only by the type that they cover."""
 
     rcode: str
     authoritative: bool
@@ -60,10 +59,10 @@ class Said:
     authority: frozenset[Row]
 
     @classmethod
-    def by(cls, reply: dns.message.Message) -> Said:
+    def from_message(cls, reply: dns.message.Message) -> Response:
         answer, authority = rows(reply.answer), rows(reply.authority)
         if answer and not any(kind == "SOA" for _, _, kind, _, _ in authority):
-            authority = frozenset(row for row in authority if "NS" not in row[2:4])  # name servers are an extra then
+            authority = frozenset(row for row in authority if "NS" not in row[2:4])  # NS is optional here.
         return cls(dns.rcode.to_text(reply.rcode()), bool(reply.flags & dns.flags.AA), answer, authority)
 
 
@@ -81,75 +80,82 @@ def rows(section: list[dns.rrset.RRset]) -> frozenset[Row]:
     )
 
 
-def sign(apex: str, path: Path, way: Sequence[str]) -> Path | None:
-    """Return the file of the signed zone, None for a zone that the signer refuses."""
+def sign(apex: str, path: Path, mode: Sequence[str]) -> Path | None:
+    """Sign a zone and return the new file, or None if the signer rejects the zone."""
     make = ["dnssec-keygen", "-q", "-a", "ECDSAP256SHA256", "-f", "KSK", "-K", str(path.parent), apex]
     key = subprocess.run(make, capture_output=True, text=True, check=True).stdout.strip()
     with path.open("a") as file:
         file.write((path.parent / f"{key}.key").read_text())
     signed = path.with_suffix(".signed")
-    command = ["dnssec-signzone", "-P", "-q", "-z", "-o", apex, "-f", str(signed), *way, str(path), key]
+    command = ["dnssec-signzone", "-P", "-q", "-z", "-o", apex, "-f", str(signed), *mode, str(path), key]
     found = subprocess.run(command, cwd=path.parent, capture_output=True, check=False)
     return None if found.returncode else signed
 
 
-def ask_all(target: DnsClient, questions: Sequence[Asked]) -> list[dns.message.Message]:
+def query_all(target: DnsClient, questions: Sequence[QueryCase]) -> list[dns.message.Message]:
     found: dict[int, dns.message.Message] = {}
     with target.connect() as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        for first in range(0, len(questions), CROWD):
-            crowd = questions[first : first + CROWD]
-            for number, each in enumerate(crowd):
+        for first in range(0, len(questions), BATCH_SIZE):
+            batch = questions[first : first + BATCH_SIZE]
+            for number, each in enumerate(batch):
                 query = dns.message.make_query(each.name, each.kind, id=number, flags=0, want_dnssec=True)
                 client.sendall(framed(query.to_wire()))
-            for _ in crowd:
+            for _ in batch:
                 reply = dns.message.from_wire(read_framed(client))
                 found[first + reply.id] = reply
     return [found[number] for number in range(len(questions))]
 
 
-def hold_signed(asked: Asked, reply: dns.message.Message) -> None:
-    """The name servers of a referral and the alias that a DNAME makes have no signature, everything else has."""
+def assert_signed(query_case: QueryCase, reply: dns.message.Message) -> None:
+    """Assert that every RRset has an RRSIG, except NS records and CNAMEs synthesized from a DNAME."""
     for section in (reply.answer, reply.authority):
         signed = {(rrset.name, rrset.covers) for rrset in section if rrset.covers}
-        made = any(rrset.rdtype == dns.rdatatype.DNAME for rrset in section)
+        has_dname = any(rrset.rdtype == dns.rdatatype.DNAME for rrset in section)
         for rrset in section:
-            if rrset.covers or rrset.rdtype == dns.rdatatype.NS or (made and rrset.rdtype == dns.rdatatype.CNAME):
+            if rrset.covers or rrset.rdtype == dns.rdatatype.NS or (has_dname and rrset.rdtype == dns.rdatatype.CNAME):
                 continue
-            assert (rrset.name, rrset.rdtype) in signed, f"{asked}: {rrset} has no signature"
+            assert (rrset.name, rrset.rdtype) in signed, f"{query_case}: {rrset} has no signature"
 
 
 def compare(zones: Sequence[ZoneData], folder: Path, names: Sequence[str] = ()) -> None:
-    """Ask for all names around the zones, or for these below each apex."""
-    plain, questions = write_zones([starred(number, zone) for number, zone in enumerate(zones)], folder)
-    signed = {apex: sign(apex, path, WAYS[number % len(WAYS)]) for number, (apex, path) in enumerate(plain.items())}
+    """Compare responses for the relative `names`, or by default for names in and near each zone."""
+    unsigned, questions = write_zones([with_apex_wildcard(number, zone) for number, zone in enumerate(zones)], folder)
+    signed = {
+        apex: sign(apex, path, SIGNING_MODES[number % len(SIGNING_MODES)])
+        for number, (apex, path) in enumerate(unsigned.items())
+    }
     files = {apex: path for apex, path in signed.items() if path is not None}
     assert files
     if names:
         questions = [
-            Asked(apex, f"{name}.{apex}", kind) for apex in files for name in names for kind in ("A", "NS", "DS")
+            QueryCase(apex, f"{name}.{apex}", kind) for apex in files for name in names for kind in ("A", "NS", "DS")
         ]
     questions = [each for each in questions if each.zone in files and each.kind not in NOT_COMPARED]
     with run_in_thread(config(zone_files=tuple(map(ZoneFile, files.values())))) as server:
-        ours = ask_all(server.target, questions)
-    for asked, reply in zip(questions, ours, strict=True):
-        hold_signed(asked, reply)
+        ours = query_all(server.target, questions)
+    for query_case, reply in zip(questions, ours, strict=True):
+        assert_signed(query_case, reply)
     theirs = []
     for peer in PEERS:
         if find_binary(peer) is not None:
             with ExitStack() as stack:
-                theirs.append(ask_all(stack.enter_context(run_peer(peer, folder / peer, files)), questions))
-    for asked, reply, *others in zip(questions, ours, *theirs, strict=True):
+                theirs.append(query_all(stack.enter_context(run_peer(peer, folder / peer, files)), questions))
+    for query_case, reply, *others in zip(questions, ours, *theirs, strict=True):
         if sum(rrset.rdtype == dns.rdatatype.CNAME for rrset in reply.answer) >= MAX_CHAIN:
-            continue  # everybody has a bound of their own
-        said = [Said.by(other) for other in others if dns.rcode.to_text(other.rcode()) not in {"SERVFAIL", "REFUSED"}]
-        if len(said) >= FEWEST_PEERS:
-            assert is_as(Said.by(reply), said), (
-                f"{asked}: we say\n{reply}\nand nobody else does:\n{others[0]}\n{others[1]}"
+            continue  # Each server has its own chain limit.
+        responses = [
+            Response.from_message(other)
+            for other in others
+            if dns.rcode.to_text(other.rcode()) not in {"SERVFAIL", "REFUSED"}
+        ]
+        if len(responses) >= MIN_PEERS:
+            assert agrees_with(Response.from_message(reply), responses), (
+                f"No reference server agrees on {query_case}.\ndns-api:\n{reply}\nothers:\n{others[0]}\n{others[1]}"
             )
 
 
-def is_as(ours: Said, theirs: Sequence[Said]) -> bool:
+def agrees_with(ours: Response, theirs: Sequence[Response]) -> bool:
     alike = [
         each.authority
         for each in theirs
@@ -158,16 +164,16 @@ def is_as(ours: Said, theirs: Sequence[Said]) -> bool:
     return bool(alike) and frozenset.intersection(*alike) <= ours.authority <= frozenset.union(*alike)
 
 
-def starred(number: int, zone: ZoneData) -> ZoneData:
-    """Give every second zone a wildcard at the apex, which covers all that does not exist, hashes among it."""
+def with_apex_wildcard(number: int, zone: ZoneData) -> ZoneData:
+    """Add an apex wildcard to every second zone. It would also match NSEC3 owner names."""
     star = WireName(b"\x01*" + zone.origin)
     if number % 2 == 0 or any(each.rdtype == zone_strategy.DNAME or each.owner == star for each in zone.rrsets):
         return zone
     return ZoneData(zone.origin, (*zone.rrsets, RRset(star, zone_strategy.TXT, 300, (b"\x01*",))))
 
 
-def drawing_much() -> ZoneData:
-    """A zone of answers that are worked out when they are asked for, since they draw much on other names."""
+def large_answer_zone() -> ZoneData:
+    """Build a zone whose answers are too large to precompile."""
     name = partial(below, zone_strategy.APEX)
     servers = tuple(name(b"ns%d" % number, b"cut") for number in range(300))
     sets = (
@@ -187,32 +193,30 @@ def below(apex: WireName, *labels: bytes) -> WireName:
     return WireName(b"".join(bytes((len(label),)) + label for label in labels) + apex)
 
 
-some = st.lists(zone_strategy.zones, min_size=8, max_size=8)
-many = st.lists(zone_strategy.zones, min_size=20, max_size=20)
-unhurried = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]
-needs_a_signer = pytest.mark.skipif(shutil.which("dnssec-signzone") is None, reason="dnssec-signzone is not installed")
+few_zones = st.lists(zone_strategy.zones, min_size=8, max_size=8)
+many_zones = st.lists(zone_strategy.zones, min_size=20, max_size=20)
+SIZE_CHECKS = [HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.large_base_example]
+requires_signer = pytest.mark.skipif(shutil.which("dnssec-signzone") is None, reason="dnssec-signzone is not installed")
 
 
-@needs_a_peer
-@needs_a_signer
-@settings(max_examples=1, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=unhurried)
-@given(some)
-def test_some_signed_zones_are_answered_as_by_others(
-    tmp_path_factory: pytest.TempPathFactory, zones: list[ZoneData]
-) -> None:
+@requires_reference_server
+@requires_signer
+@settings(max_examples=1, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=SIZE_CHECKS)
+@given(few_zones)
+def test_signed_zones_match_reference_servers(tmp_path_factory: pytest.TempPathFactory, zones: list[ZoneData]) -> None:
     compare(zones, tmp_path_factory.mktemp("zones"))
 
 
-@needs_a_peer
-@needs_a_signer
+@requires_reference_server
+@requires_signer
 @pytest.mark.slow
-def test_long_answers_of_signed_zones_are_as_those_of_others(tmp_path: Path) -> None:
+def test_large_signed_answers_match_reference_servers(tmp_path: Path) -> None:
     names = ("alias", "chain", "x.w", "x.old", "cut", "x.cut", "no")
-    compare([drawing_much()] * len(WAYS), tmp_path, names)
+    compare([large_answer_zone()] * len(SIGNING_MODES), tmp_path, names)
 
 
-@needs_a_peer
-@needs_a_signer
+@requires_reference_server
+@requires_signer
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 @settings(
@@ -220,10 +224,10 @@ def test_long_answers_of_signed_zones_are_as_those_of_others(tmp_path: Path) -> 
     phases=[Phase.generate],
     deadline=None,
     database=None,
-    suppress_health_check=unhurried,
+    suppress_health_check=SIZE_CHECKS,
 )
-@given(many)
-def test_many_signed_zones_are_answered_as_by_others(
+@given(many_zones)
+def test_many_signed_zones_match_reference_servers(
     tmp_path_factory: pytest.TempPathFactory, zones: list[ZoneData]
 ) -> None:
     compare(zones, tmp_path_factory.mktemp("zones"))

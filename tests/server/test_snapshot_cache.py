@@ -1,4 +1,4 @@
-"""The last good snapshots on disk: a server that starts while the API is away answers from them."""
+"""Tests for the on-disk snapshot cache."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ async def api() -> AsyncIterator[FakeHostedApi]:
         yield server
 
 
-def away(api: FakeHostedApi) -> None:
+def make_unavailable(api: FakeHostedApi) -> None:
     api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     api.abort_watches()
 
@@ -47,21 +47,21 @@ def cached_pages(folder: Path) -> list[Path]:
 
 
 def damage(folder: Path) -> None:
-    """Change a digit in one page, and leave the half of another manifest."""
+    """Corrupt one page and add a truncated manifest."""
     for page in folder.glob("*.page"):
         page.write_bytes(page.read_bytes().replace(b"192.0.2.1", b"192.0.2.6"))
     (folder / "half.zone").write_bytes(b'{"format": 1')
 
 
-async def test_a_restart_without_the_api_serves_what_was_served(api: FakeHostedApi, tmp_path: Path) -> None:
-    whole, pages = paged_manifest("large", *(a(f"host-{number}", "192.0.2.7") for number in range(100)))
-    for obj in (manifest("shop", a("www", "192.0.2.1"), serial=5), *pages, whole):
+async def test_restart_serves_cached_zones_when_api_is_unavailable(api: FakeHostedApi, tmp_path: Path) -> None:
+    original, pages = paged_manifest("large", *(a(f"host-{number}", "192.0.2.7") for number in range(100)))
+    for obj in (manifest("shop", a("www", "192.0.2.1"), serial=5), *pages, original):
         api.write(obj)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
         await wait_for_answer(server, "host-99.large.example", ["192.0.2.7"])
         await wait_until(lambda: cached(tmp_path) == 2, "both zones in the cache")
-    away(api)
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         assert await query_rdata(server, "www.shop.example") == ["192.0.2.1"]
         assert await query_rdata(server, "host-99.large.example") == ["192.0.2.7"]
@@ -70,7 +70,7 @@ async def test_a_restart_without_the_api_serves_what_was_served(api: FakeHostedA
         assert server.is_ready
 
 
-async def test_what_changed_meanwhile_is_made_good_once_the_api_is_back(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_restart_applies_changes_made_while_stopped(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     api.write(manifest("closed", a("www", "192.0.2.2")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
@@ -84,7 +84,7 @@ async def test_what_changed_meanwhile_is_made_good_once_the_api_is_back(api: Fak
         await wait_until(lambda: cached(tmp_path) == 1, "the closed zone out of the cache")
 
 
-async def test_the_first_answer_is_no_older_than_what_the_api_has(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_first_answer_after_restart_is_not_stale(api: FakeHostedApi, tmp_path: Path) -> None:
     for number in range(20):
         api.write(manifest(f"zone-{number}", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
@@ -97,7 +97,7 @@ async def test_the_first_answer_is_no_older_than_what_the_api_has(api: FakeHoste
             assert await query_rdata(server, f"www.zone-{number}.example") == ["192.0.2.2"]
 
 
-async def test_an_api_that_keeps_silent_holds_up_a_start_for_a_moment_only(
+async def test_unresponsive_api_does_not_block_startup(
     api: FakeHostedApi, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("server.app.INITIAL_SYNC_TIMEOUT_S", 0.05)
@@ -105,15 +105,15 @@ async def test_an_api_that_keeps_silent_holds_up_a_start_for_a_moment_only(
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
         await wait_until(lambda: cached(tmp_path) == 1, "the zone in the cache")
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        url = f"http://127.0.0.1:{silent.getsockname()[1]}"
+    with socket.create_server(("127.0.0.1", 0)) as unresponsive:
+        url = f"http://127.0.0.1:{unresponsive.getsockname()[1]}"
         config = ServerConfig((ANY_PORT,), name="pod-a", client=Client(ClientConfig(url)), cache_dir=tmp_path)
         assert config.client is not None
         async with config.client, run_server(config) as server:
             assert await query_rdata(server, "www.shop.example") == ["192.0.2.1"]
 
 
-async def test_a_bad_snapshot_after_a_restart_leaves_the_cached_one(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_cached_snapshot_is_served_when_new_one_is_invalid(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -127,36 +127,36 @@ async def test_a_bad_snapshot_after_a_restart_leaves_the_cached_one(api: FakeHos
         assert api.servers("shop")["pod-a"]["serial"] == 1
 
 
-async def test_a_snapshot_that_is_damaged_on_disk_is_not_served(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_corrupt_cached_snapshot_is_not_served(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     api.write(manifest("other", a("www", "192.0.2.2")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
         await wait_until(lambda: cached(tmp_path) == 2, "both zones in the cache")
     damage(tmp_path)
-    away(api)
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         assert await query_rdata(server, "www.shop.example") == "SERVFAIL"
         assert await query_rdata(server, "www.other.example") == ["192.0.2.2"]
 
 
-async def test_a_page_that_is_damaged_on_disk_is_written_again(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_corrupt_cached_page_is_rewritten(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
         await wait_until(lambda: cached(tmp_path) == 1, "the zone in the cache")
     (page,) = cached_pages(tmp_path)
-    whole = page.read_bytes()
+    original = page.read_bytes()
     page.write_bytes(b"")
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-        await wait_until(lambda: page.exists() and page.read_bytes() == whole, "the page as it was")
-    away(api)
+        await wait_until(lambda: page.exists() and page.read_bytes() == original, "the rewritten page")
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         assert await query_rdata(server, "www.shop.example") == ["192.0.2.1"]
 
 
-async def test_pages_that_no_snapshot_needs_are_removed(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_unreferenced_pages_are_pruned(api: FakeHostedApi, tmp_path: Path) -> None:
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         for serial in range(1, 6):
             api.write(manifest("shop", a("www", f"192.0.2.{serial}"), serial=serial))
@@ -164,35 +164,35 @@ async def test_pages_that_no_snapshot_needs_are_removed(api: FakeHostedApi, tmp_
         await wait_until(lambda: len(list(tmp_path.glob("*.page"))) == 1, "one page left")
 
 
-async def test_a_snapshot_that_the_disk_refuses_holds_up_no_other(
+async def test_failed_cache_write_does_not_block_other_zones(
     api: FakeHostedApi, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    store, refused = SnapshotCache.store, list[ObjectKey]()
+    store, failed = SnapshotCache.store, list[ObjectKey]()
 
-    def store_what_fits(cache: SnapshotCache, key: ObjectKey, content: SnapshotContent) -> None:
+    def failing_store(cache: SnapshotCache, key: ObjectKey, content: SnapshotContent) -> None:
         if content.header.serial == 2 and key.name == "first":
-            refused.append(key)
+            failed.append(key)
             raise OSError(errno.ENOSPC, "No space left on device")
         store(cache, key, content)
 
-    monkeypatch.setattr(SnapshotCache, "store", store_what_fits)
+    monkeypatch.setattr(SnapshotCache, "store", failing_store)
     monkeypatch.setattr(cache_writer, "_BACKOFF", Backoff(0.01, 0.01, 0.01))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         for serial in (1, 2):
             for name, network in (("first", "192.0.2"), ("second", "198.51.100")):
                 api.write(manifest(name, a("www", f"{network}.{serial}"), serial=serial))
                 await wait_for_answer(server, f"www.{name}.example", [f"{network}.{serial}"])
-            await wait_until(lambda: kept(tmp_path) == {"first": 1, "second": serial}, "what the disk takes")  # noqa: B023
-        await wait_until(lambda: len(refused) > 1, "it is tried again")
-    assert kept(tmp_path) == {"first": 1, "second": 2}
+            await wait_until(lambda: cached_serials(tmp_path) == {"first": 1, "second": serial}, "cache writes")  # noqa: B023
+        await wait_until(lambda: len(failed) > 1, "a retry")
+    assert cached_serials(tmp_path) == {"first": 1, "second": 2}
     assert len(cached_pages(tmp_path)) == 2
 
 
-def kept(folder: Path) -> dict[str, int]:
+def cached_serials(folder: Path) -> dict[str, int]:
     return {zone.key.name: zone.content.header.serial for zone in SnapshotCache(folder).load()}
 
 
-async def test_readiness_says_how_old_the_zones_are(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_readyz_and_metrics_report_snapshot_age(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -200,37 +200,37 @@ async def test_readiness_says_how_old_the_zones_are(api: FakeHostedApi, tmp_path
         assert (body["message"], body["ageSeconds"]) == ("serving 1 zone", 0)
         await wait_until(lambda: cached(tmp_path) == 1, "the zone in the cache")
     await asyncio.to_thread(SnapshotCache(tmp_path).record_contact, 1_700_000_000.0)
-    away(api)
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         status, body = await readiness(server.http_port)
         assert status == 200
-        assert "the API server has not been heard of since" in str(body["message"])
+        assert "s ago: no contact with the API server" in str(body["message"])
         metrics = await fetch(server.http_port, "metrics")
         (line,) = [line for line in metrics.splitlines() if line.startswith("dns_api_server_snapshot_age_seconds ")]
         assert float(line.split()[1]) > 1_000_000
 
 
-async def test_the_age_is_known_however_soon_a_server_ended(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_contact_time_is_saved_after_short_run(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-    away(api)
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         _, body = await readiness(server.http_port)
         assert body["ageSeconds"] in range(5)
         assert body["message"] == "serving 1 zone"
 
 
-async def test_zones_of_unknown_age_are_said_to_be_so(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_readyz_reports_unknown_age_without_contact_file(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
-    (tmp_path / "contact").unlink(missing_ok=True)  # a server that ends very soon has not noted any
-    away(api)
+    (tmp_path / "contact").unlink(missing_ok=True)
+    make_unavailable(api)
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         status, body = await readiness(server.http_port)
         assert (status, body["ageSeconds"]) == (200, None)
-        assert "serving 1 zone as of an unknown time" in str(body["message"])
+        assert "serving 1 zone of unknown age" in str(body["message"])
 
 
 async def readiness(port: int | None) -> tuple[int, dict[str, object]]:
@@ -243,7 +243,7 @@ async def fetch(port: int | None, path: str) -> str:
         return await response.text()
 
 
-def test_a_folder_that_cannot_be_used_is_named(tmp_path: Path) -> None:
+def test_unusable_cache_directory_error_names_path(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(
         CacheError, match=r"cannot use .*file.* as cache directory: .*make it writable or choose another"
@@ -251,7 +251,7 @@ def test_a_folder_that_cannot_be_used_is_named(tmp_path: Path) -> None:
         SnapshotCache(tmp_path / "file").open()
 
 
-def test_a_manifest_that_cannot_be_read_now_keeps_all_pages(tmp_path: Path) -> None:
+def test_referenced_pages_raises_when_manifest_is_unreadable(tmp_path: Path) -> None:
     cache = SnapshotCache(tmp_path)
     (tmp_path / "cut.zone").write_bytes(b"{")
     assert cache.referenced_pages() == set()
@@ -263,25 +263,23 @@ def test_a_manifest_that_cannot_be_read_now_keeps_all_pages(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("is_new", [False, True])
-def test_a_full_disk_keeps_no_server_from_what_it_holds(
+def test_only_existing_cache_opens_on_full_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_new: bool
 ) -> None:
-    def refuse(_path: Path, _data: bytes) -> None:
+    def fail(_path: Path, _data: bytes) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     cache = SnapshotCache(tmp_path)
     if not is_new:
         cache.open()
         cache.close()
-    monkeypatch.setattr(storage, "write_atomic", refuse)
+    monkeypatch.setattr(storage, "write_atomic", fail)
     with pytest.raises(CacheError, match="No space left") if is_new else nullcontext():
         cache.open()
     cache.close()
 
 
-def test_a_folder_that_cannot_be_written_any_more_is_taken_for_what_it_holds(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_only_existing_cache_opens_on_read_only_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def read_only(path: Path, flags: int, mode: int = 0o777) -> int:
         if flags & os.O_RDWR:
             raise OSError(errno.EROFS, "Read-only file system")
@@ -301,7 +299,7 @@ def test_a_folder_that_cannot_be_written_any_more_is_taken_for_what_it_holds(
     used.close()
 
 
-def test_a_folder_has_one_server_at_a_time(tmp_path: Path) -> None:
+def test_cache_directory_is_locked_by_one_server(tmp_path: Path) -> None:
     first, second = SnapshotCache(tmp_path), SnapshotCache(tmp_path)
     first.open()
     with pytest.raises(CacheError, match="in use by another server"):

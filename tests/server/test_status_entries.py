@@ -1,4 +1,4 @@
-"""A server's entry in HostedZone status: its own, true, written when it changes and not otherwise."""
+"""Tests for the server's entries in HostedZone `status.servers`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def put_entries(api: FakeHostedApi, name: str, *entries: dict[str, Any]) -> None
     api.write({**obj, "status": {"servers": list(entries)}})
 
 
-async def test_each_server_applies_its_entry_as_a_field_manager_of_its_own(api: FakeHostedApi) -> None:
+async def test_each_server_uses_its_own_field_manager(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api, name="pod-a"), run_hosted_server(api, name="pod-b"):
         await wait_until(lambda: set(api.servers("shop")) == {"pod-a", "pod-b"}, "both entries")
@@ -49,12 +49,12 @@ async def test_each_server_applies_its_entry_as_a_field_manager_of_its_own(api: 
     assert all(len(request.body["status"]["servers"]) == 1 for request in api.writes)
 
 
-async def test_nothing_is_written_while_nothing_changes(api: FakeHostedApi) -> None:
+async def test_status_is_not_written_when_unchanged(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api) as server:
         await wait_until(lambda: api.servers("shop"), "an entry")
         before = len(api.writes)
-        for number in range(5):  # changes that are none to this server, and one that is, behind them
+        for number in range(5):  # These updates affect only other servers' entries.
             put_entries(api, "shop", api.servers("shop")["pod-a"], entry(f"other-{number}"))
         api.abort_watches()
         api.write(manifest("marker", a("www", "192.0.2.9")))
@@ -63,7 +63,7 @@ async def test_nothing_is_written_while_nothing_changes(api: FakeHostedApi) -> N
         assert [request.path for request in api.writes[before:]] == [api.writes[-1].path]
 
 
-async def test_a_restart_writes_nothing_that_stands_already(api: FakeHostedApi) -> None:
+async def test_restart_does_not_rewrite_current_status(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api):
         await wait_until(lambda: api.servers("shop"), "an entry")
@@ -75,23 +75,23 @@ async def test_a_restart_writes_nothing_that_stands_already(api: FakeHostedApi) 
     assert len(api.writes) == before + 1
 
 
-async def test_an_entry_that_was_taken_away_is_put_back(api: FakeHostedApi) -> None:
+async def test_removed_status_entry_is_restored(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api):
         await wait_until(lambda: api.servers("shop"), "an entry")
         put_entries(api, "shop", entry("other"))
-        await wait_until(lambda: set(api.servers("shop")) == {"other", "pod-a"}, "the entry back")
+        await wait_until(lambda: set(api.servers("shop")) == {"other", "pod-a"}, "the restored entry")
 
 
-async def test_an_entry_that_was_falsified_is_put_right(api: FakeHostedApi) -> None:
+async def test_modified_status_entry_is_corrected(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api):
         await wait_until(lambda: api.servers("shop"), "an entry")
         put_entries(api, "shop", {**api.servers("shop")["pod-a"], "state": "Rejected"})
-        await wait_until(lambda: api.servers("shop")["pod-a"]["state"] == "Serving", "the entry put right")
+        await wait_until(lambda: api.servers("shop")["pod-a"]["state"] == "Serving", "the corrected entry")
 
 
-async def test_entries_that_cannot_be_read_do_not_hide_a_snapshot(api: FakeHostedApi) -> None:
+async def test_malformed_status_entry_does_not_block_snapshot(api: FakeHostedApi) -> None:
     obj = manifest("shop", a("www", "192.0.2.1"))
     api.write({**obj, "status": {"servers": [{"name": "odd", "serial": "no number"}]}})
     async with run_hosted_server(api) as server:
@@ -103,23 +103,21 @@ async def test_entries_that_cannot_be_read_do_not_hide_a_snapshot(api: FakeHoste
         assert len(api.writes) == before + 1
 
 
-async def test_entries_of_gone_servers_are_removed_when_a_new_one_is_written(api: FakeHostedApi) -> None:
+async def test_stale_entries_are_pruned_when_status_is_written(api: FakeHostedApi) -> None:
     obj = manifest("shop", a("www", "192.0.2.1"))
     digest = obj["spec"]["digest"]
     long_ago = STALE_AFTER + timedelta(minutes=1)
     others = (entry("gone", age=long_ago), entry("late", age=timedelta(minutes=1)), entry("same", digest, age=long_ago))
     api.write({**obj, "status": {"servers": list(others)}})
     async with run_hosted_server(api):
-        await wait_until(
-            lambda: set(api.servers("shop")) == {"late", "same", "pod-a"}, "the gone server's entry removed"
-        )
+        await wait_until(lambda: set(api.servers("shop")) == {"late", "same", "pod-a"}, "removal of the stale entry")
 
 
-async def test_a_refused_write_is_tried_again(api: FakeHostedApi) -> None:
+async def test_failed_status_write_is_retried(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     api.fail_next(lambda: error_response(500, "InternalError"), when=lambda request: request.method == "PATCH")
     async with run_hosted_server(api):
-        await wait_until(lambda: api.servers("shop"), "an entry in the end")
+        await wait_until(lambda: api.servers("shop"), "a status entry")
 
 
 def status(name: str, digest: str = "d", age: timedelta = timedelta()) -> ServerStatus:
@@ -133,18 +131,18 @@ def status(name: str, digest: str = "d", age: timedelta = timedelta()) -> Server
     )
 
 
-def test_what_is_abandoned() -> None:
+def test_entry_is_stale_when_old_with_different_digest() -> None:
     old = STALE_AFTER + timedelta(seconds=1)
     servers = [status("own", "x", old), status("a", "x", old), status("b", "d", old), status("c", "x")]
     assert find_stale_entries(servers, "own", "d", NOW) == [1]
 
 
-def test_the_oldest_entries_past_the_most_are_abandoned() -> None:
+def test_oldest_entries_beyond_limit_are_stale() -> None:
     servers = [status(f"s{number}", age=timedelta(minutes=number)) for number in range(MAX_ENTRIES + 3)]
     assert find_stale_entries(servers, "s34", "d", NOW) == [MAX_ENTRIES - 1, MAX_ENTRIES, MAX_ENTRIES + 1]
 
 
-def test_field_managers_differ_even_for_names_that_are_too_long_for_one() -> None:
+def test_truncated_field_managers_are_unique() -> None:
     long = "x" * 200
     assert len(field_manager(long + "a")) <= 128
     assert field_manager(long + "a") != field_manager(long + "b")

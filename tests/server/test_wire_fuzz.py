@@ -1,4 +1,4 @@
-"""Packets of every kind over real sockets: the server answers what is a query, is silent to what is none, and stays as it was."""
+"""Fuzz tests over real sockets: the server must answer every query, ignore other packets and not leak memory."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from tests.server.packets import mutated_query
 from tests.server.process import ServerProcess, run_server_process
 from tests.server.threaded_server import ZONES
 
-CROWD = 100
-"""Packets under way at once: fewer than any buffer holds, so that each missing reply is the server's doing."""
+BATCH_SIZE = 100
+"""Small enough for the socket buffers, so that a missing response is never packet loss."""
 
 SENTINEL = dns.message.make_query("short.ent.test.", "A", id=0xFFFF, flags=0).to_wire()
 GROWTH_BYTES = 8 * 1024 * 1024
@@ -35,31 +35,31 @@ def server(tmp_path: Path) -> Iterator[ServerProcess]:
 
 
 def numbered(rng: random.Random) -> dict[int, bytes]:
-    """A crowd of packets, each with its number for an ID."""
-    return {number: struct.pack("!H", number) + mutated_query(rng)[2:] for number in range(CROWD)}
+    """Generate a batch of mutated packets, keyed by message ID."""
+    return {number: struct.pack("!H", number) + mutated_query(rng)[2:] for number in range(BATCH_SIZE)}
 
 
-def deserves_a_reply(packet: bytes) -> bool:
-    """RFC 1035 section 4.1.1: a header, and one of a query."""
+def is_query(packet: bytes) -> bool:
+    """Return whether the packet has a full header with QR=0 (RFC 1035 section 4.1.1)."""
     return len(packet) >= 12 and not packet[2] & 0x80
 
 
-def hold(packets: dict[int, bytes], replies: dict[int, bytes], longest: int) -> None:
-    expected = {number for number, packet in packets.items() if deserves_a_reply(packet)}
+def assert_responses(packets: dict[int, bytes], replies: dict[int, bytes], max_bytes: int) -> None:
+    expected = {number for number, packet in packets.items() if is_query(packet)}
     for number in expected ^ replies.keys():
-        raise AssertionError(f"{'a' if number in replies else 'no'} reply to {packets[number].hex()}")
+        raise AssertionError(f"{'Unexpected' if number in replies else 'Missing'} response to {packets[number].hex()}")
     for number, reply in replies.items():
-        about = packets[number].hex()
-        assert reply[2] & 0xF8 == 0x80 | packets[number][2] & 0x78, about
-        assert 12 <= len(reply) <= longest, about
+        packet_hex = packets[number].hex()
+        assert reply[2] & 0xF8 == 0x80 | packets[number][2] & 0x78, packet_hex
+        assert 12 <= len(reply) <= max_bytes, packet_hex
 
 
 def over_udp(client: socket.socket, packets: dict[int, bytes]) -> dict[int, bytes]:
-    """Replies come in any order: that one is left out shows when nothing comes any more."""
+    """Send the packets and collect responses until all expected ones arrive or the socket times out."""
     for packet in packets.values():
         client.send(packet)
     client.send(SENTINEL)
-    waiting = {number for number, packet in packets.items() if deserves_a_reply(packet)} | {0xFFFF}
+    waiting = {number for number, packet in packets.items() if is_query(packet)} | {0xFFFF}
     replies = {}
     with contextlib.suppress(TimeoutError):
         while waiting:
@@ -72,7 +72,7 @@ def over_udp(client: socket.socket, packets: dict[int, bytes]) -> dict[int, byte
 
 
 def over_tcp(client: socket.socket, packets: dict[int, bytes]) -> dict[int, bytes]:
-    """What cannot be a message ends the connection, and is left out here."""
+    """Send the packets and collect the responses. A packet shorter than a header would close the connection."""
     client.sendall(b"".join(framed(packet) for packet in packets.values()) + framed(SENTINEL))
     replies = {}
     while (reply := read_framed(client))[:2] != b"\xff\xff":
@@ -81,7 +81,7 @@ def over_tcp(client: socket.socket, packets: dict[int, bytes]) -> dict[int, byte
 
 
 def noise(target: tuple[str, int], rng: random.Random) -> None:
-    """A stream without sense or framing."""
+    """Send random unframed bytes over TCP."""
     with socket.create_connection(target, TIMEOUT_S) as client, contextlib.suppress(OSError):
         client.sendall(rng.randbytes(rng.randrange(1, 3000)))
         client.shutdown(socket.SHUT_WR)
@@ -97,28 +97,28 @@ def resident_bytes(server: ServerProcess) -> int:
 
 
 def fuzz(server: ServerProcess, packets: int, limit_s: float, seed: int) -> int:
-    """Send so many packets, or as many as there is time for; return how many there were."""
+    """Fuzz until the packet count or time limit is reached, and return the number of packets sent."""
     rng = random.Random(seed)
     address = (server.target.host, server.target.port)
-    started_s, sent, settled_bytes = time.monotonic(), 0, 0
+    started_s, sent, baseline_bytes = time.monotonic(), 0, 0
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp, socket.create_connection(address, TIMEOUT_S) as tcp:
         udp.connect(address)
         udp.settimeout(TIMEOUT_S)
         while sent < packets and time.monotonic() - started_s < limit_s:
-            crowd = numbered(rng)
-            hold(crowd, over_udp(udp, crowd), 1232)
+            batch = numbered(rng)
+            assert_responses(batch, over_udp(udp, batch), 1232)
             messages = {number: packet for number, packet in numbered(rng).items() if len(packet) >= 12}
-            hold(messages, over_tcp(tcp, messages), 65535)
-            sent += len(crowd) + len(messages)
+            assert_responses(messages, over_tcp(tcp, messages), 65535)
+            sent += len(batch) + len(messages)
             if rng.random() < 0.1:
                 noise(address, rng)
-            if not settled_bytes and sent >= packets // 5:
-                settled_bytes = resident_bytes(server)
-        assert resident_bytes(server) - settled_bytes < GROWTH_BYTES
+            if not baseline_bytes and sent >= packets // 5:
+                baseline_bytes = resident_bytes(server)
+        assert resident_bytes(server) - baseline_bytes < GROWTH_BYTES
     return sent
 
 
-def hold_alive(server: ServerProcess) -> None:
+def assert_healthy(server: ServerProcess) -> None:
     assert server.target.query("short.ent.test.", "A").answer
     assert server.target.query("short.ent.test.", "A", tcp=True).answer
     assert server.stop() == 0
@@ -127,14 +127,14 @@ def hold_alive(server: ServerProcess) -> None:
     assert "Traceback" not in log, log
 
 
-def test_tens_of_thousands_of_packets(server: ServerProcess) -> None:
+def test_server_survives_mutated_packets(server: ServerProcess) -> None:
     fuzz(server, effort(20_000, full=50_000), 45.0, seed=1)
-    hold_alive(server)
+    assert_healthy(server)
 
 
 @pytest.mark.slow
 @pytest.mark.endurance
 @pytest.mark.timeout(1800)
-def test_two_million_packets(server: ServerProcess) -> None:
+def test_server_survives_two_million_mutated_packets(server: ServerProcess) -> None:
     assert fuzz(server, 2_000_000, 1500.0, seed=2) >= 2_000_000
-    hold_alive(server)
+    assert_healthy(server)

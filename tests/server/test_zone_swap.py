@@ -1,4 +1,4 @@
-"""A zone goes over to its next version between two queries: each reply is of one version, and no query is lost."""
+"""Tests that zones are replaced atomically under load, without losing queries."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ QUESTIONS = [
 
 
 def text(version: int, hosts: int = 300) -> str:
-    """A zone whose every record tells the version by its TTL, and whose negative answers do by the serial."""
+    """Build a zone that encodes its version in every TTL and in the serial."""
     number = version + 1000
     lines = [
         "$ORIGIN swap.test.",
@@ -55,19 +55,19 @@ def text(version: int, hosts: int = 300) -> str:
 
 
 def version_of(reply: dns.message.Message) -> int:
-    """The one version that everything in the reply is of."""
+    """Return a response's zone version, asserting that all its records agree."""
     found = {rrset.ttl for section in (reply.answer, reply.authority, reply.additional) for rrset in section}
     for rrset in (*reply.answer, *reply.authority):
         if rrset.rdtype == dns.rdatatype.SOA:
             found |= {rdata.serial for rdata in rrset}
         if rrset.rdtype == dns.rdatatype.A and rrset.name.to_text() == "target.swap.test.":
             assert [rdata.to_text() for rdata in rrset] == [f"192.0.2.{(rrset.ttl - 1000) % 250}"]
-    assert len(found) == 1, f"a mix of versions: {reply}"
+    assert len(found) == 1, f"The response mixes zone versions: {reply}"
     return found.pop()
 
 
-class Asker(threading.Thread):
-    """Asks one question after another until told to stop; a timeout is a lost query."""
+class QueryThread(threading.Thread):
+    """A thread that queries continuously and records the zone versions that it sees."""
 
     def __init__(self, target: DnsClient, *, tcp: bool) -> None:
         super().__init__()
@@ -83,10 +83,10 @@ class Asker(threading.Thread):
             while not self._done.is_set():
                 for name, rdtype in QUESTIONS:
                     version = version_of(self._target.query(name, rdtype, tcp=self._tcp))
-                    assert version >= latest, "an older version after a newer one"
+                    assert version >= latest, "The zone version went backwards."
                     latest = version
                     self.versions.add(version)
-        except BaseException as error:  # noqa: BLE001 - handed over to the test
+        except BaseException as error:  # noqa: BLE001 - re-raised by finish()
             self.failure = error
 
     def finish(self) -> None:
@@ -97,45 +97,48 @@ class Asker(threading.Thread):
 
 
 @contextmanager
-def asked(server: ThreadedServer) -> Iterator[list[Asker]]:
-    askers = [Asker(server.target, tcp=False), Asker(server.target, tcp=False), Asker(server.target, tcp=True)]
-    for asker in askers:
-        asker.start()
+def under_load(server: ThreadedServer) -> Iterator[list[QueryThread]]:
+    clients = [
+        QueryThread(server.target, tcp=False),
+        QueryThread(server.target, tcp=False),
+        QueryThread(server.target, tcp=True),
+    ]
+    for client in clients:
+        client.start()
     try:
-        yield askers
+        yield clients
     finally:
-        for asker in askers:
-            asker.finish()
+        for client in clients:
+            client.finish()
 
 
-def hold(askers: list[Asker]) -> None:
-    assert len(set().union(*(asker.versions for asker in askers))) > 10
+def assert_saw_many_versions(clients: list[QueryThread]) -> None:
+    assert len(set().union(*(client.versions for client in clients))) > 10
 
 
-def test_files_read_again_under_load(tmp_path: Path) -> None:
+def test_file_reload_is_atomic_under_load(tmp_path: Path) -> None:
     file = tmp_path / "swap.zone"
     file.write_text(text(0))
     with run_in_thread(config(zone_files=(ZoneFile(file),))) as server:
-        with asked(server) as askers:
+        with under_load(server) as clients:
             for version in range(1, 40):
                 file.write_text(text(version))
                 server.reload()
-        hold(askers)
+        assert_saw_many_versions(clients)
 
 
 @pytest.mark.slow
-def test_versions_made_from_what_changed_under_load(tmp_path: Path) -> None:
-    """As snapshots from the API are served: the next version shares with the last one what is the same."""
+def test_incremental_update_is_atomic_under_load(tmp_path: Path) -> None:
     file = tmp_path / "swap.zone"
     file.write_text(text(0))
     with run_in_thread(config(zone_files=(ZoneFile(file),))) as server:
         catalog = server.server.catalog
         (apex,) = catalog.zones
-        with asked(server) as askers:
+        with under_load(server) as clients:
             for version in range(1, VERSIONS):
-                server.read(lambda: replace(server, apex, version))  # noqa: B023 - called at once
+                server.read(lambda: replace(server, apex, version))  # noqa: B023 - called immediately
                 time.sleep(0)
-        hold(askers)
+        assert_saw_many_versions(clients)
 
 
 def replace(server: ThreadedServer, apex: object, version: int) -> None:

@@ -1,4 +1,4 @@
-"""A name server beside the test, in a thread and event loop of its own as in production, so that tests can use plain sockets."""
+"""Helpers that run a name server in its own thread, so that tests can use blocking sockets."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ALL_ZONES = tuple(ZoneFile(path) for path in sorted(ZONES.glob("*.zone")))
 
 @dataclass
 class ThreadedServer:
-    """The server, and its event loop for what has to happen there."""
+    """A running server and its event loop."""
 
     server: NameServer
     loop: asyncio.AbstractEventLoop
@@ -45,7 +45,7 @@ class ThreadedServer:
         asyncio.run_coroutine_threadsafe(self.server.reload(), self.loop).result(TIMEOUT_S)
 
     def read(self, value: Callable[[], T]) -> T:
-        """Read something of the server between two of its steps."""
+        """Call a function on the server's event loop and return its result."""
 
         async def step() -> T:
             return value()
@@ -53,17 +53,17 @@ class ThreadedServer:
         return asyncio.run_coroutine_threadsafe(step(), self.loop).result(TIMEOUT_S)
 
     def wait_until(self, condition: Callable[[], object], description: str) -> None:
-        """Wait until a condition of the server holds."""
+        """Poll a condition on the server's event loop until it is true."""
 
         async def wait() -> None:
             async with asyncio.timeout(TIMEOUT_S):
-                while not condition():  # noqa: ASYNC110 - any condition, so there is no event
+                while not condition():  # noqa: ASYNC110 - there is no event to await
                     await asyncio.sleep(0.005)
 
         try:
             asyncio.run_coroutine_threadsafe(wait(), self.loop).result(2 * TIMEOUT_S)
         except TimeoutError:
-            raise AssertionError(f"still not: {description}") from None
+            raise AssertionError(f"Timed out waiting for: {description}") from None
 
 
 def target(address: Address) -> DnsClient:
@@ -72,7 +72,7 @@ def target(address: Address) -> DnsClient:
 
 
 def config(**options: Any) -> ServerConfig:
-    """A server of all test zones on a free port of this machine, unless the options say otherwise."""
+    """Build a configuration that, by default, serves all test zones on a free loopback port."""
     return ServerConfig(**{"listen": (ANY_PORT,), "zone_files": ALL_ZONES, **options})
 
 
@@ -83,20 +83,20 @@ def run_in_thread(server_config: ServerConfig) -> Iterator[ThreadedServer]:
     failures: list[BaseException] = []
 
     async def serve() -> None:
-        server, ending = NameServer(server_config), asyncio.Event()
+        server, stop_requested = NameServer(server_config), asyncio.Event()
         try:
             await server.start()
             loop = asyncio.get_running_loop()
-            found.append(ThreadedServer(server, loop, ending))
+            found.append(ThreadedServer(server, loop, stop_requested))
             ready.set()
-            await ending.wait()
+            await stop_requested.wait()
         finally:
             await server.stop()
 
     def run() -> None:
         try:
             uvloop.run(serve())
-        except BaseException as error:  # noqa: BLE001 - handed over to the test
+        except BaseException as error:  # noqa: BLE001 - re-raised in the test thread
             failures.append(error)
         finally:
             ready.set()
@@ -110,7 +110,7 @@ def run_in_thread(server_config: ServerConfig) -> Iterator[ThreadedServer]:
         yield found[0]
     finally:
         if found and thread.is_alive():
-            with contextlib.suppress(RuntimeError):  # a test that ended the server itself: its loop may close meanwhile
+            with contextlib.suppress(RuntimeError):  # The loop may be closed if the test stopped the server.
                 found[0].loop.call_soon_threadsafe(found[0].stop_requested.set)
         thread.join(TIMEOUT_S)
     if failures:

@@ -1,4 +1,4 @@
-"""Random small zones: few labels, so that owners meet, hide, alias and cover one another."""
+"""Hypothesis strategies for small zones. Few distinct labels make CNAMEs, wildcards and delegations interact."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def _data(rdtype: int) -> st.SearchStrategy[bytes]:
 
 
 def _zone(found: list[RRset], serial: int) -> ZoneData:
-    """Keep what may stand together: the first of each owner and type, aliases alone, nothing below a DNAME."""
+    """Build a zone, skipping RRsets that would make it invalid."""
     sets: dict[tuple[WireName, int], RRset] = {(APEX, SOA): soa(serial), (APEX, NS): apex_ns()}
     for rrset in found:
         key = (rrset.owner, rrset.rdtype)
@@ -67,7 +67,7 @@ zones = st.builds(_zone, st.lists(rrsets(), max_size=12), st.integers(1, 2**32 -
 
 
 def names_around(zone: ZoneData) -> list[WireName]:
-    """Every name that exists, and names that do not, below and beside each."""
+    """Return every existing name, along with some nonexistent names below each."""
     existing = set(ZoneIndex.from_zone(zone).children)
     missing = {WireName(bytes((len(label),)) + label + name) for name in existing for label in (b"a", b"q", b"*")}
     deeper = {WireName(b"\x01x\x01y" + name) for name in existing}
@@ -75,7 +75,7 @@ def names_around(zone: ZoneData) -> list[WireName]:
 
 
 def apply_edit(zone: ZoneData, edit: RRset) -> ZoneData | None:
-    """Return the zone with the set put in, or taken out when the same owner and type is there; None when no zone can be so."""
+    """Add the RRset, or remove it if its owner and type exist. Return None if the result is invalid."""
     kept = [rrset for rrset in zone.rrsets if (rrset.owner, rrset.rdtype) != (edit.owner, edit.rdtype)]
     if len(kept) == len(zone.rrsets):
         kept.append(edit)
@@ -86,7 +86,6 @@ def apply_edit(zone: ZoneData, edit: RRset) -> ZoneData | None:
 
 
 def changes_between(zone: ZoneData, later: ZoneData) -> ZoneChanges:
-    """Return what is to be done to a zone for a later one."""
     kept = {(rrset.owner, rrset.rdtype) for rrset in later.rrsets}
     gone = tuple(key for rrset in zone.rrsets if (key := (rrset.owner, rrset.rdtype)) not in kept)
     return ZoneChanges(tuple(rrset for rrset in later.rrsets if rrset not in zone.rrsets), gone)

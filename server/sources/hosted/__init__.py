@@ -1,4 +1,1 @@
-"""Zones from HostedZone objects: watched, put together, served, and reported on.
-
-Owns the way from an API object to a zone in the catalog and back to the object's status. Writes nothing but its own status entry.
-"""
+"""The zone source that watches HostedZone objects, serves their snapshots and reports status."""

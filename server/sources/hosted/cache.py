@@ -1,11 +1,7 @@
-"""The last good snapshots on disk, so that a restart while the API is away still serves.
+"""On-disk snapshot cache, which lets the server restart while the API server is unavailable.
 
-Owns one folder: a file for each manifest, pages by their digest, and the time of the last contact with the API. A file is either whole
-or not there; what does not have its digest any more is left out. Blocking: the caller takes it off the event loop.
-
-Snapshots on their way to the cache: the newest of each manifest, written off the event loop.
-
-Owns the pending writes. A cache that cannot be written is logged and tried again; it never holds up serving.
+The directory has one file per manifest, one file per page (named by digest) and the time of the last API contact.
+Writes are atomic, and digests are verified on load.
 """
 
 from __future__ import annotations
@@ -42,38 +38,38 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class CachedZone:
-    """One snapshot as it was last served."""
+    """The last served snapshot of a HostedZone."""
 
     key: ObjectKey
     content: SnapshotContent
 
 
 class SnapshotCache:
-    """One folder, used by one server at a time."""
+    """A cache directory locked by one server. Methods block, so call them from a thread."""
 
     def __init__(self, directory: Path) -> None:
         self._path = directory
         self._directory = CacheDirectory(directory)
 
     def close(self) -> None:
-        """Let another server have the folder."""
+        """Release the directory lock."""
         self._directory.close()
 
     def open(self) -> None:
-        """Make the folder and take it; raises CacheError when it cannot be made or written, or when another server has it."""
+        """Create and lock the directory. Raises CacheError if it is not writable or is already locked."""
         self._directory.open()
 
     def load(self) -> list[CachedZone]:
-        """Return every snapshot that is still whole."""
+        """Return all cached snapshots, skipping corrupt ones."""
         return list(self._read_all())
 
     def store(self, key: ObjectKey, content: SnapshotContent) -> None:
-        """Keep this snapshot in place of the manifest's previous one; it survives a crash once this returns."""
+        """Durably replace the cached snapshot of a HostedZone."""
         new = [(self._page_path(digest), page) for digest, page in content.pages.items()]
         for path, page in new:
             if not path.exists():
                 write_atomic(path, page.text)
-        fsync_directory(self._path)  # the manifest must not outlive a crash that its pages do not
+        fsync_directory(self._path)  # Pages must be durable before the manifest that references them.
         header = content.header
         spec = HostedZoneSpec(
             domain_name=header.domain,
@@ -89,7 +85,6 @@ class SnapshotCache:
         fsync_directory(self._path)
 
     def delete(self, key: ObjectKey) -> None:
-        """Drop a manifest's snapshot."""
         self._manifest_path(key).unlink(missing_ok=True)
         fsync_directory(self._path)
 
@@ -101,15 +96,15 @@ class SnapshotCache:
                 path.unlink(missing_ok=True)
 
     def referenced_pages(self) -> set[str]:
-        """Return the digests of the pages that the snapshots here are made of; raises OSError for one that cannot be read now."""
+        """Return the page digests that cached manifests reference. Raises OSError if a manifest is unreadable."""
         return {page.digest for _, _, spec in self._read_manifests(_PARSE_ERRORS) for page in spec.pages}
 
     def record_contact(self, unix_time_s: float) -> None:
-        """Remember when the API was last heard of."""
+        """Persist the time of the last API server contact."""
         write_atomic(self._path / _CONTACT_FILE, str(int(unix_time_s)).encode())
 
     def last_contact(self) -> float | None:
-        """Return when the API was last heard of, in Unix time, or None when that is not known."""
+        """Return the Unix time of the last API server contact, or None if unknown."""
         try:
             return float((self._path / _CONTACT_FILE).read_text())
         except (OSError, ValueError):
@@ -129,7 +124,7 @@ class SnapshotCache:
             try:
                 file = orjson.loads(path.read_bytes())
                 if file["format"] != _FORMAT_VERSION:
-                    raise ValueError(f"found format {file['format']!r}, allowed is {_FORMAT_VERSION}")
+                    raise ValueError(f"unsupported cache format {file['format']!r}; expected {_FORMAT_VERSION}")
                 yield path, ObjectKey(file["namespace"], file["name"]), HostedZoneSpec.model_validate(file["spec"])
             except ignored_errors as error:
                 _log_skipped(path, error)
@@ -142,15 +137,15 @@ class SnapshotCache:
         )
         pages = {ref.digest: self._read_page(ref.digest) for ref in spec.pages}
         if header.digest_with(pages) != spec.digest:
-            raise ValueError("the snapshot does not have the digest that it is stored under")
+            raise ValueError("the snapshot does not match its digest")
         return CachedZone(key, SnapshotContent(header, spec.digest, pages))
 
     def _read_page(self, digest: str) -> PageLines:
         path = self._page_path(digest)
         page = PageLines(path.read_bytes())
         if page.digest != digest:
-            path.unlink(missing_ok=True)  # `store` writes a page only where there is none
-            raise ValueError(f"the page {digest} does not have the digest that it is stored under")
+            path.unlink(missing_ok=True)  # `store` does not overwrite an existing page.
+            raise ValueError(f"page {digest} does not match its digest")
         return page
 
     def _manifest_path(self, key: ObjectKey) -> Path:
@@ -161,14 +156,14 @@ class SnapshotCache:
 
 
 def _log_skipped(path: Path, error: Exception) -> None:
-    log.warning("cached snapshot is left out", file=str(path), reason=" ".join(str(error).split())[:300])
+    log.warning("Skipping invalid cached snapshot.", file=str(path), reason=" ".join(str(error).split())[:300])
 
 
 _BACKOFF: Final = Backoff(first_s=1.0, base_s=1.0, cap_s=60.0)
 
 
 class CacheWriter:
-    """Writes what it is told, later versions in place of earlier ones that wait."""
+    """A background cache writer that coalesces updates per HostedZone and retries failed writes."""
 
     def __init__(self, cache: SnapshotCache) -> None:
         self._cache = cache
@@ -177,22 +172,19 @@ class CacheWriter:
         self._changed = asyncio.Event()
 
     def store(self, key: ObjectKey, content: SnapshotContent) -> None:
-        """Keep this snapshot."""
         self._pending[key] = content
         self._changed.set()
 
     def delete(self, key: ObjectKey) -> None:
-        """Drop a manifest's snapshot."""
         self._pending[key] = None
         self._changed.set()
 
     def record_contact(self, unix_time_s: float) -> None:
-        """Remember when the API was last heard of."""
         self._contact = unix_time_s
         self._changed.set()
 
     async def run(self, used_pages: Callable[[], set[str]]) -> None:
-        """Write until cancelled; `used_pages` are the digests of pages that must stay. What waits then is written first."""
+        """Write until cancelled, then flush. `used_pages` returns the page digests that must not be pruned."""
         failures = 0
         write_task: asyncio.Task[bool] | None = None
         try:
@@ -204,7 +196,7 @@ class CacheWriter:
                     await asyncio.sleep(_BACKOFF.delay_s(failures - 1))
         finally:
             if write_task is not None:
-                await asyncio.wait([write_task])  # its thread goes on whoever is cancelled
+                await asyncio.wait([write_task])  # Cancellation does not stop the writer thread.
             await asyncio.shield(self._flush(used_pages()))
 
     async def _flush(self, used_pages: set[str]) -> bool:
@@ -222,10 +214,12 @@ class CacheWriter:
     def _write(
         self, pending: dict[ObjectKey, SnapshotContent | None], contact: float | None, used_pages: set[str]
     ) -> dict[ObjectKey, SnapshotContent | None] | None:
-        """Write as much as the disk takes and return the rest, None when nothing failed."""
+        """Apply the pending updates. Return those to retry, or None if there was no error."""
         failed: dict[ObjectKey, SnapshotContent | None] = {}
         errors: list[OSError] = []
-        for key, content in sorted(pending.items(), key=lambda item: item[1] is not None):  # what goes makes room
+        for key, content in sorted(
+            pending.items(), key=lambda item: item[1] is not None
+        ):  # Delete first to free space.
             try:
                 if content is None:
                     self._cache.delete(key)
@@ -242,5 +236,5 @@ class CacheWriter:
         except OSError as error:
             errors.append(error)
         if errors:
-            log.error("cache cannot be written", error=str(errors[0]), snapshots=len(failed))
+            log.error("Cannot write the snapshot cache; retrying.", error=str(errors[0]), snapshots=len(failed))
         return failed if errors else None

@@ -1,6 +1,6 @@
-"""The record sets of a snapshot as canonical lines of JSON: what digests cover, and what differs between two versions.
+"""Snapshot content, stored as one line of canonical JSON per record set.
 
-Owns the line form, which is small to keep, quick to compare, and read in full only where something changed. Never sees API objects.
+Lines are compact and cheap to hash and compare, so an update parses only the lines that changed.
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ RRsetKey = tuple[WireName, int]
 
 @dataclass(frozen=True, slots=True)
 class PageLines(Collection[Line]):
-    """The sorted lines of one page, as the one piece of `text` that digests cover: a zone keeps them as long as it is served."""
+    """The sorted lines of a page, joined into one bytes object to save memory."""
 
     text: bytes
 
     @classmethod
     def from_lines(cls, lines: Iterable[Line]) -> PageLines:
-        """Join sorted lines."""
+        """Build a page from lines that are already sorted."""
         return cls(b"\n".join(lines))
 
     @property
     def digest(self) -> str:
-        """The digest that `zonemodel.snapshot.record_sets_digest` gives for these record sets."""
+        """The page digest, equal to `zonemodel.snapshot.record_sets_digest` of its record sets."""
         return "sha256:" + hashlib.sha256(self.text).hexdigest()
 
     def __iter__(self) -> Iterator[Line]:
@@ -52,17 +52,17 @@ class PageLines(Collection[Line]):
 
 @dataclass(frozen=True, slots=True)
 class EncodedPage:
-    """One page's record sets and the digest of them all."""
+    """A page's lines with their computed digest."""
 
     digest: str
     lines: PageLines
 
 
 def encode_page(record_sets: Sequence[Mapping[str, Any]], is_expected: Callable[[str], bool]) -> EncodedPage:
-    """Return the lines of record sets as they stand in an API object; their order does not matter.
+    """Encode the record sets of an API object as a page. Raises ValueError if they are invalid.
 
-    Where `is_expected` does not know their digest, they are brought into the canonical form first, without fields that are null or
-    that a server added; what digest comes out then is the caller's to judge. Raises ValueError for record sets that are none.
+    If `is_expected` rejects the digest, the record sets are encoded again without null or unknown fields. The
+    caller must verify the final digest.
     """
     page = _build_page(encode_canonical(record_set) for record_set in record_sets)
     if not is_expected(page.digest):
@@ -78,7 +78,7 @@ def _build_page(lines: Iterable[Line]) -> EncodedPage:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotHeader:
-    """What a snapshot says about its zone beside the record sets."""
+    """The zone-level fields of a snapshot."""
 
     domain: Fqdn
     serial: int
@@ -87,13 +87,13 @@ class SnapshotHeader:
     transfer: Transfer
 
     def digest_with(self, page_digests: Iterable[str]) -> str:
-        """Return the digest that names the snapshot of this head and these pages."""
+        """Compute the snapshot digest from this header and the page digests."""
         return snapshot_digest(self.domain, self.soa, self.name_servers, self.transfer, page_digests)
 
     def rrsets(self) -> dict[RRsetKey, RRset]:
-        """Return what the head itself makes: SOA, apex NS and the addresses of name servers inside the zone.
+        """Synthesize the SOA, the apex NS and the address records of in-zone name servers.
 
-        Raises ValueError when a value has no wire form.
+        Raises ValueError if a value cannot be encoded.
         """
         bare = Snapshot(self.domain, self.serial, self.soa, self.name_servers, self.transfer, "", {})
         return {(rrset.owner, rrset.rdtype): rrset for rrset in rrsets(bare)}
@@ -101,14 +101,14 @@ class SnapshotHeader:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotContent:
-    """One whole snapshot, every digest checked; `pages` are its lines by digest."""
+    """A complete snapshot with verified digests. `pages` is keyed by page digest."""
 
     header: SnapshotHeader
     digest: str
     pages: Mapping[str, PageLines]
 
     def zone_data(self) -> ZoneData:
-        """Return the whole zone as wire data; raises ValueError when a value has no wire form or a set stands twice."""
+        """Convert the zone to wire format. Raises ValueError for an invalid or duplicate record set."""
         sets: dict[RRsetKey, RRset] = {}
         for line in (line for lines in self.pages.values() for line in lines):
             _add_unique(sets, parse_line(line, self.header.domain))
@@ -117,7 +117,7 @@ class SnapshotContent:
 
 @dataclass(frozen=True, slots=True)
 class LineDiff:
-    """The lines that only one of two versions has."""
+    """The lines removed and added between two snapshots."""
 
     removed: frozenset[Line]
     added: frozenset[Line]
@@ -127,14 +127,14 @@ class LineDiff:
 
 
 def diff_lines(old: SnapshotContent, new: SnapshotContent) -> LineDiff:
-    """Compare two versions; pages that both have are not looked into."""
+    """Compare two snapshots, skipping the pages that they share."""
     before = {line for digest, lines in old.pages.items() if digest not in new.pages for line in lines}
     after = {line for digest, lines in new.pages.items() if digest not in old.pages for line in lines}
     return LineDiff(frozenset(before - after), frozenset(after - before))
 
 
 def same_synthesized_rrsets(old: SnapshotHeader, new: SnapshotHeader) -> bool:
-    """Say whether two heads of one domain make the same RRsets save for the SOA; raises ValueError as `Head.rrsets` does."""
+    """Return whether two headers synthesize the same RRsets, ignoring the SOA. Raises ValueError if invalid."""
     soa = (to_wire(new.domain), rdtype.SOA)
     old_rrsets, new_rrsets = old.rrsets(), new.rrsets()
     return {**old_rrsets, soa: None} == {**new_rrsets, soa: None}
@@ -143,9 +143,10 @@ def same_synthesized_rrsets(old: SnapshotHeader, new: SnapshotHeader) -> bool:
 def compute_changes(
     header: SnapshotHeader, diff: LineDiff, get_rrset: Callable[[RRsetKey], RRset | None]
 ) -> ZoneChanges:
-    """Return what turns the RRsets of the old version, which `present` finds, into those of the new one, whose head is given.
+    """Convert a line diff to RRset changes. `header` is the new header; `get_rrset` reads the old version.
 
-    The heads of both must be `made_alike`. Raises ValueError when a value has no wire form or a set stands twice.
+    The old and new headers must satisfy `same_synthesized_rrsets`. Raises ValueError for an invalid or duplicate
+    record set.
     """
     synthesized = header.rrsets()
     soa = synthesized.pop((to_wire(header.domain), rdtype.SOA))
@@ -170,10 +171,10 @@ def _add_unique(sets: dict[RRsetKey, RRset], rrset: RRset) -> None:
 
 def _duplicate_error(rrset: RRset) -> ValueError:
     return ValueError(
-        f"the record set {format_name(rrset.owner)} {format_type(rrset.rdtype)} stands twice in the snapshot"
+        f"the record set {format_name(rrset.owner)} {format_type(rrset.rdtype)} appears twice in the snapshot"
     )
 
 
 def parse_line(line: Line, domain: Fqdn) -> RRset:
-    """Return a line's record set as wire data; raises ValueError when a value has no wire form."""
+    """Convert a line to a wire-format RRset. Raises ValueError if it is invalid."""
     return to_rrset(HostedRecordSet.model_validate_json(line), domain)

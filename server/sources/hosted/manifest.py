@@ -1,11 +1,4 @@
-"""HostedZone objects as the server keeps them: manifests and pages, trimmed, with a fault instead of an exception.
-
-Owns the reading of one object, its own digest included. Never puts objects together.
-
-A manifest and its pages put together: a whole snapshot, or what is missing, or what is wrong.
-
-Owns the judgement whether a snapshot is the one that its manifest names. Pure; each page was digested once, when it arrived.
-"""
+"""Decoding of HostedZone objects (manifests and pages) and their assembly into verified snapshots."""
 
 from __future__ import annotations
 
@@ -33,7 +26,7 @@ HOSTED_ZONES: Final = ResourceRef(GROUP, VERSION, PLURAL, KIND)
 
 @dataclass(frozen=True, slots=True)
 class PageObject:
-    """One page: `lines` carry the digest that was computed, `fault` says why there are none."""
+    """A HostedZone that contains one page of record sets. If it is invalid, `lines` is None and `error` is set."""
 
     key: ObjectKey
     zone: ObjectKey
@@ -43,7 +36,10 @@ class PageObject:
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """One manifest: without `head` it cannot be read, and `fault` says why. `inline` is None when the records stand in pages."""
+    """A HostedZone that describes a snapshot. If it is invalid, `header` is None and `error` is set.
+
+    `inline` contains any record sets stored in the manifest itself rather than in pages.
+    """
 
     key: ObjectKey
     uid: str
@@ -60,12 +56,12 @@ class Manifest:
 
     @property
     def creation_key(self) -> tuple[str, ObjectKey]:
-        """Orders manifests by age, and by name where they were made in the same second."""
+        """A sort key that orders manifests by creation time, then by name."""
         return self.created, self.key
 
 
 def decode(obj: Mapping[str, Any]) -> Manifest | PageObject:
-    """Read an API object; raises ValueError only for one that has no identity."""
+    """Decode a HostedZone. An invalid spec sets `error`; only invalid metadata raises ValueError."""
     meta = ObjectMeta.parse(obj)
     spec = obj.get("spec") or {}
     if isinstance(page := spec.get("page"), Mapping):
@@ -101,7 +97,7 @@ def _decode_manifest(meta: ObjectMeta, spec: Mapping[str, Any], status: Mapping[
 
 
 def _valid_status_entries(status: Mapping[str, Any]) -> Iterator[ServerStatus]:
-    """Yield the status entries that are ones: what others may have written there must not keep a snapshot from being seen."""
+    """Yield the valid status entries. A malformed entry from another writer must not block the snapshot."""
     for entry in status.get("servers") or ():
         with suppress(ValueError):
             yield ServerStatus.model_validate(entry)
@@ -109,7 +105,7 @@ def _valid_status_entries(status: Mapping[str, Any]) -> Iterator[ServerStatus]:
 
 def _decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
     if spec.domain_name is None or spec.soa is None or spec.serial is None or spec.digest is None:
-        raise ValueError("a manifest needs spec.domainName, spec.soa, spec.serial and spec.digest")
+        raise ValueError("a HostedZone manifest requires spec.domainName, spec.soa, spec.serial and spec.digest")
     if error := validate_domain_name(spec.domain_name):
         raise ValueError(f"spec.domainName {spec.domain_name!r} {error}")
     return SnapshotHeader(Fqdn(spec.domain_name), spec.serial, spec.soa, spec.name_servers, spec.transfer or Transfer())
@@ -118,7 +114,7 @@ def _decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
 def _record_sets(parent: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
     value = parent.get("recordSets") or ()
     if not isinstance(value, Sequence):
-        raise ValueError(f"recordSets holds a {type(value).__name__}, allowed is a list")
+        raise ValueError(f"recordSets must be a list, got {type(value).__name__}")
     return value
 
 
@@ -128,14 +124,14 @@ def _format_error(error: ValueError) -> str:
 
 @dataclass(frozen=True, slots=True)
 class IncompleteSnapshot:
-    """Pages that the manifest counts in and that have not arrived: the previous snapshot is served until they do."""
+    """The names of referenced pages that have not arrived yet. The previous snapshot is served meanwhile."""
 
     names: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class RejectedSnapshot:
-    """Why a snapshot cannot be served; `message` is what the server reports."""
+    """An invalid snapshot, with the message to report in status."""
 
     message: str
 
@@ -143,7 +139,7 @@ class RejectedSnapshot:
 def assemble(
     manifest: Manifest, get_page: Callable[[ObjectKey], PageObject | None]
 ) -> SnapshotContent | IncompleteSnapshot | RejectedSnapshot:
-    """Return the content that a manifest names; `page_at` finds pages by object name in the manifest's namespace."""
+    """Combine a manifest with its pages and verify all digests."""
     if manifest.header is None:
         return RejectedSnapshot(manifest.error)
     pages: dict[str, PageLines] = {}
@@ -153,10 +149,10 @@ def assemble(
         if page is None:
             missing.append(ref.name)
         elif page.lines is None:
-            return RejectedSnapshot(f"page {ref.name} cannot be read: {page.error}")
+            return RejectedSnapshot(f"page {ref.name} is invalid: {page.error}")
         elif page.lines.digest != ref.digest:
             return RejectedSnapshot(
-                f"page {ref.name} has the digest {page.lines.digest}, the manifest names {ref.digest}"
+                f"page {ref.name} has digest {page.lines.digest}, but the manifest expects {ref.digest}"
             )
         else:
             pages[ref.digest] = page.lines.lines
@@ -166,5 +162,5 @@ def assemble(
         pages[manifest.inline.digest] = manifest.inline.lines
     actual = manifest.header.digest_with(pages)
     if actual != manifest.digest:
-        return RejectedSnapshot(f"the snapshot has the digest {actual}, the manifest names {manifest.digest}")
+        return RejectedSnapshot(f"the snapshot has digest {actual}, but the manifest expects {manifest.digest}")
     return SnapshotContent(manifest.header, manifest.digest, pages)

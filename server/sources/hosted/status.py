@@ -1,7 +1,6 @@
-"""This server's entry in HostedZone status: what it serves of each manifest, or why it does not.
+"""Updates to HostedZone `status.servers`.
 
-Owns one list item, applied with a field manager of its own, and only when it says something new; and the removal of entries that
-servers left behind. Never writes spec or another live server's entry.
+Each server applies its own entry with its own field manager, and prunes the entries of servers that are gone.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class StatusReport:
-    """What there is to say about one manifest: the serial and digest that are answered from, and the state of the newest one."""
+    """The serial and digest being served for a HostedZone, and the state of its latest generation."""
 
     generation: int
     serial: int
@@ -43,7 +42,7 @@ class StatusReport:
 
 
 class StatusReporter:
-    """Keeps this server's entries true. `manifest_at` finds the manifest as the API last showed it."""
+    """The writer of this server's status entries. `get_manifest` reads from the informer cache."""
 
     def __init__(
         self,
@@ -62,10 +61,7 @@ class StatusReporter:
         self._queue = WorkerPool("report", self._write_status)
 
     def report(self, key: ObjectKey, report: StatusReport) -> bool:
-        """Say this about the manifest from now on, and see to it that the entry says so; return whether it is news.
-
-        A long message is cut.
-        """
+        """Queue a status update, truncating a long message. Return whether the report changed."""
         truncated = replace(report, message=report.message[:_MAX_MESSAGE_LENGTH])
         changed = self._reports.get(key) != truncated
         self._reports[key] = truncated
@@ -73,12 +69,11 @@ class StatusReporter:
         return changed
 
     def forget(self, key: ObjectKey) -> None:
-        """The manifest is gone."""
+        """Discard the state of a deleted HostedZone."""
         self._reports.pop(key, None)
         self._written_versions.pop(key, None)
 
     async def run(self) -> None:
-        """Write entries until cancelled."""
         await self._queue.run(_WORKERS)
 
     async def _write_status(self, key: ObjectKey) -> None:
@@ -88,7 +83,7 @@ class StatusReporter:
             or report is None
             or not _is_current(manifest.resource_version, self._written_versions.get(key))
         ):
-            return  # gone, or our last entry has not come back yet: the event that brings it leads here again
+            return  # Deleted, or the cache predates our last write, whose watch event will requeue the key.
         own = next((entry for entry in manifest.servers if entry.name == self._name), None)
         if own is not None and _to_report(own) == report:
             return
@@ -129,7 +124,7 @@ class StatusReporter:
         try:
             servers = [ServerStatus.model_validate(entry) for entry in entries]
         except ValueError:
-            return  # an entry that cannot be read cannot be judged either
+            return  # Do not prune a list that cannot be parsed.
         if not (indexes := find_stale_entries(servers, self._name, digest, self._now())):
             return
         try:
@@ -138,18 +133,21 @@ class StatusReporter:
                 HOSTED_ZONES, operations, name=key.name, namespace=key.namespace, subresource="status"
             )
         except (Invalid, Conflict, BadRequest, NotFound):
-            return  # somebody changed the list meanwhile; the next new entry looks again
+            return  # The list changed concurrently. Pruning is retried with the next snapshot.
         self._written_versions[key] = str(pruned["metadata"]["resourceVersion"])
         log.info(
-            "status entries of gone servers removed", key=str(key), servers=[servers[index].name for index in indexes]
+            "Removed stale server entries from HostedZone status.",
+            key=str(key),
+            servers=[servers[index].name for index in indexes],
         )
 
 
 def find_stale_entries(servers: Sequence[ServerStatus], own: str, digest: str, now: datetime) -> list[int]:
-    """Return the places of entries that servers left behind.
+    """Return the indexes of the status entries to prune.
 
-    Those are entries with another digest that have not changed for ABANDONED_AFTER, and the oldest beyond MOST_ENTRIES. A server
-    that lives and is hit puts its entry back, and prunes nothing when it does so: more live servers than MOST_ENTRIES come to rest.
+    An entry is stale if its digest differs and it is older than STALE_AFTER, or if it is among the oldest beyond
+    MAX_ENTRIES. A live server restores its pruned entry without pruning others, so the list converges even with
+    more than MAX_ENTRIES live servers.
     """
     others = [(index, entry) for index, entry in enumerate(servers) if entry.name != own]
     since = {index: _parse_time(entry.last_transition_time) for index, entry in others}
@@ -161,7 +159,7 @@ def find_stale_entries(servers: Sequence[ServerStatus], own: str, digest: str, n
 
 
 def field_manager(name: str) -> str:
-    """Return the field manager of a server; names too long for one keep their beginning and a digest of the whole."""
+    """Return a server's field manager name, truncated with a hash suffix if it is too long."""
     manager = f"dns-api-server-{name}"
     if len(manager) <= _MAX_FIELD_MANAGER_LENGTH:
         return manager
@@ -169,7 +167,7 @@ def field_manager(name: str) -> str:
 
 
 def _build_removal_patch(servers: Sequence[Mapping[str, Any]], indexes: Sequence[int]) -> list[dict[str, Any]]:
-    """Return a JSON patch that removes the entries as they were seen, from the last, so that places stay right."""
+    """Build a JSON patch that removes the entries if unchanged, in reverse order so that indexes stay valid."""
     operations: list[dict[str, Any]] = []
     for index in sorted(indexes, reverse=True):
         path = f"/status/servers/{index}"
@@ -183,14 +181,14 @@ def _to_report(entry: ServerStatus) -> StatusReport:
 
 
 def _is_current(seen: str, written: str | None) -> bool:
-    """Say whether an object as it was seen includes our last write; versions are compared as numbers where they are ones."""
+    """Return whether resourceVersion `seen` includes our last write. Non-numeric versions are assumed to."""
     if written is None or not seen.isdecimal() or not written.isdecimal():
         return True
     return int(seen) >= int(written)
 
 
 def _parse_time(text: str) -> datetime:
-    """Return an entry's time; one that cannot be read counts as very old."""
+    """Parse a timestamp, treating an invalid one as the earliest possible time."""
     try:
         timestamp = datetime.fromisoformat(text)
     except ValueError:

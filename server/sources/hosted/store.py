@@ -1,7 +1,4 @@
-"""Snapshots into zones: what is served for each domain, and which manifest it came from.
-
-Owns the step from one version to the next, in proportion to what changed, and the swap in the catalog. Never sees API objects.
-"""
+"""Compilation of snapshots into the catalog, incrementally where possible."""
 
 from __future__ import annotations
 
@@ -29,15 +26,15 @@ from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset
 
 _MAX_INLINE_LINES: Final = 300
-"""Record sets that are converted and compiled on the event loop; more of them go to a thread, so that queries are answered."""
+"""Larger changes are compiled in a thread so that they do not block queries."""
 
 _NATIVE_LINES_PER_RECOMPILE: Final = 60
-"""How many lines native code compiles in the time that one name takes that hangs on others and is compiled again, at least."""
+"""Native code compiles at least this many record sets in the time that Python takes to recompile one name."""
 
 
 @dataclass(frozen=True, slots=True)
 class ServedSnapshot:
-    """The snapshot that answers for a domain."""
+    """The snapshot served for a domain, with its HostedZone key and compiled zone."""
 
     key: ObjectKey
     content: SnapshotContent
@@ -45,7 +42,7 @@ class ServedSnapshot:
 
 
 class SnapshotStore:
-    """Everything that is served from manifests. `other_source` tells which other source has an apex, if any."""
+    """The served snapshots, indexed by domain and by HostedZone key."""
 
     def __init__(self, catalog: Catalog, other_source: Callable[[WireName], str | None]) -> None:
         self._catalog = catalog
@@ -60,23 +57,20 @@ class SnapshotStore:
         return len(self._by_domain)
 
     def other_source(self, domain: Fqdn) -> str | None:
-        """Return what other source has the domain, None for none."""
+        """Describe the non-HostedZone source that serves a domain, or return None."""
         return self._other_source(to_wire(domain))
 
     def at(self, domain: Fqdn) -> ServedSnapshot | None:
-        """Return the snapshot that is served for a domain."""
         return self._by_domain.get(domain)
 
     def get(self, key: ObjectKey) -> ServedSnapshot | None:
-        """Return what is served from this manifest."""
         domain = self._domains.get(key)
         return None if domain is None else self._by_domain[domain]
 
     async def replace(self, key: ObjectKey, content: SnapshotContent) -> None:
-        """Serve this snapshot of a manifest, in place of whatever is served for its domain and from the manifest.
+        """Serve a snapshot, replacing any previous one for the same domain or HostedZone.
 
-        Raises UnservableError and leaves everything as it was when the snapshot holds what no zone can hold, or a fault keeps it
-        from being served.
+        Raises InvalidZoneError, and changes nothing, if the snapshot is invalid or cannot be compiled.
         """
         domain = content.header.domain
         previous = self._by_domain.get(domain)
@@ -87,7 +81,7 @@ class SnapshotStore:
                 await asyncio.to_thread(self._catalog.prepare, zone)
         except InvalidZoneError:
             raise
-        except ValueError as error:  # a value without a wire form
+        except ValueError as error:  # A value cannot be encoded in wire format.
             raise InvalidZoneError(str(error)) from error
         self._catalog.replace(zone, content.header.transfer)
         if self._domains.get(key, domain) != domain:
@@ -98,14 +92,14 @@ class SnapshotStore:
         self._domains[key] = domain
 
     def remove(self, key: ObjectKey) -> None:
-        """Stop serving what came from this manifest."""
+        """Stop serving the snapshot of a HostedZone."""
         domain = self._domains.get(key)
         if domain is not None:
             self._catalog.remove(self._by_domain[domain].zone.index.origin)
             del self._by_domain[domain], self._domains[key]
 
     async def _build_zone(self, previous: ServedSnapshot | None, content: SnapshotContent) -> Zone:
-        """Raises ValueError with the reason why the content is no zone."""
+        """Compile a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""
         if previous is None or not same_synthesized_rrsets(previous.content.header, content.header):
             if sum(len(lines) for lines in content.pages.values()) <= _MAX_INLINE_LINES:
                 return _compile_full(content)
@@ -124,7 +118,7 @@ class SnapshotStore:
     def _recompile_or_rebuild(
         self, zone: Zone, content: SnapshotContent, after: ZoneIndex, changes: ZoneChanges
     ) -> Zone:
-        """Make the next version from what differs or, where much hangs on that, whole, if that is faster."""
+        """Recompile incrementally, unless so many names are affected that a full native compile is faster."""
         limit = len(after.children) // _NATIVE_LINES_PER_RECOMPILE
         if (
             estimate_recompile_cost(zone, after, changes, limit) > limit
@@ -134,7 +128,7 @@ class SnapshotStore:
         return recompile(zone, after, changes)
 
     def _compile_large(self, content: SnapshotContent) -> Zone:
-        """Compile a whole zone, by way of the catalog where that is faster."""
+        """Compile a full zone, using native code if it is available."""
         native_zone = self._compile_native(content)
         return _compile_full(content) if native_zone is None else native_zone
 
@@ -154,12 +148,12 @@ def _compile_full(content: SnapshotContent) -> Zone:
 
 
 def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> tuple[ZoneIndex, ZoneChanges]:
-    """Return the content of the next version, and what differs, in proportion to that; raises UnservableError."""
+    """Apply a diff and return the new index with the RRset changes. Raises InvalidZoneError."""
 
-    def present(key: RRsetKey) -> RRset | None:
+    def get_rrset(key: RRsetKey) -> RRset | None:
         return zone.index.rrsets_at(key[0]).get(key[1])
 
-    changes = compute_changes(header, diff, present)
+    changes = compute_changes(header, diff, get_rrset)
     after = zone.index.with_changes(changes)
     validate_changes(after, changes)
     return after, changes

@@ -1,7 +1,7 @@
-"""HostedZone objects followed: every change assembled, served and reported, the last good snapshots kept on disk.
+"""The HostedZone reconciler, which assembles, serves, caches and reports on snapshots.
 
-Owns the order of these steps and which manifest has a domain: the oldest that can be served. An incomplete or invalid snapshot never
-replaces one that is served, and an API that is away takes nothing away.
+If several HostedZones have the same domain, the oldest valid one is served. An incomplete or invalid snapshot
+never replaces a served one, and an API server outage removes no zones.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ log = structlog.get_logger(__name__)
 
 
 class HostedZoneWatcher:
-    """The zones of one API server; `other_source` tells which other source has an apex, if any."""
+    """A watcher that keeps the catalog in sync with HostedZones. Zones known to `other_source` take precedence."""
 
     def __init__(
         self,
@@ -67,14 +67,14 @@ class HostedZoneWatcher:
         self._synced = asyncio.Event()
 
     def contact_age_s(self) -> float:
-        """Return how old the view of the API is: before the first contact, how old it was left by the last run; else infinite."""
+        """Return the seconds since the last API server contact, including in a previous run, or infinity if unknown."""
         age_s = self._informer.contact_age_s()
         if age_s == math.inf and self._cached_contact_s is not None:
             return max(time.time() - self._cached_contact_s, 0.0)
         return age_s
 
     async def load(self) -> None:
-        """Serve what the cache holds; raises CacheError when the cache cannot be used."""
+        """Serve the cached snapshots. Raises CacheError if the cache directory is unusable."""
         if self._cache is None:
             return
         await asyncio.to_thread(self._cache.open)
@@ -85,12 +85,12 @@ class HostedZoneWatcher:
             try:
                 await self.store.replace(cached.key, cached.content)
             except InvalidZoneError as error:
-                log.warning("cached snapshot is left out", zone=cached.content.header.domain, reason=str(error))
+                log.warning("Skipping invalid cached snapshot.", zone=cached.content.header.domain, reason=str(error))
         if len(self.store):
-            log.info("serving from cached snapshots", zones=len(self.store), age_s=round(self.contact_age_s(), 1))
+            log.info("Serving cached snapshots.", zones=len(self.store), age_s=round(self.contact_age_s(), 1))
 
     async def run(self) -> None:
-        """Follow the API until cancelled."""
+        """Watch and reconcile until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._informer.run())
             group.create_task(self._queue.run(1))
@@ -101,9 +101,9 @@ class HostedZoneWatcher:
                 group.create_task(self._record_contact_loop(self._cache_writer))
 
     async def wait_for_initial_sync(self, timeout_s: float) -> None:
-        """Return once everything that the API has is served, once the API is found to be away, or after `limit_s`.
+        """Wait until all HostedZones are reconciled, the initial list fails, or `timeout_s` elapses.
 
-        What the cache holds may be older than what was answered last, and who answers before this would go back in time.
+        The cache can lag behind what the previous process served, so answering earlier could return older data.
         """
         try:
             async with asyncio.timeout(timeout_s):
@@ -111,17 +111,17 @@ class HostedZoneWatcher:
                 if self._informer.synced.is_set():
                     await self._synced.wait()
         except TimeoutError:
-            log.warning("the API server is slow to answer, beginning with cached snapshots", waited_s=timeout_s)
+            log.warning("Timed out waiting for the API server; starting with cached snapshots.", waited_s=timeout_s)
 
     def close(self) -> None:
-        """Let another server have the cache; after `run` has ended."""
+        """Release the cache directory. Call this after `run` has stopped."""
         if self._cache is not None:
             self._cache.close()
 
     async def _complete_initial_sync(self) -> None:
         await self._informer.synced.wait()
         for served in self.store:
-            self._queue.add(served.key)  # one that came from the cache may be gone
+            self._queue.add(served.key)  # A cached HostedZone may have been deleted.
         await self._queue.join()
         self._catalog.complete = True
         self._synced.set()
@@ -138,7 +138,7 @@ class HostedZoneWatcher:
                 self._queue.add(obj.zone)
             elif isinstance(obj, Manifest):
                 self._queue.add(change.key)
-                for candidate in self._manifests_for_domain(obj.domain)[:1]:  # processing one processes them all
+                for candidate in self._manifests_for_domain(obj.domain)[:1]:  # One reconcile covers the whole domain.
                     self._queue.add(candidate.key)
 
     async def _reconcile(self, key: ObjectKey) -> None:
@@ -154,7 +154,7 @@ class HostedZoneWatcher:
         key = manifest.key
         result = self._evaluate(manifest)
         if isinstance(result, IncompleteSnapshot):
-            log.info("snapshot waits for its pages", object=str(key), missing=len(result.names))
+            log.info("Waiting for snapshot pages.", object=str(key), missing=len(result.names))
             return
         rejection = result.message if isinstance(result, RejectedSnapshot) else ""
         if isinstance(result, SnapshotContent):
@@ -168,7 +168,7 @@ class HostedZoneWatcher:
         domain = manifest.domain
         if domain is not None and manifest.header is not None:
             if (source := self.store.other_source(domain)) is not None:
-                return RejectedSnapshot(f"{domain} is {source}, which goes before HostedZone objects")
+                return RejectedSnapshot(f"{domain} is {source}, which takes precedence over HostedZone objects")
             served = self.store.at(domain)
             owner = None if served is None else self._get_manifest(served.key)
             if owner is not None and owner.domain == domain and owner.creation_key < manifest.creation_key:
@@ -182,7 +182,7 @@ class HostedZoneWatcher:
             self._cache_writer.store(key, content)
 
     async def _handle_deletion(self, key: ObjectKey) -> None:
-        """End what a manifest that is gone served, handing the domain to the next oldest without a gap."""
+        """Stop serving a deleted HostedZone, first switching to its successor so that there is no outage."""
         served = self.store.get(key)
         if served is not None:
             for successor in self._manifests_for_domain(served.content.header.domain):
@@ -202,7 +202,7 @@ class HostedZoneWatcher:
             rejection,
         )
         if self._reporter.report(manifest.key, report) and rejection:
-            log.warning("snapshot is rejected", object=str(manifest.key), reason=rejection)
+            log.warning("Rejected snapshot.", object=str(manifest.key), reason=rejection)
 
     def _get_manifest(self, key: ObjectKey) -> Manifest | None:
         cached = self._informer.get(key)

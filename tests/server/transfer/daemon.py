@@ -1,4 +1,4 @@
-"""NSD, Knot and BIND as processes of a test: on free ports, with all their files in one folder, ended by their own process handles."""
+"""Helpers that run NSD, Knot and BIND as primaries or secondaries."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ HOST = "127.0.0.1"
 
 @dataclass(frozen=True)
 class Role:
-    """What a daemon does for one zone: pull it from `primary`, or give it out of its own file and tell `secondary`."""
+    """A daemon's role: set `primary` to the port to transfer from, or `secondary` to the port to notify."""
 
     zone: str
     primary: int | None = None
@@ -32,7 +32,7 @@ class Role:
 
 
 class Daemon(ABC):
-    """One name server."""
+    """A third-party name server process."""
 
     def __init__(self, folder: Path, role: Role, port: int) -> None:
         self.folder = folder
@@ -45,14 +45,14 @@ class Daemon(ABC):
 
     @abstractmethod
     def configuration(self) -> str:
-        """The text of the configuration file."""
+        """Return the contents of the configuration file."""
 
     @abstractmethod
     def command(self) -> list[str]:
-        """The command that runs it in the foreground."""
+        """Return the command that runs the daemon in the foreground."""
 
     def reload(self) -> None:
-        """Have it read its zone file again."""
+        """Reload the zone file."""
         assert self.process is not None
         self.process.send_signal(signal.SIGHUP)
 
@@ -75,7 +75,7 @@ class Daemon(ABC):
             self.process.wait(STOP_TIMEOUT_S)
 
     def kill(self) -> None:
-        """End it as a crash would."""
+        """Simulate a crash."""
         assert self.process is not None
         os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait(STOP_TIMEOUT_S)
@@ -216,7 +216,7 @@ KINDS: dict[str, Callable[[Path, Role, int], Daemon]] = {"nsd": Nsd, "knot": Kno
 async def run_daemon(
     kind: str, folder: Path, role: Role, zone_text: str | None = None, port: int | None = None
 ) -> AsyncIterator[Daemon]:
-    """Run one; `zone_text` is the zone that it has of its own."""
+    """Run a daemon. A primary needs `zone_text` as its master file."""
     daemon = KINDS[kind](folder, role, free_port() if port is None else port)
     daemon.start(zone_text)
     try:

@@ -1,4 +1,4 @@
-"""A primary that sends whatever a test wants, right or wrong, over TCP."""
+"""A scriptable TCP primary that can send invalid transfers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.server.transfer.daemon import HOST
 ZONE = "edit.test"
 
 Script = Callable[[dns.message.Message], Sequence[bytes]]
-"""From a request to the messages of its reply."""
+"""A function that maps a request to its response messages."""
 
 
 def soa(serial: int, *, refresh: int = 3600, retry: int = 1, expire: int = 86400) -> str:
@@ -28,7 +28,7 @@ def soa(serial: int, *, refresh: int = 3600, retry: int = 1, expire: int = 86400
 
 
 def zone_records(serial: int, *hosts: str, **timers: int) -> list[str]:
-    """A whole zone as its records stand in a transfer, but for the last SOA."""
+    """Return the records of an AXFR, without the closing SOA."""
     return [
         soa(serial, **timers),
         "edit.test. 300 IN NS ns.edit.test.",
@@ -37,7 +37,7 @@ def zone_records(serial: int, *hosts: str, **timers: int) -> list[str]:
 
 
 def reply(request: dns.message.Message, *records: str) -> bytes:
-    """One message with these records in its answer, in this order."""
+    """Build a response with these answer records, in order."""
     message = dns.message.make_response(request)
     message.flags |= dns.flags.AA
     for text in records:
@@ -47,7 +47,7 @@ def reply(request: dns.message.Message, *records: str) -> bytes:
 
 
 class FakePrimary:
-    """`serial` is what SOA queries are told; `axfr` and `ixfr` are the scripts of transfers. `asked` are the types of all requests."""
+    """A primary that answers with the `soa`, `axfr` and `ixfr` scripts and records each QTYPE in `requests`."""
 
     def __init__(self, keyring: dict[dns.name.Name, dns.tsig.Key] | None = None) -> None:
         self.port = 0
@@ -57,7 +57,7 @@ class FakePrimary:
         self._server: asyncio.Server | None = None
 
     def serve(self, serial: int, *hosts: str, **timers: int) -> None:
-        """Give this zone to everybody, whole."""
+        """Answer both AXFR and IXFR with a full zone that contains `hosts`."""
         records = zone_records(serial, *hosts, **timers)
         self.serial = serial
         self.axfr: Script = lambda request: [reply(request, *records, records[0])]

@@ -1,4 +1,4 @@
-"""Our server as the primary of a zone that a test edits, and messages exchanged with it."""
+"""Helpers that run dns-api as a primary and request transfers from it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ TIMEOUT_S = 30.0
 async def run_primary(
     zone: MutableZone, folder: Path, port: int = 0, **transfer: Any
 ) -> AsyncIterator[tuple[NameServer, Path]]:
-    """Our server with the zone as a master file; `transfer` are fields of its TransferConfig."""
+    """Serve `zone` from a master file. Keyword arguments are passed to TransferConfig."""
     keys, file = folder / "keys", folder / "edit.zone"
     keys.write_text(KEY_LINE)
     zone.write(file)
@@ -45,14 +45,14 @@ async def run_primary(
 
 
 async def edit(server: NameServer, zone: MutableZone, file: Path, changes: int = 5) -> None:
-    """Change the zone and have the server read it."""
+    """Make random changes to the zone and reload the server."""
     zone.edit(changes)
     zone.write(file)
     await server.reload()
 
 
 def query(kind: str, name: str = ZONE, *, serial: int | None = None, signed: bool = False) -> dns.message.Message:
-    """A request for a transfer; `serial` is the version that IXFR starts from."""
+    """Build a request. `serial` is the client's serial for IXFR."""
     message = dns.message.make_query(name, kind, flags=0, use_edns=False)
     if serial is not None:
         soa = dns.rrset.from_text(name + ".", 0, "IN", "SOA", f". . {serial} 0 0 0 0")
@@ -67,14 +67,14 @@ async def send_udp(server: NameServer, message: dns.message.Message) -> dns.mess
 
 
 async def send_tcp(server: NameServer, message: dns.message.Message) -> dns.message.Message:
-    """The first message of the reply."""
+    """Return the first message of the response."""
     return await dns.asyncquery.tcp(message, HOST, TIMEOUT_S, server.ports[0])
 
 
 async def stream(
     server: NameServer, message: dns.message.Message, count: int | None = None
 ) -> list[dns.message.Message]:
-    """Messages of a reply over TCP: so many, or up to the last SOA record of a transfer, each record on its own."""
+    """Read `count` response messages over TCP, or the entire transfer, with one record per RRset."""
     reader, writer = await asyncio.open_connection(HOST, server.ports[0])
     try:
         octets = message.to_wire()
@@ -101,5 +101,5 @@ def _is_complete(records: list[dns.rrset.RRset]) -> bool:
 
 
 def serials(messages: list[dns.message.Message]) -> list[int]:
-    """The serials of the SOA records of a reply, in order."""
+    """Return the serials of a response's SOA records, in order."""
     return [rrset[0].serial for each in messages for rrset in each.answer if rrset.rdtype == dns.rdatatype.SOA]

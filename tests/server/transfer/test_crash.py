@@ -1,4 +1,4 @@
-"""Servers that are killed in the middle of edits and come back: secondaries go on from the version that they have."""
+"""Tests that transfers resume correctly after the server is killed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ZONE = "edit.test"
 
 
 class DnsApiServer:
-    """`dns-api server` as a process that can be killed and started again on the same port and folder."""
+    """A `dns-api server` process that can be killed and restarted with the same port and cache directory."""
 
     def __init__(self, folder: Path, *options: str) -> None:
         folder.mkdir(exist_ok=True)
@@ -66,7 +66,7 @@ async def started(server: DnsApiServer) -> AsyncIterator[None]:
 
 
 def primary_of(zone: MutableZone, folder: Path, *options: str) -> DnsApiServer:
-    """A server of the zone's file that anybody here may transfer."""
+    """Create a primary for `zone` that allows transfers from loopback."""
     keys, file = folder / "keys", folder / "edit.zone"
     keys.write_text(KEY_LINE)
     zone.write(file)
@@ -82,17 +82,17 @@ async def edit(server: DnsApiServer, zone: MutableZone, folder: Path) -> None:
 
 
 def soa_serials(port: int, since: int) -> list[int]:
-    """The serials of the SOA records of an IXFR reply."""
+    """Request an IXFR and return the serials of its SOA records."""
     messages = dns.query.xfr(HOST, ZONE, "IXFR", port=port, serial=since, relativize=False, lifetime=10)
     records = [rrset for message in messages for rrset in message.answer]
     return [rdata.serial for rrset in records if rrset.rdtype == dns.rdatatype.SOA for rdata in rrset]
 
 
-async def grows(server: DnsApiServer, before: int) -> None:
+async def wait_for_journal_growth(server: DnsApiServer, before: int) -> None:
     await wait_until(lambda: server.journal_bytes() > before, "an entry on disk")
 
 
-async def test_the_history_survives_a_crash(tmp_path: Path) -> None:
+async def test_journal_survives_crash(tmp_path: Path) -> None:
     zone = MutableZone().fill(300)
     server = primary_of(zone, tmp_path)
     async with started(server):
@@ -100,7 +100,7 @@ async def test_the_history_survives_a_crash(tmp_path: Path) -> None:
         for _ in range(4):
             before = server.journal_bytes()
             await edit(server, zone, tmp_path)
-            await grows(server, before)
+            await wait_for_journal_growth(server, before)
     async with started(server):
         await wait_for_serial(server.port, ZONE, 5)
         assert await asyncio.to_thread(soa_serials, server.port, 2) == [5, 2, 5, 5]
@@ -109,7 +109,7 @@ async def test_the_history_survives_a_crash(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-async def test_a_secondary_ends_equal_through_crashes(tmp_path: Path) -> None:
+async def test_bind_secondary_converges_after_primary_crashes(tmp_path: Path) -> None:
     zone, notified = MutableZone().fill(300), free_port()
     server = primary_of(zone, tmp_path, "--notify", f"{ZONE}={HOST}:{notified}#{KEY_NAME}")
     role = Role(ZONE, primary=server.port)
@@ -127,11 +127,11 @@ async def test_a_secondary_ends_equal_through_crashes(tmp_path: Path) -> None:
             assert ours == await fetch(daemon.port, ZONE, signed=False)
 
 
-async def test_a_secondary_that_is_killed_serves_a_whole_version(tmp_path: Path) -> None:
+async def test_secondary_serves_consistent_version_after_crash(tmp_path: Path) -> None:
     zone = MutableZone().fill(300)
     primary = primary_of(zone, tmp_path)
-    pulled = f"{ZONE}={HOST}:{primary.port}#{KEY_NAME}"
-    options = ("--secondary", pulled, "--tsig-keys", str(tmp_path / "keys"), "--allow-transfer", HOST)
+    secondary_option = f"{ZONE}={HOST}:{primary.port}#{KEY_NAME}"
+    options = ("--secondary", secondary_option, "--tsig-keys", str(tmp_path / "keys"), "--allow-transfer", HOST)
     server = DnsApiServer(tmp_path / "secondary", *options)
     versions: dict[int, list[RecordTuple]] = {}
     async with started(primary):
@@ -141,7 +141,7 @@ async def test_a_secondary_that_is_killed_serves_a_whole_version(tmp_path: Path)
             for _ in range(5):
                 versions[zone.serial] = await fetch(primary.port, ZONE)
                 await edit(primary, zone, tmp_path)
-                server.reload()  # asks its primaries
+                server.reload()  # Triggers a refresh.
                 await wait_for_serial(server.port, ZONE, zone.serial)
             versions[zone.serial] = await fetch(primary.port, ZONE)
     async with started(server):

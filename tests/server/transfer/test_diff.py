@@ -1,4 +1,4 @@
-"""Differences between versions, joined, applied, kept in a journal of bounded size."""
+"""Tests for zone diffs and the in-memory journal."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ edits = st.lists(rrsets(), min_size=1, max_size=6)
 
 
 def versions_of(zone: ZoneData, found: list[RRset]) -> list[ZoneIndex]:
-    """Versions with serials 1, 2, 3… that differ by one edit each."""
+    """Return one zone version per valid edit, with serials counting from 1."""
     versions = [with_serial(zone, 1)]
     for edit in found:
         if (later := apply_edit(versions[-1], edit)) is not None:
@@ -40,7 +40,7 @@ def with_serial(zone: ZoneData, serial: int) -> ZoneData:
     return ZoneData(APEX, (soa(serial), *(each for each in zone.rrsets if each.rdtype != rdtype.SOA)))
 
 
-def steps_of(versions: list[ZoneIndex]) -> list[ZoneDiff]:
+def diffs_between(versions: list[ZoneIndex]) -> list[ZoneDiff]:
     return [diff_zones(old, new) for old, new in itertools.pairwise(versions)]
 
 
@@ -53,13 +53,13 @@ def content(index: ZoneIndex) -> dict[tuple[bytes, int], tuple[int, tuple[bytes,
 
 
 @given(zones, edits)
-def test_differences_lead_from_each_version_to_the_last(zone: ZoneData, found: list[RRset]) -> None:
+def test_applying_diffs_yields_latest_version(zone: ZoneData, found: list[RRset]) -> None:
     versions = versions_of(zone, found)
-    steps = steps_of(versions)
-    for start in range(len(steps)):
-        after = versions[start].with_changes(diffs_to_changes(versions[start], steps[start:]))
+    diffs = diffs_between(versions)
+    for start in range(len(diffs)):
+        after = versions[start].with_changes(diffs_to_changes(versions[start], diffs[start:]))
         assert content(after) == content(versions[-1])
-        joined = condense(steps[start:])
+        joined = condense(diffs[start:])
         after = versions[start].with_changes(diffs_to_changes(versions[start], [joined]))
         assert content(after) == content(versions[-1])
         assert update_fingerprint(zone_fingerprint(versions[start]), joined) == zone_fingerprint(versions[-1])
@@ -67,25 +67,25 @@ def test_differences_lead_from_each_version_to_the_last(zone: ZoneData, found: l
 
 
 @given(zones, edits)
-def test_differences_come_back_from_storage(zone: ZoneData, found: list[RRset]) -> None:
-    for step in steps_of(versions_of(zone, found)):
-        assert decode_diff(encode_diff(step)) == step
+def test_diff_encoding_round_trips(zone: ZoneData, found: list[RRset]) -> None:
+    for diff in diffs_between(versions_of(zone, found)):
+        assert decode_diff(encode_diff(diff)) == diff
 
 
 @given(zones, edits)
-def test_comparing_changed_owners_alone_finds_the_same(zone: ZoneData, found: list[RRset]) -> None:
+def test_diff_of_changed_owners_equals_full_diff(zone: ZoneData, found: list[RRset]) -> None:
     versions = versions_of(zone, found)
     for old, new in itertools.pairwise(versions):
         owners = {owner for owner in {*old.sets, *new.sets} if old.rrsets_at(owner) != new.rrsets_at(owner)}
         assert diff_zones(old, new, owners) == diff_zones(old, new)
 
 
-def test_nothing_differs_between_a_version_and_itself() -> None:
+def test_diff_of_identical_zones_is_empty() -> None:
     index = ZoneIndex.from_zone(with_serial(ZoneData(APEX, ()), 1))
     assert diff_zones(index, index).is_empty
 
 
-def test_a_signature_has_the_ttl_of_the_set_it_covers_and_changes_with_it() -> None:
+def test_rrsig_ttl_follows_covered_rrset() -> None:
     signature = rdtype.A.to_bytes(2, "big") + bytes(16) + APEX + b"sig"
 
     def signed(ttl_s: int) -> ZoneIndex:
@@ -103,7 +103,7 @@ def entry(since: int, until: int, octets: int = 10) -> JournalEntry:
     return JournalEntry(since, until, bytes(octets), until)
 
 
-def test_a_journal_tells_each_version_the_way_to_the_last() -> None:
+def test_journal_returns_entries_since_serial() -> None:
     journal = Journal([entry(1, 2), entry(2, 5), entry(5, 6)])
     assert [each.to_serial for each in journal.entries_since(2) or ()] == [5, 6]
     assert [each.to_serial for each in journal.entries_since(1) or ()] == [2, 5, 6]
@@ -112,7 +112,7 @@ def test_a_journal_tells_each_version_the_way_to_the_last() -> None:
     assert journal.last_serial == 6
 
 
-def test_a_journal_forgets_the_oldest_first() -> None:
+def test_journal_drops_oldest_entries_at_size_limit() -> None:
     journal = Journal((), limit_bytes=100)
     for serial in range(1, 30):
         journal.append(entry(serial, serial + 1, 25))
@@ -122,6 +122,6 @@ def test_a_journal_forgets_the_oldest_first() -> None:
     assert journal.last_serial is None
 
 
-def test_a_journal_has_no_gaps() -> None:
+def test_serial_gap_clears_journal() -> None:
     journal = Journal([entry(1, 2), entry(3, 4)])
     assert [each.from_serial for each in journal] == [3]

@@ -1,4 +1,4 @@
-"""No request for a transfer, notice or signature makes the server raise, answer a reply, or say more than the transport takes."""
+"""Property tests with corrupted transfer, NOTIFY and TSIG requests."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ KEY = TsigKey(parse_key_name("k"), TsigAlgorithm.HMAC_SHA256, b"secret of this t
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NameServer]:
-    """A server with a zone of its own and one that was never pulled; its loop stands still."""
+    """Yield a server with one primary zone and one unloaded secondary zone. Its event loop is paused."""
     folder: Path = tmp_path_factory.mktemp("fuzz")
     (folder / "keys").write_text("hmac-sha256:k:c2VjcmV0IG9mIHRoaXMgdGVzdA==\n")
     MutableZone().fill(30).write(folder / "zone")
@@ -43,19 +43,19 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NameServer]:
     config = ServerConfig((Address(HOST, 0),), zone_files=(ZoneFile(folder / "zone"),), transfer=transfer)
 
     async def make() -> NameServer:
-        made = NameServer(config)
-        await made.start()
-        return made
+        instance = NameServer(config)
+        await instance.start()
+        return instance
 
-    made = loop.run_until_complete(make())
-    yield made
-    loop.run_until_complete(made.stop())
+    instance = loop.run_until_complete(make())
+    yield instance
+    loop.run_until_complete(instance.stop())
     loop.close()
 
 
 @st.composite
 def requests(draw: st.DrawFn) -> bytes:
-    """Nearly right: any kind and zone, signed or not, then some octets changed, gone or added."""
+    """Generate a signed or unsigned request and corrupt some of its bytes."""
     name = draw(st.sampled_from([ZONE, "pulled.test", "elsewhere.test", "www.edit.test", "."]))
     kind = draw(st.sampled_from(["AXFR", "IXFR", "SOA", "TXT", "ANY"]))
     message = query(kind, "edit.test" if name == "." else name, serial=draw(st.sampled_from([None, 0, 1, 2**31])))
@@ -74,12 +74,12 @@ def requests(draw: st.DrawFn) -> bytes:
 
 
 @given(requests(), st.sampled_from(Transport))
-def test_requests_that_were_changed_on_the_way(server: NameServer, packet: bytes, transport: Transport) -> None:
+def test_corrupted_request_gets_valid_response(server: NameServer, packet: bytes, transport: Transport) -> None:
     reply = server.listeners.matcher.answer(packet, HOST, transport)
     if isinstance(reply, StreamedReply):
         assert transport is not Transport.UDP
         return
-    assert not isinstance(reply, DeferredReply)  # the zone holds nothing that is long
+    assert not isinstance(reply, DeferredReply)  # The zone has no large answers.
     if len(packet) < 12 or packet[2] & 0x80:
         assert reply is None
         return
@@ -87,5 +87,5 @@ def test_requests_that_were_changed_on_the_way(server: NameServer, packet: bytes
     assert reply[:2] == packet[:2]
     assert reply[2] & 0x80
     assert len(reply) <= (1232 if transport is Transport.UDP else 65535)
-    if reply[2] >> 3 & 0xF in (dns.opcode.QUERY, dns.opcode.NOTIFY):  # others have another form
+    if reply[2] >> 3 & 0xF in (dns.opcode.QUERY, dns.opcode.NOTIFY):  # Other opcodes use different formats.
         dns.message.from_wire(reply, keyring=False)

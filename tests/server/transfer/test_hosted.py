@@ -1,4 +1,4 @@
-"""Zones of HostedZone objects: who may transfer them stands in the object, and each snapshot is a step of their history."""
+"""Tests for transfers of zones served from HostedZone objects."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from zonemodel.name import Fqdn
 from zonemodel.snapshot import record_sets_digest, snapshot_digest
 
 ZONE = "shop.example"
-ANYBODY = Transfer(allow=("127.0.0.0/8",))
+ALLOW_LOOPBACK = Transfer(allow=("127.0.0.0/8",))
 
 
 @pytest.fixture
@@ -30,20 +30,20 @@ async def api() -> AsyncIterator[FakeHostedApi]:
         yield server
 
 
-def transferable(serial: int, *record_sets: HostedRecordSet, transfer: Transfer = ANYBODY) -> Json:
-    """A manifest that says who may transfer the zone."""
+def transferable(serial: int, *record_sets: HostedRecordSet, transfer: Transfer = ALLOW_LOOPBACK) -> Json:
+    """Build a HostedZone with `spec.transfer` set."""
     pages = [record_sets_digest(record_sets)] if record_sets else []
     digest = snapshot_digest(Fqdn(ZONE), SOA_VALUES, NAME_SERVERS, transfer, pages)
-    made = manifest("shop", *record_sets, serial=serial, digest=digest)
-    made["spec"]["transfer"] = transfer.dump()
-    return made
+    obj = manifest("shop", *record_sets, serial=serial, digest=digest)
+    obj["spec"]["transfer"] = transfer.dump()
+    return obj
 
 
 def hosts(count: int, last: int = 1) -> list[HostedRecordSet]:
     return [a(f"h{number}", f"192.0.2.{last}") for number in range(count)]
 
 
-async def test_an_object_says_who_may_transfer(api: FakeHostedApi) -> None:
+async def test_hosted_zone_spec_controls_transfer_acl(api: FakeHostedApi) -> None:
     api.write(manifest("shop", a("www", "192.0.2.1")))
     async with run_hosted_server(api) as server:
         await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
@@ -56,7 +56,7 @@ async def test_an_object_says_who_may_transfer(api: FakeHostedApi) -> None:
         assert (await send_tcp(server, query("AXFR", ZONE))).rcode() == dns.rcode.REFUSED
 
 
-async def test_snapshots_are_steps_of_the_history_across_restarts(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_snapshot_journal_survives_restart(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(transferable(1, *hosts(20)))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "h1.shop.example", ["192.0.2.1"])
@@ -73,10 +73,10 @@ async def test_snapshots_are_steps_of_the_history_across_restarts(api: FakeHoste
         await wait_for_answer(server, "new.shop.example", "NXDOMAIN")
         assert serials(await stream(server, query("IXFR", ZONE, serial=2))) == [3, 2, 3, 3]
         (joined,) = await stream(server, query("IXFR", ZONE, serial=1))
-        assert len(joined.answer) == 4  # what came and went in between is not told
+        assert len(joined.answer) == 4  # The addition and removal cancel out.
 
 
-async def test_a_zone_that_was_deleted_has_no_history_left(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_deleting_hosted_zone_deletes_journal(api: FakeHostedApi, tmp_path: Path) -> None:
     api.write(transferable(1, *hosts(20)))
     async with run_hosted_server(api, cache_dir=tmp_path) as server:
         await wait_for_answer(server, "h1.shop.example", ["192.0.2.1"])
@@ -87,7 +87,7 @@ async def test_a_zone_that_was_deleted_has_no_history_left(api: FakeHostedApi, t
         await wait_until(lambda: not list((tmp_path / "transfer").glob("*.journal")), "no journal")
 
 
-async def test_a_secondary_follows_snapshots(api: FakeHostedApi, tmp_path: Path) -> None:
+async def test_nsd_secondary_receives_snapshots_by_ixfr(api: FakeHostedApi, tmp_path: Path) -> None:
     notified = free_port()
     transfer = Transfer(allow=(f"key:{KEY_NAME}", HOST), notify=(f"{HOST}:{notified}",))
     api.write(transferable(1, *hosts(200), transfer=transfer))

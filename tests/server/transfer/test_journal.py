@@ -1,4 +1,4 @@
-"""Histories and copies on disk: whatever a crash leaves of them, nothing is told to secondaries that is not so."""
+"""Tests for on-disk journals and stored zones, including recovery from corruption."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ def version(serial: int, *hosts: int, size: int = 4) -> ZoneIndex:
     return ZoneIndex.from_zone(ZoneData(APEX, (soa(serial), apex_ns(), *sets)))
 
 
-def archive_in(folder: Path) -> TransferStorage:
-    archive = TransferStorage(folder)
-    archive.open()
-    return archive
+def open_storage(folder: Path) -> TransferStorage:
+    storage = TransferStorage(folder)
+    storage.open()
+    return storage
 
 
-def follow(history: ZoneHistory, *versions: ZoneIndex) -> None:
+def apply_versions(history: ZoneHistory, *versions: ZoneIndex) -> None:
     for index in versions:
         history.advance(history.prepare_update(index, None))
         history.save()
@@ -53,168 +53,168 @@ def serials(history: ZoneHistory) -> list[int]:
     return [entry.from_serial for entry in history.journal]
 
 
-def test_a_restart_goes_on_where_it_ended(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
+def test_journal_is_restored_after_restart(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    follow(ZoneHistory.load(versions[0], archive, keeps_copy=False), *versions[1:])
-    again = ZoneHistory.load(version(5, *range(5)), archive, keeps_copy=False)
-    assert serials(again) == [1, 2, 3, 4]
-    follow(again, version(6, 1))
-    assert serials(ZoneHistory.load(version(6, 1), archive, keeps_copy=False)) == [1, 2, 3, 4, 5]
+    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
+    reloaded = ZoneHistory.load(version(5, *range(5)), storage, keeps_copy=False)
+    assert serials(reloaded) == [1, 2, 3, 4]
+    apply_versions(reloaded, version(6, 1))
+    assert serials(ZoneHistory.load(version(6, 1), storage, keeps_copy=False)) == [1, 2, 3, 4, 5]
 
 
-def test_a_zone_that_is_behind_its_journal_has_the_part_that_leads_to_it(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
+def test_journal_is_trimmed_when_zone_is_older(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    follow(ZoneHistory.load(versions[0], archive, keeps_copy=False), *versions[1:])
-    again = ZoneHistory.load(versions[2], archive, keeps_copy=False)
-    assert serials(again) == [1, 2]
-    follow(again, version(4, 9))
-    assert serials(ZoneHistory.load(version(4, 9), archive, keeps_copy=False)) == [1, 2, 3]
+    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
+    reloaded = ZoneHistory.load(versions[2], storage, keeps_copy=False)
+    assert serials(reloaded) == [1, 2]
+    apply_versions(reloaded, version(4, 9))
+    assert serials(ZoneHistory.load(version(4, 9), storage, keeps_copy=False)) == [1, 2, 3]
 
 
 @pytest.mark.parametrize("index", [version(5, 1), version(7, *range(5)), version(4, *range(5))])
-def test_a_journal_that_leads_elsewhere_is_not_used(index: ZoneIndex, tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
+def test_journal_is_discarded_when_zone_does_not_match(index: ZoneIndex, tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    follow(ZoneHistory.load(versions[0], archive, keeps_copy=False), *versions[1:])
-    again = ZoneHistory.load(index, archive, keeps_copy=False)
-    assert serials(again) == []
-    again.save()
-    assert archive.read_journal(APEX) == []
+    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
+    reloaded = ZoneHistory.load(index, storage, keeps_copy=False)
+    assert serials(reloaded) == []
+    reloaded.save()
+    assert storage.read_journal(APEX) == []
 
 
-def test_content_that_changes_without_a_newer_serial_ends_the_history(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1), archive, keeps_copy=False)
-    follow(history, version(2, 1), version(2, 1, 2))
+def test_change_without_serial_increase_clears_journal(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    apply_versions(history, version(2, 1), version(2, 1, 2))
     assert serials(history) == []
-    assert archive.read_journal(APEX) == []
-    follow(history, version(3, 1))
-    assert serials(ZoneHistory.load(version(3, 1), archive, keeps_copy=False)) == [2]
-    follow(history, version(1, 1))
+    assert storage.read_journal(APEX) == []
+    apply_versions(history, version(3, 1))
+    assert serials(ZoneHistory.load(version(3, 1), storage, keeps_copy=False)) == [2]
+    apply_versions(history, version(1, 1))
     assert serials(history) == []
 
 
-def test_serials_go_round(tmp_path: Path) -> None:
-    history = ZoneHistory.load(version(2**32 - 1), archive_in(tmp_path), keeps_copy=False)
-    follow(history, version(5, 1))
+def test_journal_handles_serial_wraparound(tmp_path: Path) -> None:
+    history = ZoneHistory.load(version(2**32 - 1), open_storage(tmp_path), keeps_copy=False)
+    apply_versions(history, version(5, 1))
     assert serials(history) == [2**32 - 1]
 
 
 @settings(max_examples=effort(15, full=60))
 @given(data=st.data())
-def test_a_journal_cut_or_changed_anywhere_tells_nothing_wrong(
+def test_corrupt_journal_yields_only_valid_prefix(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     folder = tmp_path_factory.mktemp("archive")
-    archive = archive_in(folder)
+    storage = open_storage(folder)
     versions = [version(serial, *range(serial)) for serial in range(1, 6)]
-    follow(ZoneHistory.load(versions[0], archive, keeps_copy=False), *versions[1:])
+    apply_versions(ZoneHistory.load(versions[0], storage, keeps_copy=False), *versions[1:])
     (file,) = folder.glob("*.journal")
     octets = bytearray(file.read_bytes())
-    place = data.draw(st.integers(0, len(octets) - 1))
+    offset = data.draw(st.integers(0, len(octets) - 1))
     if data.draw(st.booleans()):
-        file.write_bytes(octets[:place])
+        file.write_bytes(octets[:offset])
     else:
-        octets[place] ^= data.draw(st.integers(1, 255))
+        octets[offset] ^= data.draw(st.integers(1, 255))
         file.write_bytes(octets)
-    whole = archive.read_journal(APEX)
-    assert [entry.from_serial for entry in whole] == list(range(1, len(whole) + 1))
-    assert len(whole) < 4
-    again = ZoneHistory.load(versions[len(whole)], archive, keeps_copy=False)
-    follow(again, version(77, 7))
-    assert serials(ZoneHistory.load(version(77, 7), archive, keeps_copy=False)) == [*range(1, len(whole) + 2)]
-    archive.close()
+    entries = storage.read_journal(APEX)
+    assert [entry.from_serial for entry in entries] == list(range(1, len(entries) + 1))
+    assert len(entries) < 4
+    reloaded = ZoneHistory.load(versions[len(entries)], storage, keeps_copy=False)
+    apply_versions(reloaded, version(77, 7))
+    assert serials(ZoneHistory.load(version(77, 7), storage, keeps_copy=False)) == [*range(1, len(entries) + 2)]
+    storage.close()
 
 
-def test_files_stay_bounded(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1), archive, keeps_copy=False)
+def test_journal_file_size_is_bounded(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
     for serial in range(2, 400):
-        follow(history, version(serial, serial % 7, size=20_000))
+        apply_versions(history, version(serial, serial % 7, size=20_000))
     (file,) = tmp_path.glob("*.journal")
     assert file.stat().st_size < 2.2 * MAX_JOURNAL_BYTES
     assert sum(len(entry.octets) for entry in history.journal) <= MAX_JOURNAL_BYTES
-    again = ZoneHistory.load(history.index, archive, keeps_copy=False)
-    assert serials(again) == serials(history)
+    reloaded = ZoneHistory.load(history.index, storage, keeps_copy=False)
+    assert serials(reloaded) == serials(history)
 
 
-def test_a_change_too_large_to_keep_is_no_history(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1), archive, keeps_copy=False)
-    follow(history, version(2, 1), version(3, *range(200), size=10_000))
+def test_oversized_diff_clears_journal(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    apply_versions(history, version(2, 1), version(3, *range(200), size=10_000))
     assert serials(history) == []
-    assert archive.read_journal(APEX) == []
-    follow(history, version(4, *range(199), size=10_000))
+    assert storage.read_journal(APEX) == []
+    apply_versions(history, version(4, *range(199), size=10_000))
     assert serials(history) == [3]
 
 
-def test_a_copy_and_its_journal_make_the_last_version(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1, 1, 2), archive, keeps_copy=True)
+def test_stored_zone_and_journal_restore_latest_version(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1, 1, 2), storage, keeps_copy=True)
     history.save()
-    follow(history, version(2, 1), version(3, 1, 5))
-    kept = load_stored_zone(APEX, archive)
-    assert kept is not None
-    assert zone_serial(kept.zone.index) == 3
-    assert kept.zone.index.sets == version(3, 1, 5).sets
-    again = ZoneHistory.load(kept.zone.index, archive, keeps_copy=True)
-    assert serials(again) == [1, 2]
-    again.save()
-    follow(again, version(4))
-    last = load_stored_zone(APEX, archive)
+    apply_versions(history, version(2, 1), version(3, 1, 5))
+    stored = load_stored_zone(APEX, storage)
+    assert stored is not None
+    assert zone_serial(stored.zone.index) == 3
+    assert stored.zone.index.sets == version(3, 1, 5).sets
+    reloaded = ZoneHistory.load(stored.zone.index, storage, keeps_copy=True)
+    assert serials(reloaded) == [1, 2]
+    reloaded.save()
+    apply_versions(reloaded, version(4))
+    last = load_stored_zone(APEX, storage)
     assert last is not None
     assert last.zone.index.sets == version(4).sets
 
 
-def test_a_copy_is_written_again_before_its_journal_ends_too_late(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1), archive, keeps_copy=True)
+def test_stored_zone_is_rewritten_when_journal_drops_needed_entries(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1), storage, keeps_copy=True)
     history.save()
     for serial in range(2, 200):
-        follow(history, version(serial, serial % 7, size=20_000))
+        apply_versions(history, version(serial, serial % 7, size=20_000))
         if serial % 20 == 0:
-            kept = load_stored_zone(APEX, archive)
-            assert kept is not None
-            assert zone_serial(kept.zone.index) == serial
+            stored = load_stored_zone(APEX, storage)
+            assert stored is not None
+            assert zone_serial(stored.zone.index) == serial
 
 
-def test_a_broken_copy_is_none(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1, 1), archive, keeps_copy=True)
+def test_corrupt_stored_zone_is_ignored(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1, 1), storage, keeps_copy=True)
     history.save()
     (file,) = tmp_path.glob("*.copy")
     octets = file.read_bytes()
     for broken in (octets[:-1], octets[:40], b"", octets[:-30] + b"x" + octets[-29:]):
         file.write_bytes(broken)
-        assert load_stored_zone(APEX, archive) is None
+        assert load_stored_zone(APEX, storage) is None
 
 
-def test_the_time_of_the_last_refresh_is_kept(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    archive.record_refresh(APEX, 5.0)  # nothing is kept yet
-    ZoneHistory.load(version(1, 1), archive, keeps_copy=True).save()
-    archive.record_refresh(APEX, 1_700_000_000.0)
-    kept = load_stored_zone(APEX, archive)
-    assert kept is not None
-    assert kept.refreshed_s == 1_700_000_000.0
-    archive.delete(APEX)
-    assert load_stored_zone(APEX, archive) is None
+def test_refresh_time_is_persisted(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    storage.record_refresh(APEX, 5.0)  # No-op, because the zone is not stored yet.
+    ZoneHistory.load(version(1, 1), storage, keeps_copy=True).save()
+    storage.record_refresh(APEX, 1_700_000_000.0)
+    stored = load_stored_zone(APEX, storage)
+    assert stored is not None
+    assert stored.refreshed_s == 1_700_000_000.0
+    storage.delete(APEX)
+    assert load_stored_zone(APEX, storage) is None
 
 
-def test_two_servers_do_not_share_a_folder(tmp_path: Path) -> None:
-    first = archive_in(tmp_path)
+def test_storage_directory_is_locked_by_one_server(tmp_path: Path) -> None:
+    first = open_storage(tmp_path)
     with pytest.raises(CacheError, match="in use by another server"):
-        archive_in(tmp_path)
+        open_storage(tmp_path)
     first.close()
-    archive_in(tmp_path).close()
+    open_storage(tmp_path).close()
 
 
-def test_what_could_not_be_written_is_written_later(tmp_path: Path) -> None:
-    archive = archive_in(tmp_path)
-    history = ZoneHistory.load(version(1), archive, keeps_copy=False)
-    follow(history, version(2, 1))
+def test_failed_save_can_be_retried(tmp_path: Path) -> None:
+    storage = open_storage(tmp_path)
+    history = ZoneHistory.load(version(1), storage, keeps_copy=False)
+    apply_versions(history, version(2, 1))
     (file,) = tmp_path.glob("*.journal")
     os.rename(file, tmp_path / "away")
     file.mkdir()
@@ -225,22 +225,22 @@ def test_what_could_not_be_written_is_written_later(tmp_path: Path) -> None:
     file.rmdir()
     history.save()
     assert (was_saved, history.is_saved) == (False, True)
-    assert [entry.from_serial for entry in archive.read_journal(APEX)] == [1, 2]
+    assert [entry.from_serial for entry in storage.read_journal(APEX)] == [1, 2]
     assert rdtype.SOA in history.index.rrsets_at(APEX)
 
 
-async def test_a_server_that_stops_writes_what_the_disk_takes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    save, refused, tried = ZoneHistory.save, {b"one", b"two"}, set[bytes]()
+async def test_shutdown_flush_continues_after_write_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    save, failing, tried = ZoneHistory.save, {b"one", b"two"}, set[bytes]()
 
-    def save_what_fits(history: ZoneHistory) -> None:
+    def failing_save(history: ZoneHistory) -> None:
         label = history.index.origin[1:4]
         if history.journal.last_serial == 2:
             tried.add(label)
-            if label in refused:
+            if label in failing:
                 raise OSError(errno.ENOSPC, "No space left on device")
         save(history)
 
-    monkeypatch.setattr(ZoneHistory, "save", save_what_fits)
+    monkeypatch.setattr(ZoneHistory, "save", failing_save)
     monkeypatch.setattr(workqueue, "_POOL_BACKOFF", Backoff(3600, 3600, 3600))
     files = {label: tmp_path / label for label in ("one", "two")}
     config = ServerConfig(
@@ -252,28 +252,26 @@ async def test_a_server_that_stops_writes_what_the_disk_takes(tmp_path: Path, mo
     write_zones(files.values(), 1)
     async with run_server(config) as server:
         for label in files:
-            await stream(server, query("IXFR", f"{label}.test", serial=0))  # waits until there is a history
+            await stream(server, query("IXFR", f"{label}.test", serial=0))  # Waits for the journal to be created.
         write_zones(files.values(), 2)
         await server.reload()
-        await wait_until(lambda: tried == refused, "both are refused")
-        refused.remove(b"two")
-    archive = archive_in(tmp_path / "cache" / "transfer")
-    assert [len(archive.read_journal(to_wire(f"{label}.test"))) for label in files] == [0, 1]
-    archive.close()
+        await wait_until(lambda: tried == failing, "both writes to fail")
+        failing.remove(b"two")
+    storage = open_storage(tmp_path / "cache" / "transfer")
+    assert [len(storage.read_journal(to_wire(f"{label}.test"))) for label in files] == [0, 1]
+    storage.close()
 
 
-async def test_what_a_disk_does_not_forget_at_once_it_forgets_later(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    forget, tried = TransferStorage.delete, list[WireName]()
+async def test_failed_journal_deletion_is_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    real_delete, tried = TransferStorage.delete, list[WireName]()
 
-    def forget_later(archive: TransferStorage, apex: WireName) -> None:
+    def failing_delete(storage: TransferStorage, apex: WireName) -> None:
         tried.append(apex)
         if len(tried) < 3:
             raise OSError(errno.EIO, "Input/output error")
-        forget(archive, apex)
+        real_delete(storage, apex)
 
-    monkeypatch.setattr(TransferStorage, "delete", forget_later)
+    monkeypatch.setattr(TransferStorage, "delete", failing_delete)
     monkeypatch.setattr(workqueue, "_POOL_BACKOFF", Backoff(0, 0, 0))
     file, apex = tmp_path / "zone", to_wire("one.test")
     write_zones([file], 1)
@@ -282,7 +280,7 @@ async def test_what_a_disk_does_not_forget_at_once_it_forgets_later(
     async with run_server(config) as server:
         await stream(server, query("IXFR", "one.test", serial=0))
         server.catalog.remove(apex)
-        await wait_until(lambda: len(tried) == 3, "the disk forgets")
+        await wait_until(lambda: len(tried) == 3, "the third deletion attempt")
 
 
 def write_zones(files: Iterable[Path], serial: int) -> None:

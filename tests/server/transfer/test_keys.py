@@ -1,4 +1,4 @@
-"""TSIG keys from files, as tools write them and as Kubernetes mounts them."""
+"""Tests for TSIG key files."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def parsed(text: str) -> list[TsigKey]:
         f'# a comment\n/* another */ key "one.test" {{ secret "{SECRET}"; algorithm "HMAC-SHA512."; }}; // and more',
     ],
 )
-def test_both_spellings_of_a_key_are_read(text: str) -> None:
+def test_bind_and_colon_key_syntaxes_are_parsed(text: str) -> None:
     assert parsed(text) == [TsigKey(parse_key_name("one.test"), TsigAlgorithm.HMAC_SHA512, OCTETS)]
 
 
@@ -52,19 +52,19 @@ def test_both_spellings_of_a_key_are_read(text: str) -> None:
         'key "a" {{//\nalgorithm hmac-sha256;// what\n secret "{}"; // a secret\n}};',
     ],
 )
-def test_two_slashes_in_a_secret_begin_no_comment(form: str, secret: str) -> None:
+def test_double_slash_in_secret_is_not_comment(form: str, secret: str) -> None:
     (key,) = parsed(form.format(secret))
     assert key.secret == base64.b64decode(secret)
 
 
-def test_what_bind_generates_is_read() -> None:
+def test_tsig_keygen_output_is_parsed() -> None:
     text = subprocess.run(["/usr/sbin/tsig-keygen", "made.test"], capture_output=True, text=True, check=True).stdout
     (key,) = parsed(text)
     assert key.name == parse_key_name("made.test")
     assert len(key.secret) == 32
 
 
-def test_a_file_may_hold_many_keys() -> None:
+def test_file_can_contain_multiple_keys() -> None:
     text = f'hmac-sha256:a:{SECRET}\nkey "b" {{ algorithm hmac-sha384; secret "{SECRET}"; }};\nhmac-sha256:c:{SECRET}'
     assert {key.name: key.algorithm.hash_name for key in parsed(text)} == {
         parse_key_name("a"): "sha256",
@@ -74,29 +74,29 @@ def test_a_file_may_hold_many_keys() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected_error"),
     [
-        ("", "found no key"),
-        ("just words", "another form"),
-        (f"hmac-md5:a:{SECRET}", "algorithm 'hmac-md5', allowed are hmac-sha256, hmac-sha384, hmac-sha512"),
+        ("", "no key found"),
+        ("just words", "invalid syntax"),
+        (f"hmac-md5:a:{SECRET}", "algorithm 'hmac-md5'; use one of hmac-sha256, hmac-sha384, hmac-sha512"),
         ("hmac-sha256:a:!!!", "not Base64"),
         ("hmac-sha256:a:", "empty secret"),
-        (f"hmac-sha256:a..b:{SECRET}", "name that is none"),
+        (f"hmac-sha256:a..b:{SECRET}", "invalid name"),
         ('key "a" { algorithm hmac-sha256; };', "empty secret"),
     ],
 )
-def test_what_is_no_key_is_told_without_the_secret(text: str, words: str) -> None:
-    with pytest.raises(KeyFileError, match=words) as raised:
+def test_invalid_key_error_omits_secret(text: str, expected_error: str) -> None:
+    with pytest.raises(KeyFileError, match=expected_error) as raised:
         parsed(text)
     assert SECRET not in str(raised.value)
 
 
-def test_a_secret_does_not_show() -> None:
+def test_key_repr_omits_secret() -> None:
     (key,) = parsed(f"hmac-sha256:a:{SECRET}")
     assert "secret" not in repr(key)
 
 
-def test_a_mounted_secret_is_a_folder_with_hidden_parts(tmp_path: Path) -> None:
+def test_keys_are_read_from_mounted_secret_directory(tmp_path: Path) -> None:
     (tmp_path / "..2026").mkdir()
     (tmp_path / "..2026" / "one").write_text(f"hmac-sha256:one:{SECRET}")
     (tmp_path / "..data").symlink_to("..2026")
@@ -105,15 +105,15 @@ def test_a_mounted_secret_is_a_folder_with_hidden_parts(tmp_path: Path) -> None:
     assert set(read_keys([tmp_path])) == {parse_key_name("one"), parse_key_name("two")}
 
 
-def test_a_name_has_one_key(tmp_path: Path) -> None:
+def test_conflicting_keys_with_same_name_are_rejected(tmp_path: Path) -> None:
     for file, secret in (("a", SECRET), ("b", SECRET), ("c", "b3RoZXI=")):
         (tmp_path / file).write_text(f"hmac-sha256:one:{secret}")
     assert len(read_keys([tmp_path / "a", tmp_path / "b"])) == 1
-    with pytest.raises(KeyFileError, match=r"key one\. differs from that in"):
+    with pytest.raises(KeyFileError, match=r"key one\. conflicts with the key of the same name in"):
         read_keys([tmp_path])
 
 
-def test_a_file_that_is_not_there_is_told(tmp_path: Path) -> None:
+def test_missing_or_binary_key_file_raises_error(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match="cannot read the key file"):
         read_keys([tmp_path / "absent"])
     (tmp_path / "binary").write_bytes(b"\xff\xfe")
@@ -121,17 +121,17 @@ def test_a_file_that_is_not_there_is_told(tmp_path: Path) -> None:
         read_keys([tmp_path / "binary"])
 
 
-def test_a_folder_that_cannot_be_read_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_key_directory_raises_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(_: Path) -> None:
         raise PermissionError(errno.EACCES, "Permission denied")
 
     monkeypatch.setattr(Path, "iterdir", refuse)
-    with pytest.raises(KeyFileError, match=f"cannot read the key folder {tmp_path}: Permission denied"):
+    with pytest.raises(KeyFileError, match=f"cannot read the key directory {tmp_path}: Permission denied"):
         read_keys((tmp_path,))
     KeyStore((tmp_path,)).reload()
 
 
-def test_keys_that_break_later_stay_as_they_were(tmp_path: Path) -> None:
+def test_invalid_reload_keeps_previous_keys(tmp_path: Path) -> None:
     file = tmp_path / "keys"
     file.write_text(f"hmac-sha256:one:{SECRET}")
     store = KeyStore([file])

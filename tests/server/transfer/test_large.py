@@ -1,4 +1,4 @@
-"""A zone of 100,000 records goes out and comes in while queries are answered, each time one version of it."""
+"""Tests that transfers of a 100,000-record zone are atomic and do not block queries."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ from zonemodel.name import to_wire
 from zonemodel.rrset import RRset, ZoneData
 
 COUNT = 100_000
-SOON_S = 1.0
-SOON_SHARE = 0.5
+MAX_WAIT_S = 1.0
+MAX_WAIT_SHARE = 0.5
 """A query may wait for this much CPU time, or for this share of the transfer on a slow machine."""
 
 
 def version(serial: int) -> Zone:
-    """One address for each of many hosts; its upper bits tell the serial."""
+    """Build a zone of COUNT hosts whose addresses encode the serial in their upper bits."""
     apex = to_wire(ZONE)
     soa = to_wire("ns." + ZONE) + to_wire("host." + ZONE) + struct.pack("!5I", serial, 3600, 1, 86400, 60)
     sets = [RRset(apex, rdtype.SOA, 3600, (soa,)), RRset(apex, rdtype.NS, 3600, (to_wire("ns." + ZONE),))]
@@ -55,13 +55,13 @@ def version(serial: int) -> Zone:
 def versions() -> tuple[Zone, Zone]:
     found = version(1), version(2)
     gc.collect()
-    gc.freeze()  # as the process of a server does: collecting would look at every record again and again
+    gc.freeze()  # As in the server process, avoid rescanning the zones on every collection.
     return found
 
 
 @asynccontextmanager
 async def serving(zone: Zone, folder: Path, *notified: int) -> AsyncIterator[NameServer]:
-    """Our server with the zone, which anybody here may transfer."""
+    """Serve `zone` and allow transfers from loopback."""
     transfer = Transfer(allow=(HOST, f"key:{KEY_NAME}"), notify=tuple(f"{HOST}:{port}" for port in notified))
     keys = folder / "keys"
     keys.write_text(KEY_LINE)
@@ -71,8 +71,8 @@ async def serving(zone: Zone, folder: Path, *notified: int) -> AsyncIterator[Nam
         yield server
 
 
-async def received(port: int, midway: Callable[[], object] = lambda: None) -> list[Record]:
-    """The records of a zone up to the last SOA record; `midway` is called when some have come."""
+async def fetch_axfr(port: int, midway: Callable[[], object] = lambda: None) -> list[Record]:
+    """Fetch a zone by AXFR, calling `midway` after the first message."""
     reader, writer = await asyncio.open_connection(HOST, port, limit=4096)
     octets = query("AXFR").to_wire()
     writer.write(len(octets).to_bytes(2, "big") + octets)
@@ -90,7 +90,7 @@ async def received(port: int, midway: Callable[[], object] = lambda: None) -> li
     return records
 
 
-async def asked_meanwhile(server: NameServer, work: asyncio.Task[Any]) -> list[float]:
+async def query_until_done(server: NameServer, work: asyncio.Task[Any]) -> list[float]:
     """Query until the work is done. Return the CPU time that this process used during each query."""
     durations_s = []
     message = dns.message.make_query("h5.edit.test", "A", flags=0)
@@ -108,40 +108,38 @@ async def address_of(server: NameServer) -> str:
 
 
 @pytest.mark.slow
-async def test_it_goes_out_as_it_was_when_it_began(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
+async def test_outgoing_axfr_is_unaffected_by_concurrent_update(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
     async with serving(versions[0], tmp_path) as server:
-        work = asyncio.create_task(received(server.ports[0], lambda: server.catalog.replace(versions[1])))
-        durations_s = await asked_meanwhile(server, work)
+        work = asyncio.create_task(fetch_axfr(server.ports[0], lambda: server.catalog.replace(versions[1])))
+        durations_s = await query_until_done(server, work)
         addresses = [record.rdata for record in work.result() if record.rdtype == rdtype.A]
         assert len(set(addresses)) == COUNT
         assert {int.from_bytes(each, "big") >> 20 for each in addresses} == {1}
         assert await address_of(server) == "0.32.0.77"
         assert len(durations_s) > 50
-        assert max(durations_s) < max(SOON_S, SOON_SHARE * sum(durations_s))
+        assert max(durations_s) < max(MAX_WAIT_S, MAX_WAIT_SHARE * sum(durations_s))
 
 
 @pytest.mark.slow
-async def test_it_comes_in_and_nothing_is_served_of_it_before_it_is_whole(
-    versions: tuple[Zone, Zone], tmp_path: Path
-) -> None:
+async def test_incoming_zone_is_not_served_until_complete(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
     async with serving(versions[0], tmp_path) as first:
-        pulled = SecondaryConfig(to_wire(ZONE), (Peer(first.addresses[0]),))
-        config = ServerConfig((ANY_PORT,), transfer=TransferConfig(secondaries=(pulled,)))
+        secondary = SecondaryConfig(to_wire(ZONE), (Peer(first.addresses[0]),))
+        config = ServerConfig((ANY_PORT,), transfer=TransferConfig(secondaries=(secondary,)))
         async with run_server(config) as server:
             seen: set[str] = set()
 
-            async def until_there() -> None:
+            async def wait_until_served() -> None:
                 while (found := await address_of(server)) != "0.16.0.77":
                     seen.add(found)
 
-            durations_s = await asked_meanwhile(server, asyncio.create_task(until_there()))
+            durations_s = await query_until_done(server, asyncio.create_task(wait_until_served()))
             assert seen == {"SERVFAIL"}
-            assert max(durations_s) < max(SOON_S, SOON_SHARE * sum(durations_s))
+            assert max(durations_s) < max(MAX_WAIT_S, MAX_WAIT_SHARE * sum(durations_s))
             assert server.catalog.zones[to_wire(ZONE)].index.sets == versions[0].index.sets
 
 
 @pytest.mark.slow
-async def test_it_is_whole_in_another_server(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
+async def test_nsd_receives_complete_large_zone(versions: tuple[Zone, Zone], tmp_path: Path) -> None:
     port = free_port()
     async with (
         serving(versions[0], tmp_path, port) as server,
@@ -150,6 +148,6 @@ async def test_it_is_whole_in_another_server(versions: tuple[Zone, Zone], tmp_pa
         await wait_for_serial(daemon.port, ZONE, 1)
         server.catalog.replace(versions[1])
         await wait_for_serial(daemon.port, ZONE, 2)
-        theirs, ours = await received(daemon.port), await received(server.ports[0])
+        theirs, ours = await fetch_axfr(daemon.port), await fetch_axfr(server.ports[0])
         assert sorted(theirs) == sorted(ours)
         assert len(ours) == COUNT + 3

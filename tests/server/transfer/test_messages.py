@@ -1,4 +1,4 @@
-"""The messages of transfers, written by us and read by us and by dnspython; and messages that nobody should have written."""
+"""Tests for encoding and parsing transfer messages, cross-checked with dnspython."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from zonemodel.rrset import ZoneData
 
 HEAD = b"\x12\x34\x84\x00"
 QUESTION = APEX + b"\0\xfc\0\x01"
-OPEN = {rdtype.SVCB, rdtype.HTTPS, *range(128, 256), 256, 260}
-"""Types of which we take more than dnspython does; 256 is URI, 260 AMTRELAY, and those before them are none of data (RFC 6895)."""
+LENIENT_TYPES = {rdtype.SVCB, rdtype.HTTPS, *range(128, 256), 256, 260}
+"""Types that we parse more leniently than dnspython: SVCB, HTTPS, meta-types (RFC 6895), URI and AMTRELAY."""
 
 
 def records_of(zone: ZoneData) -> list[Record]:
@@ -31,13 +31,13 @@ def records_of(zone: ZoneData) -> list[Record]:
 
 
 def texts(packet: bytes) -> list[tuple[str, int, str]]:
-    """The records as dnspython reads them, names with their case."""
+    """Parse the answer records with dnspython, preserving case."""
     message = dns.message.from_wire(packet, one_rr_per_rrset=True, question_only=False)
     return [(rrset.name.to_text(), rrset.ttl, rrset[0].to_wire().hex()) for rrset in message.answer]
 
 
 @given(zones)
-def test_records_come_back_from_messages(zone: ZoneData) -> None:
+def test_records_round_trip_through_messages(zone: ZoneData) -> None:
     records = records_of(zone)
     packets = list(pack(records, HEAD, QUESTION))
     messages = [read_message(packet) for packet in packets]
@@ -48,12 +48,12 @@ def test_records_come_back_from_messages(zone: ZoneData) -> None:
 
 
 @given(zones)
-def test_records_come_back_from_storage(zone: ZoneData) -> None:
+def test_records_round_trip_through_storage_format(zone: ZoneData) -> None:
     records = records_of(zone)
     assert list(decode_records(encode_records(records))) == records
 
 
-def test_the_case_of_data_survives_beside_the_same_name_in_another_case() -> None:
+def test_compression_preserves_name_case() -> None:
     names = [to_wire("Mail.Shop.example"), to_wire("mail.shop.example"), to_wire("MAIL.SHOP.EXAMPLE")]
     records = [Record(to_wire("shop.example"), rdtype.CNAME, 60, name) for name in names]
     (packet,) = pack(records, HEAD, to_wire("ShOp.ExAmPlE") + b"\0\xfc\0\x01")
@@ -61,7 +61,7 @@ def test_the_case_of_data_survives_beside_the_same_name_in_another_case() -> Non
     assert {owner for owner, _, _ in texts(packet)} == {"shop.example."}
 
 
-def test_a_large_zone_takes_messages_of_a_size_that_compresses_well() -> None:
+def test_large_zone_is_split_into_compressed_messages() -> None:
     records = [Record(to_wire(f"host{number}.example"), rdtype.A, 60, bytes(4)) for number in range(10_000)]
     packets = list(pack(records, HEAD, to_wire("example") + b"\0\xfc\0\x01"))
     assert all(len(packet) <= TARGET_BYTES for packet in packets)
@@ -70,7 +70,7 @@ def test_a_large_zone_takes_messages_of_a_size_that_compresses_well() -> None:
     assert [read_message(packet).question is None for packet in packets] == [False] + [True] * (len(packets) - 1)
 
 
-def test_the_largest_record_fits_a_message_of_its_own() -> None:
+def test_maximum_size_record_gets_its_own_message() -> None:
     huge = Record(WireName(b"\x3f" + b"x" * 63 + APEX), 65280, 60, bytes(65_241))
     small = Record(APEX, rdtype.A, 60, bytes(4))
     packets = list(pack([small, huge, small], HEAD, QUESTION))
@@ -80,7 +80,7 @@ def test_the_largest_record_fits_a_message_of_its_own() -> None:
 
 
 @given(zones, st.data())
-def test_a_changed_message_is_read_or_refused(zone: ZoneData, data: st.DataObject) -> None:
+def test_corrupted_message_is_parsed_or_raises_value_error(zone: ZoneData, data: st.DataObject) -> None:
     packet = bytearray(next(pack(records_of(zone), b"\0\0\0\0", QUESTION)))
     for _ in range(data.draw(st.integers(1, 4))):
         packet[data.draw(st.integers(0, len(packet) - 1))] = data.draw(st.integers(0, 255))
@@ -90,22 +90,22 @@ def test_a_changed_message_is_read_or_refused(zone: ZoneData, data: st.DataObjec
     except ValueError:
         return
     records = (*message.answer, *message.authority)
-    if not any(octets[2:4] + octets[10:12]) and OPEN.isdisjoint(record.rdtype for record in records):
+    if not any(octets[2:4] + octets[10:12]) and LENIENT_TYPES.isdisjoint(record.rdtype for record in records):
         try:
-            dns.message.from_wire(octets)  # what we take of zone data, others take
+            dns.message.from_wire(octets)  # dnspython must accept whatever we accept.
         except dns.exception.FormError as error:
-            assert isinstance(error.__cause__, ValueError), octets.hex()  # noqa: PT017 - a value has no sense, its form is right
+            assert isinstance(error.__cause__, ValueError), octets.hex()  # noqa: PT017 - only invalid values are tolerated
     for record in message.answer:
         assert len(record.owner) <= 255
         assert read_name(record.owner, 0) == (record.owner, len(record.owner))
 
 
 @given(st.binary(max_size=600))
-def test_octets_at_random_are_refused_with_words(octets: bytes) -> None:
+def test_random_bytes_raise_only_descriptive_errors(octets: bytes) -> None:
     try:
         read_message(octets)
     except ValueError as error:
-        assert str(error)  # noqa: PT017 - an empty message would tell nobody anything
+        assert str(error)  # noqa: PT017 - parsing may also succeed
 
 
 @pytest.mark.parametrize(
@@ -122,19 +122,19 @@ def test_octets_at_random_are_refused_with_words(octets: bytes) -> None:
         (b"\x3f" + b"x" * 63) * 4 + b"\0",
     ],
 )
-def test_names_without_an_end_are_refused(octets: bytes) -> None:
+def test_malformed_name_is_rejected(octets: bytes) -> None:
     with pytest.raises(ValueError, match=r"name|label|pointer"):
         read_name(octets, 0)
 
 
-def test_many_pointers_end_where_they_lead() -> None:
+def test_long_pointer_chain_is_decompressed() -> None:
     chain = b"\x01a\0" + b"".join(b"\x01b" + (0xC000 + max(3 + 4 * (n - 1), 0)).to_bytes(2, "big") for n in range(60))
     name, end = read_name(chain, len(chain) - 4)
     assert (len(name), end) == (60 * 2 + 3, len(chain))
 
 
 @given(zones)
-def test_names_that_are_missing_stay_apart_from_those_that_exist(zone: ZoneData) -> None:
+def test_read_name_stops_at_root_label(zone: ZoneData) -> None:
     for name in names_around(zone):
         assert read_name(name + b"rest", 0) == (name, len(name))
 
@@ -152,18 +152,18 @@ def reply_with(number: int, data: bytes) -> bytes:
 @pytest.mark.parametrize(
     ("number", "data"),
     [
-        (52, "030101ab"),  # TLSA, shorter than its hash
-        (43, "00010d0200"),  # DS, the same
-        (44, "0101ab"),  # SSHFP, the same
-        (64, "000000" + "00010003026832"),  # SVCB of priority 0 with parameters
+        (52, "030101ab"),  # TLSA with a short digest
+        (43, "00010d0200"),  # DS with a short digest
+        (44, "0101ab"),  # SSHFP with a short fingerprint
+        (64, "000000" + "00010003026832"),  # SVCB with priority 0 and parameters
         (256, "00010001"),  # URI without a target
-        (260, "0a09ff"),  # AMTRELAY of a kind that is to come
+        (260, "0a09ff"),  # AMTRELAY with an unassigned relay type
         (257, "000165"),
         (65280, ""),
     ],
 )
-def test_values_that_mean_nothing_to_us_are_taken_over(number: int, data: str) -> None:
-    """RFC 3597 section 1: a secondary does not stand between a primary and those who ask."""
+def test_well_formed_rdata_with_unknown_values_is_accepted(number: int, data: str) -> None:
+    """A secondary must pass data through unchanged (RFC 3597 section 1)."""
     (record,) = read_message(reply_with(number, bytes.fromhex(data))).answer
     assert record.rdata.hex() == data
 
@@ -181,6 +181,6 @@ def test_values_that_mean_nothing_to_us_are_taken_over(number: int, data: str) -
         (52, "03"),
     ],
 )
-def test_data_that_are_not_of_the_form_are_refused(number: int, data: str) -> None:
+def test_malformed_rdata_is_rejected(number: int, data: str) -> None:
     with pytest.raises(ValueError, match=f"of type {number}"):
         read_message(reply_with(number, bytes.fromhex(data)))

@@ -1,4 +1,4 @@
-"""NOTIFY to others (RFC 1996): who is told what, and until when."""
+"""Tests for outgoing NOTIFY messages (RFC 1996)."""
 
 from __future__ import annotations
 
@@ -35,16 +35,16 @@ from zonemodel.name import to_wire
 
 
 class Listener(asyncio.DatagramProtocol):
-    """Takes notices and answers them, once it has left so many of them unanswered."""
+    """A fake secondary that records NOTIFY messages and answers all but the first `ignored`."""
 
     def __init__(self, ignored: int = 0) -> None:
-        self.notices: list[dns.message.Message] = []
+        self.messages: list[dns.message.Message] = []
         self.rcode = dns.rcode.NOERROR
         self._ignored = ignored
         self._transport: asyncio.DatagramTransport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.DatagramTransport, transport)  # asyncio's own class does not derive from it
+        self._transport = cast(asyncio.DatagramTransport, transport)  # asyncio's transport is not a subclass.
 
     @property
     def port(self) -> int:
@@ -52,12 +52,12 @@ class Listener(asyncio.DatagramProtocol):
 
     @property
     def serials(self) -> list[int]:
-        return [each.answer[0][0].serial for each in self.notices]
+        return [each.answer[0][0].serial for each in self.messages]
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         message = dns.message.from_wire(data, keyring=keyring())
-        self.notices.append(message)
-        if len(self.notices) > self._ignored:
+        self.messages.append(message)
+        if len(self.messages) > self._ignored:
             answer = dns.message.make_response(message)
             answer.set_rcode(self.rcode)
             self._transport.sendto(answer.to_wire(), addr)
@@ -77,18 +77,18 @@ def notified(*listeners: Listener, key: str = "") -> Transfer:
     return Transfer(allow=(HOST,), notify=tuple(f"{HOST}:{each.port}{key}" for each in listeners))
 
 
-async def test_all_are_told_at_the_start_and_of_each_new_serial(tmp_path: Path) -> None:
+async def test_all_targets_are_notified_at_startup_and_on_new_serial(tmp_path: Path) -> None:
     zone = MutableZone().fill(20)
     async with (
         listening() as first,
         listening() as second,
         run_primary(zone, tmp_path, all_zones=notified(first, second)) as (server, file),
     ):
-        for wanted in ([1], [1, 2], [1, 2, 3]):
+        for expected in ([1], [1, 2], [1, 2, 3]):
             for listener in (first, second):
-                await heard(listener, wanted)
+                await wait_for_notify(listener, expected)
             await edit(server, zone, file)
-    message = first.notices[0]
+    message = first.messages[0]
     assert message.opcode() == dns.opcode.NOTIFY
     assert message.flags & dns.flags.AA
     assert not message.flags & dns.flags.QR
@@ -96,30 +96,30 @@ async def test_all_are_told_at_the_start_and_of_each_new_serial(tmp_path: Path) 
     assert not message.had_tsig
 
 
-async def heard(listener: Listener, serials: list[int]) -> None:
-    await wait_until(lambda: listener.serials == serials, f"notices of {serials}")
+async def wait_for_notify(listener: Listener, serials: list[int]) -> None:
+    await wait_until(lambda: listener.serials == serials, f"NOTIFY for serials {serials}")
 
 
-async def test_a_version_with_the_same_serial_is_no_news(tmp_path: Path) -> None:
+async def test_unchanged_serial_sends_no_notify(tmp_path: Path) -> None:
     zone = MutableZone().fill(20)
     async with listening() as listener, run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file):
-        await wait_until(lambda: listener.serials == [1], "the first")
+        await wait_until(lambda: listener.serials == [1], "the first NOTIFY")
         zone.serial = 0
         await edit(server, zone, file)
         await server.reload()
         await edit(server, zone, file)
-        await wait_until(lambda: listener.serials == [1, 2], "the second")
+        await wait_until(lambda: listener.serials == [1, 2], "the second NOTIFY")
 
 
-async def test_notices_are_signed_where_a_key_is_named(tmp_path: Path) -> None:
+async def test_notify_is_signed_when_target_has_key(tmp_path: Path) -> None:
     async with listening() as listener:
         transfer = notified(listener, key=f"#{KEY_NAME}")
         async with run_primary(MutableZone().fill(20), tmp_path, all_zones=transfer) as (server, _):
-            await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer that is believed")
-    assert listener.notices[0].had_tsig
+            await wait_until(lambda: server.transfers.counters.notifies_sent, "a verified response")
+    assert listener.messages[0].had_tsig
 
 
-async def test_a_notice_is_repeated_until_it_is_answered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_notify_is_retried_until_answered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.05)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(0.01, 0.01, 0.05))
     async with (
@@ -130,14 +130,14 @@ async def test_a_notice_is_repeated_until_it_is_answered(tmp_path: Path, monkeyp
         assert listener.serials == [1] * 5
 
 
-async def test_a_refusal_ends_it_too(tmp_path: Path) -> None:
+async def test_error_response_counts_as_acknowledgement(tmp_path: Path) -> None:
     async with listening() as listener:
         listener.rcode = dns.rcode.NOTAUTH
         async with run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(listener)) as (server, _):
             await wait_until(lambda: server.transfers.counters.notifies_sent, "an answer")
 
 
-async def test_it_is_given_up_where_nobody_ever_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_notify_gives_up_after_max_attempts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.02)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(0.01, 0.01, 0.02))
     zone = MutableZone().fill(20)
@@ -145,26 +145,28 @@ async def test_it_is_given_up_where_nobody_ever_answers(tmp_path: Path, monkeypa
         listening(ignored=1000) as listener,
         run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file),
     ):
-        await wait_until(lambda: server.transfers.counters.notifies_failed == 1, "given up")
+        await wait_until(lambda: server.transfers.counters.notifies_failed == 1, "the first failure")
         assert set(listener.serials) == {1}
         await edit(server, zone, file)
-        await wait_until(lambda: server.transfers.counters.notifies_failed == 2, "given up again")
+        await wait_until(lambda: server.transfers.counters.notifies_failed == 2, "the second failure")
         assert listener.serials[-1] == 2
 
 
-async def test_a_server_that_never_answers_holds_up_no_other(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unresponsive_target_does_not_block_other_targets(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(notifier, "_MAX_IN_FLIGHT_PER_TARGET", 1)
     monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 3600.0)
     async with (
-        listening(ignored=1000) as away,
-        listening() as there,
-        run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(away, there)),
+        listening(ignored=1000) as unresponsive,
+        listening() as responsive,
+        run_primary(MutableZone().fill(20), tmp_path, all_zones=notified(unresponsive, responsive)),
     ):
-        await heard(away, [1])
-        await heard(there, [1])
+        await wait_for_notify(unresponsive, [1])
+        await wait_for_notify(responsive, [1])
 
 
-async def test_a_zone_that_goes_or_has_nobody_to_tell_before_its_turn_is_not_told_of(
+async def test_queued_notify_is_skipped_when_zone_or_target_is_removed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(notifier, "_MAX_IN_FLIGHT_PER_TARGET", 1)
@@ -172,25 +174,23 @@ async def test_a_zone_that_goes_or_has_nobody_to_tell_before_its_turn_is_not_tol
     monkeypatch.setattr(notifier, "_MAX_ATTEMPTS", 1)
     catalog, counters = Catalog(), TransferCounters()
     async with listening(ignored=1) as listener:
-        permissions = TransferPolicies(catalog, TransferConfig(all_zones=notified(listener)))
-        telling = notifier.Notifier(catalog, permissions, KeyStore(), SourceAddresses(()), counters)
+        policies = TransferPolicies(catalog, TransferConfig(all_zones=notified(listener)))
+        sender = notifier.Notifier(catalog, policies, KeyStore(), SourceAddresses(()), counters)
         for name in ("stays", "goes", "ends", "comes"):
             MutableZone(f"{name}.test").write(tmp_path / name)
             catalog.replace(read_zone(ZoneFile(tmp_path / name)))
-            telling.notify(to_wire(f"{name}.test"))
-        await wait_until(lambda: listener.notices, "the turn of the first")
+            sender.notify(to_wire(f"{name}.test"))
+        await wait_until(lambda: listener.messages, "the first NOTIFY")
         catalog.remove(to_wire("goes.test"))
         catalog.transfers[to_wire("ends.test")] = Transfer()
-        await wait_until(lambda: (counters.notifies_failed, counters.notifies_sent) == (1, 1), "the others told")
-        await telling.stop()
-    assert [each.question[0].name.to_text() for each in listener.notices] == ["stays.test.", "comes.test."]
-    gc.collect()  # a task that failed says so when it goes
+        await wait_until(lambda: (counters.notifies_failed, counters.notifies_sent) == (1, 1), "the queue to drain")
+        await sender.stop()
+    assert [each.question[0].name.to_text() for each in listener.messages] == ["stays.test.", "comes.test."]
+    gc.collect()  # A failed task logs its exception when it is collected.
     assert not caplog.records
 
 
-async def test_news_goes_out_at_once_though_the_last_waits_for_its_turn(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_new_serial_interrupts_retry_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notifier, "_REPLY_TIMEOUT_S", 0.02)
     monkeypatch.setattr(notifier, "_BACKOFF", Backoff(3600, 3600, 3600))
     zone = MutableZone().fill(20)
@@ -198,7 +198,7 @@ async def test_news_goes_out_at_once_though_the_last_waits_for_its_turn(
         listening(ignored=1) as listener,
         run_primary(zone, tmp_path, all_zones=notified(listener)) as (server, file),
     ):
-        await wait_until(lambda: listener.serials == [1], "the first")
+        await wait_until(lambda: listener.serials == [1], "the first NOTIFY")
         await edit(server, zone, file)
-        await wait_until(lambda: server.transfers.counters.notifies_sent == 1, "the second answered")
+        await wait_until(lambda: server.transfers.counters.notifies_sent == 1, "a response to the second NOTIFY")
         assert listener.serials == [1, 2]

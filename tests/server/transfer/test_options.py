@@ -1,4 +1,4 @@
-"""The spelling of options, targets and allow lists, and what is told of those that are wrong."""
+"""Tests for parsing peers, transfer ACLs and transfer options."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from zonemodel.name import to_wire
         ("fe80::1%eth0", Peer(Address("fe80::1%eth0", 53))),
     ],
 )
-def test_targets(text: str, target: Peer) -> None:
+def test_peer_syntax_round_trips(text: str, target: Peer) -> None:
     assert parse_peer(text) == target
     assert parse_peer(str(target)) == target
 
@@ -46,12 +46,12 @@ def test_targets(text: str, target: Peer) -> None:
         ":53",
     ],
 )
-def test_targets_that_are_none(text: str) -> None:
-    with pytest.raises(ValueError, match=r"allowed is ADDRESS\[:PORT\]\[#KEY\]"):
+def test_invalid_peer_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError, match=r"must be ADDRESS\[:PORT\]\[#KEY\]"):
         parse_peer(text)
 
 
-def test_any_entry_of_an_allow_list_opens() -> None:
+def test_acl_allows_client_that_matches_any_entry() -> None:
     access = TransferAcl.parse(["192.0.2.0/24", "2001:db8::1", "key:Transfer.Test"])
     key = parse_key_name("transfer.test")
     assert access.allows("192.0.2.7", None)
@@ -64,12 +64,12 @@ def test_any_entry_of_an_allow_list_opens() -> None:
 
 
 @pytest.mark.parametrize("entry", ["192.0.2.1/24", "example", "key:", "key:a..b", "192.0.2.0/33", ""])
-def test_an_entry_that_is_none_is_named(entry: str) -> None:
-    with pytest.raises(ValueError, match="allowed is"):
+def test_invalid_acl_entry_is_rejected(entry: str) -> None:
+    with pytest.raises(ValueError, match="must be an address"):
         TransferAcl.parse([entry])
 
 
-def test_options_for_all_zones_and_for_one() -> None:
+def test_global_and_per_zone_options_are_combined() -> None:
     options = TransferOptions(
         secondary=["Pulled.Example=192.0.2.1#k", "pulled.example=192.0.2.2:5300"],
         allow_transfer=["192.0.2.0/24", "shop.example=key:k"],
@@ -88,7 +88,7 @@ def test_options_for_all_zones_and_for_one() -> None:
     assert [str(each) for each in other.notify_targets] == ["[2001:db8::9]:53"]
 
 
-def test_what_a_source_says_of_transfers_goes_before_options() -> None:
+def test_zone_source_settings_override_server_options() -> None:
     catalog = Catalog()
     catalog.transfers[to_wire("shop.example")] = Transfer(
         allow=("198.51.100.1", "bad entry"), notify=("bad", "192.0.2.3")
@@ -101,16 +101,16 @@ def test_what_a_source_says_of_transfers_goes_before_options() -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "words"),
+    ("expected_error", "words"),
     [
         (TransferOptions(secondary=["shop.example"]), "allowed is ORIGIN=ADDRESS"),
         (TransferOptions(secondary=["=192.0.2.1"]), "allowed is ORIGIN=ADDRESS"),
-        (TransferOptions(secondary=["shop.example=ns1"]), "found 'ns1'"),
+        (TransferOptions(secondary=["shop.example=ns1"]), "got 'ns1'"),
         (TransferOptions(secondary=["a..b=192.0.2.1"]), "label of 0 octets"),
-        (TransferOptions(allow_transfer=["shop.example=anybody"]), "found 'anybody'"),
-        (TransferOptions(notify=["nobody"]), "found 'nobody'"),
+        (TransferOptions(allow_transfer=["shop.example=anybody"]), "got 'anybody'"),
+        (TransferOptions(notify=["invalid"]), "got 'invalid'"),
     ],
 )
-def test_options_that_are_wrong_are_named(options: TransferOptions, words: str) -> None:
-    with pytest.raises(typer.BadParameter, match=words):
+def test_invalid_transfer_options_are_rejected(options: TransferOptions, expected_error: str) -> None:
+    with pytest.raises(typer.BadParameter, match=expected_error):
         _ = options.transfer

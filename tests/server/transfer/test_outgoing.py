@@ -1,4 +1,4 @@
-"""What requests for transfers are answered (RFC 5936, RFC 1995)."""
+"""Tests for serving AXFR (RFC 5936) and IXFR (RFC 1995)."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ from tests.server.transfer.harness import ZONE, edit, query, run_primary, send_t
 from tests.server.transfer.zone import MutableZone
 from zonemodel.hosted_zone import Transfer
 
-ANYBODY = Transfer(allow=("127.0.0.0/8",))
-KEY_ALONE = Transfer(allow=(f"key:{KEY_NAME.upper()}", "192.0.2.1"))
+ALLOW_LOOPBACK = Transfer(allow=("127.0.0.0/8",))
+ALLOW_KEY = Transfer(allow=(f"key:{KEY_NAME.upper()}", "192.0.2.1"))
 
 
 def rcode(message: dns.message.Message) -> str:
     return dns.rcode.to_text(message.rcode())
 
 
-async def test_nobody_may_transfer_unless_told_so(tmp_path: Path) -> None:
+async def test_transfers_are_refused_by_default(tmp_path: Path) -> None:
     async with run_primary(MutableZone().fill(5), tmp_path) as (server, _):
         assert rcode(await send_tcp(server, query("AXFR"))) == "REFUSED"
         assert rcode(await send_tcp(server, query("AXFR", signed=True))) == "REFUSED"
@@ -37,34 +37,34 @@ async def test_nobody_may_transfer_unless_told_so(tmp_path: Path) -> None:
         assert server.transfers.counters.refused == 3
 
 
-async def test_a_key_opens_and_an_address_does_not(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=KEY_ALONE) as (server, _):
+async def test_allowed_key_permits_transfer_from_unlisted_address(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_KEY) as (server, _):
         assert rcode(await send_tcp(server, query("AXFR"))) == "REFUSED"
         reply = await send_tcp(server, query("AXFR", signed=True))
         assert rcode(reply) == "NOERROR"
         assert reply.had_tsig
 
 
-async def test_one_zone_may_have_an_allow_list_of_its_own(tmp_path: Path) -> None:
-    own = {b"\x04edit\x04test\x00": ANYBODY}
+async def test_per_zone_acl_permits_transfer(tmp_path: Path) -> None:
+    own = {b"\x04edit\x04test\x00": ALLOW_LOOPBACK}
     async with run_primary(MutableZone().fill(5), tmp_path, zones=own) as (server, _):
         assert rcode(await send_tcp(server, query("AXFR"))) == "NOERROR"
 
 
-async def test_names_that_are_no_apex_are_notauth(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_transfer_of_non_apex_name_returns_notauth(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         for name in ("test", "www.edit.test", "elsewhere.example"):
             assert rcode(await send_tcp(server, query("AXFR", name))) == "NOTAUTH"
 
 
-async def test_a_zone_does_not_fit_a_datagram(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_axfr_over_udp_returns_formerr(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         assert rcode(await send_udp(server, query("AXFR"))) == "FORMERR"
 
 
 async def test_axfr_begins_and_ends_with_the_soa_and_has_each_record_once(tmp_path: Path) -> None:
     zone = MutableZone().fill(1500)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, _):
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         messages = await stream(server, query("AXFR"))
         assert len(messages) > 1
         records = [rrset for each in messages for rrset in each.answer]
@@ -76,16 +76,16 @@ async def test_axfr_begins_and_ends_with_the_soa_and_has_each_record_once(tmp_pa
         assert {each.id for each in messages} == {messages[0].id}
 
 
-async def test_edns_is_answered_in_the_first_message(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(1500), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_only_first_transfer_message_has_opt(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(1500), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         message = query("AXFR")
         message.use_edns(0, payload=4096)
         replies = await stream(server, message)
         assert [each.edns for each in replies] == [0] + [-1] * (len(replies) - 1)
 
 
-async def test_other_classes_and_versions_are_refused_as_for_all_questions(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_transfer_with_unsupported_class_or_edns_version_is_rejected(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         chaos = dns.message.make_query(ZONE, "AXFR", "CH")
         assert rcode(await send_tcp(server, chaos)) == "REFUSED"
         newer = query("AXFR")
@@ -93,87 +93,87 @@ async def test_other_classes_and_versions_are_refused_as_for_all_questions(tmp_p
         assert rcode(await send_tcp(server, newer)) == "BADVERS"
 
 
-async def test_names_in_capitals_get_the_zone_in_its_own_case(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(50), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_qname_case_does_not_affect_transferred_records(tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(50), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         (plain,), (capitals,) = await stream(server, query("AXFR")), await stream(server, query("AXFR", "EDIT.test"))
         assert [rrset.to_text() for rrset in capitals.answer] == [rrset.to_text() for rrset in plain.answer]
         assert capitals.question[0].name.to_text() == "EDIT.test."
 
 
-async def test_ixfr_gives_what_changed_joined_into_one(tmp_path: Path) -> None:
+async def test_ixfr_returns_condensed_diff(tmp_path: Path) -> None:
     zone = MutableZone().fill(500)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
-        await becomes_served(server, zone)
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK) as (server, file):
+        await wait_until_journaled(server, zone)
         for _ in range(4):
             await edit(server, zone, file, 2)
-            await becomes_served(server, zone)
+            await wait_until_journaled(server, zone)
         messages = await stream(server, query("IXFR", serial=2))
         assert serials(messages) == [5, 2, 5, 5]
         assert len(messages[0].answer) < 4 + 2 * 6 * 6
         assert serials(await stream(server, query("IXFR", serial=4))) == [5, 4, 5, 5]
 
 
-async def becomes_served(server: NameServer, zone: MutableZone) -> None:
-    """Wait until the version is served and its history settled: otherwise several edits make one step."""
+async def wait_until_journaled(server: NameServer, zone: MutableZone) -> None:
+    """Wait until the version is served and journaled, so that it is not merged with the next edit."""
     soa = f"ns.edit.test. hostmaster.edit.test. {zone.serial} {zone.refresh_s} 1 86400 60"
     await wait_for_answer(server, ZONE, [soa], "SOA")
     await stream(server, query("IXFR", serial=zone.serial - 1))
 
 
-async def test_ixfr_without_history_gives_the_whole_zone(tmp_path: Path) -> None:
+async def test_ixfr_falls_back_to_axfr_without_journal(tmp_path: Path) -> None:
     zone = MutableZone(serial=7).fill(50)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, _):
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         messages = await stream(server, query("IXFR", serial=3))
         assert serials(messages) == [7, 7]
         assert len(messages[0].answer) == len(zone.records) + 4
 
 
-async def test_ixfr_gives_the_whole_zone_where_that_is_shorter(tmp_path: Path) -> None:
+async def test_ixfr_falls_back_to_axfr_when_zone_is_smaller_than_diff(tmp_path: Path) -> None:
     zone = MutableZone().fill(40)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
-        await becomes_served(server, zone)
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK) as (server, file):
+        await wait_until_journaled(server, zone)
         zone.records.clear()
         await edit(server, zone.fill(20), file)
         assert serials(await stream(server, query("IXFR", serial=1))) == [2, 2]
 
 
-async def test_ixfr_to_who_has_it_all_is_one_soa(tmp_path: Path) -> None:
-    async with run_primary(MutableZone(serial=7).fill(50), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_ixfr_returns_single_soa_when_client_is_current(tmp_path: Path) -> None:
+    async with run_primary(MutableZone(serial=7).fill(50), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         for serial in (7, 8, 2**31 + 6):
-            for ask in (send_tcp, send_udp):
-                reply = await ask(server, query("IXFR", serial=serial))
+            for send in (send_tcp, send_udp):
+                reply = await send(server, query("IXFR", serial=serial))
                 assert [rrset[0].serial for rrset in reply.answer] == [7]
 
 
-async def test_ixfr_over_udp_gives_what_fits_and_else_the_soa(tmp_path: Path) -> None:
+async def test_udp_ixfr_returns_only_soa_when_diff_does_not_fit(tmp_path: Path) -> None:
     zone = MutableZone().fill(500)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY) as (server, file):
-        await becomes_served(server, zone)
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK) as (server, file):
+        await wait_until_journaled(server, zone)
         zone.records["one-more", "A", "192.0.2.77"] = 300
         await edit(server, zone, file, 0)
-        await becomes_served(server, zone)
+        await wait_until_journaled(server, zone)
         small = await raw_udp(server, query("IXFR", serial=1))
         assert serials([small]) == [2, 1, 2, 2]
         assert not small.flags & dns.flags.TC
         signed = await raw_udp(server, query("IXFR", serial=1, signed=True))
         assert serials([signed]) == [2, 1, 2, 2]
         await edit(server, zone, file, 60)
-        await becomes_served(server, zone)
+        await wait_until_journaled(server, zone)
         assert serials([await raw_udp(server, query("IXFR", serial=1))]) == [3]
         assert serials([await raw_udp(server, query("IXFR", serial=99_000))]) == [3]
 
 
 async def raw_udp(server: NameServer, message: dns.message.Message) -> dns.message.Message:
-    """One datagram's reply, each record on its own."""
+    """Send a request over UDP and parse the response with one record per RRset."""
     loop = asyncio.get_running_loop()
     received: asyncio.Queue[bytes] = asyncio.Queue()
 
-    class Take(asyncio.DatagramProtocol):
+    class Receiver(asyncio.DatagramProtocol):
         def datagram_received(self, data: bytes, addr: object) -> None:
             received.put_nowait(data)
 
     peer = (HOST, server.ports[0])
-    transport, _ = await loop.create_datagram_endpoint(Take, remote_addr=peer)
+    transport, _ = await loop.create_datagram_endpoint(Receiver, remote_addr=peer)
     try:
         transport.sendto(message.to_wire())
         async with asyncio.timeout(60):
@@ -185,8 +185,8 @@ async def raw_udp(server: NameServer, message: dns.message.Message) -> dns.messa
 
 
 @pytest.mark.parametrize("kind", ["none", "other", "two"])
-async def test_ixfr_that_does_not_say_from_where_is_formerr(kind: str, tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+async def test_ixfr_without_valid_soa_returns_formerr(kind: str, tmp_path: Path) -> None:
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         message = query("IXFR", serial=1)
         if kind == "none":
             message.authority.clear()
@@ -197,11 +197,11 @@ async def test_ixfr_that_does_not_say_from_where_is_formerr(kind: str, tmp_path:
         assert rcode(await send_tcp(server, message)) == "FORMERR"
 
 
-async def test_signed_questions_for_data_are_answered_signed(tmp_path: Path) -> None:
+async def test_signed_query_gets_signed_response(tmp_path: Path) -> None:
     async with run_primary(MutableZone().fill(5), tmp_path) as (server, _):
         for kind in ("SOA", "TXT", "ANY"):
-            for ask in (send_tcp, send_udp):
-                reply = await ask(server, query(kind, signed=True))
+            for send in (send_tcp, send_udp):
+                reply = await send(server, query(kind, signed=True))
                 assert reply.had_tsig
                 assert rcode(reply) == "NOERROR"
         outside = await send_udp(server, query("SOA", "elsewhere.example", signed=True))
@@ -209,7 +209,7 @@ async def test_signed_questions_for_data_are_answered_signed(tmp_path: Path) -> 
         assert rcode(outside) == "REFUSED"
 
 
-async def test_a_signed_question_for_much_is_answered_signed(tmp_path: Path) -> None:
+async def test_large_deferred_response_is_signed(tmp_path: Path) -> None:
     zone = MutableZone()
     zone.records |= {("@", "TXT", f"{'x' * 200}{number}"): 60 for number in range(40)}
     async with run_primary(zone, tmp_path) as (server, _):
@@ -218,53 +218,53 @@ async def test_a_signed_question_for_much_is_answered_signed(tmp_path: Path) -> 
         assert sum(map(len, reply.answer)) > 40
 
 
-async def test_a_reader_that_leaves_frees_its_place(tmp_path: Path) -> None:
+async def test_client_disconnect_releases_transfer_quota(tmp_path: Path) -> None:
     zone = MutableZone().fill(3000)
-    async with run_primary(zone, tmp_path, all_zones=ANYBODY, outgoing=1) as (server, _):
+    async with run_primary(zone, tmp_path, all_zones=ALLOW_LOOPBACK, outgoing=1) as (server, _):
         for _ in range(5):
             assert len(await stream(server, query("AXFR"), count=1)) == 1
         assert serials(await stream(server, query("AXFR"))) == [1, 1]
 
 
-async def test_places_are_given_in_order_and_within_the_bounds() -> None:
-    slots, order = TransferQuota(2, 1, max_waiters=2), list[str]()
+async def test_quota_enforces_limits_and_fifo_order() -> None:
+    quota, order = TransferQuota(2, 1, max_waiters=2), list[str]()
     release = asyncio.Event()
 
-    async def hold(name: str, peer: str) -> None:
-        async with slots.acquire(peer):
+    async def use_permit(name: str, peer: str) -> None:
+        async with quota.acquire(peer):
             order.append(name)
             await release.wait()
 
     async with asyncio.TaskGroup() as group:
         for name, peer in (("a1", "a"), ("a2", "a"), ("b1", "b"), ("b2", "b")):
-            group.create_task(hold(name, peer))
+            group.create_task(use_permit(name, peer))
         await asyncio.sleep(0)
         assert order == ["a1", "b1"]
         with pytest.raises(QuotaExceededError):
-            await hold("c", "c")
-        waits = group.create_task(hold("gone", "c"))
+            await use_permit("c", "c")
+        waits = group.create_task(use_permit("gone", "c"))
         waits.cancel()
         release.set()
     assert order == ["a1", "b1", "a2", "b2"]
-    assert slots.in_use == 0
+    assert quota.in_use == 0
 
 
-async def test_a_peer_with_many_that_wait_holds_up_no_other() -> None:
-    slots, order = TransferQuota(2, 2, None), list[str]()
+async def test_quota_alternates_between_waiting_peers() -> None:
+    quota, order = TransferQuota(2, 2, None), list[str]()
 
-    async def hold(peer: str) -> None:
-        async with slots.acquire(peer):
+    async def use_permit(peer: str) -> None:
+        async with quota.acquire(peer):
             order.append(peer)
             await asyncio.sleep(0)
 
     async with asyncio.TaskGroup() as group:
         for peer in ("many",) * 10 + ("few",) * 3:
-            group.create_task(hold(peer))
+            group.create_task(use_permit(peer))
     assert order[:8] == ["many", "many", "many", "few", "many", "few", "many", "few"]
 
 
 async def test_transfers_are_counted_in_metrics(tmp_path: Path) -> None:
-    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ANYBODY) as (server, _):
+    async with run_primary(MutableZone().fill(5), tmp_path, all_zones=ALLOW_LOOPBACK) as (server, _):
         await stream(server, query("AXFR"))
         await send_tcp(server, query("AXFR", "elsewhere.example"))
         registry = CollectorRegistry()

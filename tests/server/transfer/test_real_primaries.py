@@ -1,4 +1,4 @@
-"""We pull zones from NSD, Knot and BIND, by AXFR and IXFR, signed, told by their notices, and pass them on."""
+"""Interoperability tests with NSD, Knot and BIND as primaries, using AXFR, IXFR, NOTIFY and TSIG."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ZONE = "edit.test"
 
 
 def secondary_config(folder: Path, port: int, primary: int, *notified: int) -> ServerConfig:
-    """Our server as a secondary that passes the zone on."""
+    """Configure a secondary that also serves transfers to downstream servers."""
     keys = folder / "keys"
     keys.write_text(KEY_LINE)
     target = Peer(Address(HOST, primary), parse_key_name(KEY_NAME))
@@ -33,7 +33,7 @@ def secondary_config(folder: Path, port: int, primary: int, *notified: int) -> S
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_primary_is_followed_by_ixfr_and_passed_on(kind: str, tmp_path: Path) -> None:
+async def test_ixfr_from_primary_propagates_through_two_secondaries(kind: str, tmp_path: Path) -> None:
     zone = MutableZone().fill(500)
     port, next_port = free_port(), free_port()
     role = Role(ZONE, secondary=port)

@@ -1,4 +1,4 @@
-"""NSD, Knot and BIND pull zones from us, by AXFR and IXFR, signed, while the zone changes, and end with the same records."""
+"""Interoperability tests with NSD, Knot and BIND as secondaries, using AXFR, IXFR, NOTIFY and TSIG."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from zonemodel.hosted_zone import Transfer
 
 @asynccontextmanager
 async def pair(kind: str, zone: MutableZone, folder: Path) -> AsyncIterator[tuple[NameServer, Path, Daemon]]:
-    """Our server and a secondary of it."""
+    """Run dns-api as the primary with a third-party secondary."""
     notified = free_port()
     allow = Transfer(allow=(f"key:{KEY_NAME}",), notify=(f"{HOST}:{notified}",))
     async with run_primary(zone, folder, all_zones=allow) as (server, file):
@@ -37,7 +37,7 @@ async def pair(kind: str, zone: MutableZone, folder: Path) -> AsyncIterator[tupl
             yield server, file, daemon
 
 
-async def ends_equal(server: NameServer, daemon: Daemon, zone: MutableZone) -> None:
+async def assert_converges(server: NameServer, daemon: Daemon, zone: MutableZone) -> None:
     try:
         await wait_for_serial(daemon.port, ZONE, zone.serial)
     except AssertionError as error:
@@ -48,7 +48,7 @@ async def ends_equal(server: NameServer, daemon: Daemon, zone: MutableZone) -> N
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_secondary_follows_edits_by_ixfr(kind: str, tmp_path: Path) -> None:
+async def test_secondary_receives_edits_by_ixfr(kind: str, tmp_path: Path) -> None:
     zone = MutableZone().fill(effort(150, full=500))
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
         sent = server.transfers.counters.sent
@@ -56,25 +56,25 @@ async def test_a_secondary_follows_edits_by_ixfr(kind: str, tmp_path: Path) -> N
         for _ in range(10):
             await edit(server, zone, file)
             await wait_for_serial(daemon.port, ZONE, zone.serial)
-        await ends_equal(server, daemon, zone)
+        await assert_converges(server, daemon, zone)
         assert sent["IXFR"] >= 10
-        assert sent["AXFR"] <= 3  # the first, and the two that compare
+        assert sent["AXFR"] <= 3  # The initial transfer and the final comparison.
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_secondary_that_missed_edits_catches_up_in_one_step(kind: str, tmp_path: Path) -> None:
+async def test_secondary_catches_up_after_burst_of_edits(kind: str, tmp_path: Path) -> None:
     zone = MutableZone().fill(effort(150, full=500))
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
         for _ in range(20):
             await edit(server, zone, file)
-        await ends_equal(server, daemon, zone)
+        await assert_converges(server, daemon, zone)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_secondary_follows_continuous_edits(kind: str, tmp_path: Path) -> None:
+async def test_secondary_converges_under_continuous_edits(kind: str, tmp_path: Path) -> None:
     zone = MutableZone().fill(2000)
     loop = asyncio.get_running_loop()
     async with pair(kind, zone, tmp_path) as (server, file, daemon):
@@ -82,11 +82,11 @@ async def test_a_secondary_follows_continuous_edits(kind: str, tmp_path: Path) -
         while loop.time() < end_s or server.transfers.counters.sent["IXFR"] <= 10:
             await edit(server, zone, file, zone.random.randrange(1, 40))
             await asyncio.sleep(zone.random.uniform(0, 0.3))
-        await ends_equal(server, daemon, zone)
+        await assert_converges(server, daemon, zone)
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_signed_zone_arrives_as_it_was_signed(kind: str, tmp_path: Path) -> None:
+async def test_dnssec_zone_is_transferred_unchanged(kind: str, tmp_path: Path) -> None:
     name, notified = "nsec3.signed.test", free_port()
     file = ZONES / f"{name}.zone"
     (tmp_path / "keys").write_text(KEY_LINE)

@@ -1,4 +1,4 @@
-"""Transaction signatures (RFC 8945), held against dnspython's, which are another implementation."""
+"""Tests for TSIG (RFC 8945), cross-checked with dnspython."""
 
 from __future__ import annotations
 
@@ -27,20 +27,20 @@ def key(algorithm: TsigAlgorithm = TsigAlgorithm.HMAC_SHA256, secret: bytes = SE
     return TsigKey(parse_key_name(NAME), algorithm, secret)
 
 
-def their_key(algorithm: TsigAlgorithm = TsigAlgorithm.HMAC_SHA256, secret: bytes = SECRET) -> dns.tsig.Key:
+def dnspython_key(algorithm: TsigAlgorithm = TsigAlgorithm.HMAC_SHA256, secret: bytes = SECRET) -> dns.tsig.Key:
     return dns.tsig.Key(NAME, secret, f"hmac-{algorithm.hash_name}")
 
 
-def signed_query(their: dns.tsig.Key, **options: object) -> tuple[bytes, bytes]:
-    """A query that dnspython signs, and its MAC."""
+def signed_query(signing_key: dns.tsig.Key, **options: object) -> tuple[bytes, bytes]:
+    """Sign a query with dnspython and return it with its MAC."""
     query = dns.message.make_query("shop.example.", "SOA", flags=0)
-    query.use_tsig(their, **options)  # type: ignore[arg-type]  # any of its options
+    query.use_tsig(signing_key, **options)  # type: ignore[arg-type]  # Arbitrary options.
     packet, mac = query.to_wire(), query.mac
     assert mac is not None
     return packet, mac
 
 
-def judged(packet: bytes, ours: TsigKey, now_s: float | None = None) -> VerifiedRequest | bytes:
+def verify_packet(packet: bytes, ours: TsigKey, now_s: float | None = None) -> VerifiedRequest | bytes:
     question = read_question(packet)
     tsig_at = read_meta_records(packet, question.end).tsig_offset
     assert tsig_at is not None
@@ -53,21 +53,21 @@ def reply_to(packet: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("algorithm", TsigAlgorithm)
-def test_requests_and_replies_are_believed_on_both_sides(algorithm: TsigAlgorithm) -> None:
-    packet, mac = signed_query(their_key(algorithm))
-    signed = judged(packet, key(algorithm))
+def test_server_side_tsig_interoperates_with_dnspython(algorithm: TsigAlgorithm) -> None:
+    packet, mac = signed_query(dnspython_key(algorithm))
+    signed = verify_packet(packet, key(algorithm))
     assert isinstance(signed, VerifiedRequest)
     assert dns.message.from_wire(signed.unsigned).question[0].name == dns.name.from_text("shop.example.")
     reply = signed.sign(reply_to(signed.unsigned), read_question(packet).end, 512, time.time())
-    parsed = dns.message.from_wire(reply, keyring=their_key(algorithm), request_mac=mac)
+    parsed = dns.message.from_wire(reply, keyring=dnspython_key(algorithm), request_mac=mac)
     assert parsed.had_tsig
     assert parsed.tsig_error == 0
 
 
 @pytest.mark.parametrize("algorithm", TsigAlgorithm)
-def test_a_stream_is_signed_as_others_read_it(algorithm: TsigAlgorithm) -> None:
-    packet, mac = signed_query(their_key(algorithm))
-    signed = judged(packet, key(algorithm))
+def test_dnspython_verifies_signed_stream(algorithm: TsigAlgorithm) -> None:
+    packet, mac = signed_query(dnspython_key(algorithm))
+    signed = verify_packet(packet, key(algorithm))
     assert isinstance(signed, VerifiedRequest)
     stream, context = signed.stream_signer(), None
     for number in range(5):
@@ -78,17 +78,17 @@ def test_a_stream_is_signed_as_others_read_it(algorithm: TsigAlgorithm) -> None:
             assert len(message) > 65460
         octets = stream.sign(message, time.time())
         parsed = dns.message.from_wire(
-            octets, keyring=their_key(algorithm), request_mac=mac, multi=True, tsig_ctx=context
+            octets, keyring=dnspython_key(algorithm), request_mac=mac, multi=True, tsig_ctx=context
         )
-        assert parsed.had_tsig is (number != 2)  # there is no room for a signature in the third
+        assert parsed.had_tsig is (number != 2)  # The third message is too large to sign.
         context = parsed.tsig_ctx
 
 
 @pytest.mark.parametrize("algorithm", TsigAlgorithm)
-def test_our_requests_are_believed_and_their_replies(algorithm: TsigAlgorithm) -> None:
+def test_client_side_tsig_interoperates_with_dnspython(algorithm: TsigAlgorithm) -> None:
     plain = dns.message.make_query("shop.example.", "SOA", flags=0).to_wire()
     octets, verifier = sign_request(plain, key(algorithm), time.time())
-    query = dns.message.from_wire(octets, keyring=their_key(algorithm))
+    query = dns.message.from_wire(octets, keyring=dnspython_key(algorithm))
     assert query.had_tsig
     reply = dns.message.make_response(query)
     packet = reply.to_wire()
@@ -96,52 +96,52 @@ def test_our_requests_are_believed_and_their_replies(algorithm: TsigAlgorithm) -
     verifier.finish()
 
 
-def fault(reply: VerifiedRequest | bytes) -> tuple[str, int, bool, bytes]:
-    """RCODE, TSIG error, whether it is signed, and the other data."""
+def parse_error(reply: VerifiedRequest | bytes) -> tuple[str, int, bool, bytes]:
+    """Return a response's RCODE, TSIG error, whether it is signed, and its Other Data."""
     assert isinstance(reply, bytes)
     message = read_message(reply)
     if message.tsig_offset is None:
         return dns.rcode.to_text(dns.rcode.Rcode.make(message.rcode)), 0, False, b""
-    with_tsig = dns.message.from_wire(reply, keyring=False)  # keeps the record unjudged
+    with_tsig = dns.message.from_wire(reply, keyring=False)  # Parse the TSIG without verifying it.
     assert with_tsig.tsig is not None
     (tsig,) = with_tsig.tsig
     return dns.rcode.to_text(with_tsig.rcode()), int(tsig.error), bool(tsig.mac), tsig.other
 
 
-def test_an_unknown_key_is_badkey_unsigned() -> None:
+def test_unknown_key_returns_unsigned_badkey() -> None:
     packet, _ = signed_query(dns.tsig.Key("other.test", SECRET, "hmac-sha256"))
-    assert fault(judged(packet, key())) == ("NOTAUTH", 17, False, b"")
+    assert parse_error(verify_packet(packet, key())) == ("NOTAUTH", 17, False, b"")
 
 
-def test_another_algorithm_of_a_known_key_is_badkey() -> None:
-    packet, _ = signed_query(their_key(TsigAlgorithm.HMAC_SHA512))
-    assert fault(judged(packet, key())) == ("NOTAUTH", 17, False, b"")
+def test_wrong_algorithm_returns_badkey() -> None:
+    packet, _ = signed_query(dnspython_key(TsigAlgorithm.HMAC_SHA512))
+    assert parse_error(verify_packet(packet, key())) == ("NOTAUTH", 17, False, b"")
 
 
-def test_a_wrong_secret_is_badsig_unsigned() -> None:
-    packet, _ = signed_query(their_key(secret=b"guess"))
-    assert fault(judged(packet, key())) == ("NOTAUTH", 16, False, b"")
+def test_wrong_secret_returns_unsigned_badsig() -> None:
+    packet, _ = signed_query(dnspython_key(secret=b"guess"))
+    assert parse_error(verify_packet(packet, key())) == ("NOTAUTH", 16, False, b"")
 
 
-def test_clocks_too_far_apart_are_badtime_signed_with_our_time() -> None:
-    packet, mac = signed_query(their_key())
+def test_clock_skew_returns_signed_badtime_with_server_time() -> None:
+    packet, mac = signed_query(dnspython_key())
     now_s = time.time() + 301
-    reply = judged(packet, key(), now_s)
-    assert fault(reply) == ("NOTAUTH", 18, True, int(now_s).to_bytes(6, "big"))
+    reply = verify_packet(packet, key(), now_s)
+    assert parse_error(reply) == ("NOTAUTH", 18, True, int(now_s).to_bytes(6, "big"))
     assert isinstance(reply, bytes)
     with pytest.raises(dns.tsig.PeerBadTime):
-        dns.message.from_wire(reply, keyring=their_key(), request_mac=mac)
+        dns.message.from_wire(reply, keyring=dnspython_key(), request_mac=mac)
 
 
-def test_a_short_mac_is_badtrunc_when_it_is_long_enough_to_be_one() -> None:
-    packet, _ = signed_query(their_key())
-    assert fault(judged(shortened(packet, 16), key())) == ("NOTAUTH", 22, True, b"")
-    assert fault(judged(shortened(packet, 15), key())) == ("FORMERR", 0, False, b"")
-    assert fault(judged(shortened(packet, 0), key())) == ("FORMERR", 0, False, b"")
+def test_truncated_mac_returns_badtrunc_or_formerr_when_too_short() -> None:
+    packet, _ = signed_query(dnspython_key())
+    assert parse_error(verify_packet(shortened(packet, 16), key())) == ("NOTAUTH", 22, True, b"")
+    assert parse_error(verify_packet(shortened(packet, 15), key())) == ("FORMERR", 0, False, b"")
+    assert parse_error(verify_packet(shortened(packet, 0), key())) == ("FORMERR", 0, False, b"")
 
 
 def shortened(packet: bytes, mac_bytes: int) -> bytes:
-    """Cut the MAC of a signed query, whose record ends in MAC, original ID, error and length of other data."""
+    """Truncate the MAC of a signed query and fix the length fields."""
     tail, mac = packet[-6:], packet[-38:-6]
     length_at = len(packet) - 38 - 2 - 8 - len(key().algorithm.wire) - 2
     size = int.from_bytes(packet[length_at : length_at + 2], "big") - 32 + mac_bytes
@@ -149,29 +149,29 @@ def shortened(packet: bytes, mac_bytes: int) -> bytes:
     return head + mac_bytes.to_bytes(2, "big") + mac[:mac_bytes] + tail
 
 
-def test_a_signed_reply_that_does_not_fit_is_cut_to_its_question() -> None:
-    packet, mac = signed_query(their_key())
-    signed = judged(packet, key())
+def test_oversized_signed_response_is_truncated() -> None:
+    packet, mac = signed_query(dnspython_key())
+    signed = verify_packet(packet, key())
     assert isinstance(signed, VerifiedRequest)
     end = read_question(packet).end
     long = reply_to(packet)[:6] + b"\0\1" + reply_to(packet)[8:] + b"\xc0\x0c\0\x10\0\1\0\0\0\0\1\0\xff" + bytes(255)
-    parsed = dns.message.from_wire(signed.sign(long, end, 300, time.time()), keyring=their_key(), request_mac=mac)
+    parsed = dns.message.from_wire(signed.sign(long, end, 300, time.time()), keyring=dnspython_key(), request_mac=mac)
     assert parsed.flags & dns.flags.TC
     assert not parsed.answer
     assert parsed.question
     assert parsed.had_tsig
 
 
-def test_replies_that_are_not_signed_are_not_believed() -> None:
+def test_unsigned_response_fails_verification() -> None:
     plain = dns.message.make_query("shop.example.", "SOA", flags=0).to_wire()
     _, verifier = sign_request(plain, key(), time.time())
     with pytest.raises(SignatureError, match="not signed"):
         verifier.verify(reply_to(plain), None, time.time())
 
 
-def test_a_stream_may_leave_out_99_signatures_and_must_end_with_one() -> None:
-    packet, mac = signed_query(their_key())
-    signed = judged(packet, key())
+def test_stream_allows_99_unsigned_messages_but_must_end_signed() -> None:
+    packet, mac = signed_query(dnspython_key())
+    signed = verify_packet(packet, key())
     assert isinstance(signed, VerifiedRequest)
     message, stream = reply_to(packet), signed.stream_signer()
     first = stream.sign(message, time.time())
@@ -186,18 +186,18 @@ def test_a_stream_may_leave_out_99_signatures_and_must_end_with_one() -> None:
 
 
 @given(st.data())
-def test_no_changed_octet_is_believed(data: st.DataObject) -> None:
-    packet, _ = signed_query(their_key())
+def test_modified_request_fails_verification(data: st.DataObject) -> None:
+    packet, _ = signed_query(dnspython_key())
     position = data.draw(st.integers(0, len(packet) - 1))
     changed = bytearray(packet)
     changed[position] ^= data.draw(st.integers(1, 255))
     try:
         question = read_question(bytes(changed))
         tsig_at = read_meta_records(bytes(changed), question.end).tsig_offset
-    except Exception:  # noqa: BLE001 - a packet that is malformed as a whole never comes to signatures
+    except Exception:  # noqa: BLE001 - malformed packets never reach TSIG verification
         return
     if tsig_at is None:
         return
     reply = verify_request(SignedPacket(bytes(changed), question.end, tsig_at), {key().name: key()}, time.time())
-    if isinstance(reply, VerifiedRequest):  # the ID in the header is not signed, and the case of names is not
+    if isinstance(reply, VerifiedRequest):  # The MAC covers neither the header ID nor the case of TSIG names.
         assert position < 2 or bytes(changed).lower() == packet.lower()

@@ -1,4 +1,4 @@
-"""Zones for transfers: built, edited, written as master files, and fetched from a server for comparison."""
+"""Helpers that generate, edit and fetch zones in transfer tests."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def keyring() -> dict[dns.name.Name, dns.tsig.Key]:
 
 @dataclass
 class MutableZone:
-    """A zone that changes: each edit takes some records away, adds others, and counts the serial up."""
+    """A random zone. Each edit adds and removes records and increments the serial."""
 
     origin: str = "edit.test"
     serial: int = 1
@@ -68,7 +68,7 @@ class MutableZone:
         )
         ttl_s = self.random.choice((300, 600))
         same = [key for key in self.records if key[:2] == (owner, kind)]
-        for key in same:  # one TTL a set
+        for key in same:  # An RRset has a single TTL.
             self.records[key] = ttl_s
         self.records[owner, kind, data] = ttl_s
 
@@ -82,7 +82,7 @@ class MutableZone:
 
 
 async def fetch(port: int, origin: str, *, signed: bool = True) -> list[RecordTuple]:
-    """All records of a zone as a server transfers it, sorted, in their canonical form (RFC 4034 section 6.2)."""
+    """Fetch a zone by AXFR and return its sorted records in canonical form (RFC 4034 section 6.2)."""
     return await asyncio.to_thread(_fetch, port, origin, signed)
 
 
@@ -98,7 +98,7 @@ def _fetch(port: int, origin: str, signed: bool) -> list[RecordTuple]:
 
 
 async def serial(port: int, origin: str) -> int | None:
-    """The serial that a server has now, None when it has not answered with one."""
+    """Query a server's serial, or return None if it gives no answer."""
     query = dns.message.make_query(origin, "SOA", flags=0)
     try:
         reply = await dns.asyncquery.udp(query, HOST, TIMEOUT_S, port)
@@ -108,11 +108,10 @@ async def serial(port: int, origin: str) -> int | None:
 
 
 async def wait_for_serial(port: int, origin: str, expected: int, timeout_s: float = SERIAL_TIMEOUT_S) -> None:
-    """Wait until a server has this serial."""
     found: int | None = None
     try:
         async with asyncio.timeout(timeout_s):
-            while (found := await serial(port, origin)) != expected:  # noqa: ASYNC110 - a server announces nothing to a test
+            while (found := await serial(port, origin)) != expected:  # noqa: ASYNC110 - there is no event to await
                 await asyncio.sleep(0.02)
     except TimeoutError:
         raise AssertionError(f"the serial is still {found}, expected {expected}") from None
