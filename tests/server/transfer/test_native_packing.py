@@ -1,4 +1,4 @@
-"""Transfers that native code packs are those that Python packs, octet for octet."""
+"""Tests that the native and Python transfer encoders produce the same messages."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ def read(messages: Iterable[bytes]) -> list[Record]:
 
 
 @given(record_lists, st.sampled_from([b"", QUESTION, QUESTION.upper()]), st.sampled_from([b"", OPT]))
-def test_records(records: Sequence[Record], question: bytes, opt: bytes) -> None:
+def test_native_record_encoding_matches_python(records: Sequence[Record], question: bytes, opt: bytes) -> None:
     assert list(NATIVE.encode_records(records, HEAD, question, opt)) == list(pack(records, HEAD, question, opt))
 
 
 @given(zones)
-def test_zones(zone: ZoneData) -> None:
+def test_native_zone_encoding_matches_python(zone: ZoneData) -> None:
     index = ZoneIndex.from_zone(zone)
     expected = list(TransferEncoder().encode_zone(index, HEAD, QUESTION, OPT))
     found = list(NATIVE.encode_zone(index, HEAD, QUESTION, OPT))
@@ -66,7 +66,7 @@ def test_zones(zone: ZoneData) -> None:
 
 
 def write(path: Path, hosts: int) -> Path:
-    """A zone of plain names and of some that are not."""
+    """Write a zone with ordinary hosts, CNAMEs, delegations and wildcards."""
     lines = ["$ORIGIN edit.test.", "$TTL 300", "@ SOA ns host 1 3600 1 86400 60", "@ NS ns", "ns A 192.0.2.1"]
     for number in range(hosts):
         host = f"h{number}"
@@ -85,7 +85,7 @@ def write(path: Path, hosts: int) -> Path:
     return path
 
 
-def test_plain_names_go_from_native_code_to_the_message(tmp_path: Path) -> None:
+def test_natively_loaded_zone_is_transferred_completely(tmp_path: Path) -> None:
     path = write(tmp_path / "zone", 1000)
     found = bulk_load_file(path, None)
     assert found is not None
@@ -100,7 +100,7 @@ def test_plain_names_go_from_native_code_to_the_message(tmp_path: Path) -> None:
     assert messages == again
 
 
-def test_names_that_changed_are_sent_as_they_are_now(tmp_path: Path) -> None:
+def test_transfer_includes_changes_made_after_native_load(tmp_path: Path) -> None:
     before = bulk_load_file(write(tmp_path / "zone", 100), None)
     assert before is not None
     gone, changed, new = to_wire("h1.edit.test"), to_wire("h2.edit.test"), to_wire("new.edit.test")
