@@ -79,7 +79,7 @@ def compile_python(data: ZoneData) -> Zone:
 NATIVE = pytest.param(
     compile_native, marks=pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
 )
-COMPILERS = pytest.mark.parametrize("compiled", [compile_python, NATIVE])
+COMPILERS = pytest.mark.parametrize("compiler", [compile_python, NATIVE])
 
 
 def precompiled_bytes(zone: Zone) -> int:

@@ -101,7 +101,7 @@ def test_zone_source_settings_override_server_options() -> None:
 
 
 @pytest.mark.parametrize(
-    ("expected_error", "words"),
+    ("options", "expected_error"),
     [
         (TransferOptions(secondary=["shop.example"]), "allowed is ORIGIN=ADDRESS"),
         (TransferOptions(secondary=["=192.0.2.1"]), "allowed is ORIGIN=ADDRESS"),
