@@ -1,1 +1,1 @@
-"""Apps: what publishes endpoints of the cluster. They create resources of the core and endpoint groups and know no provider."""
+"""Provider-independent controllers that publish DNS records for cluster endpoints."""

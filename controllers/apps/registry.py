@@ -1,4 +1,4 @@
-"""Which apps a manager runs, as one value, and attaching them in their order."""
+"""Registration and configuration of the endpoint controller and its sources."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ SOURCES: Final = (GATEWAY_SOURCE, SERVICE_SOURCE)
 
 @dataclass(frozen=True, slots=True)
 class AppsConfig:
-    """`record_set_namespace` is where generated RecordSets go, None for the namespace of their EndpointRecordSet.
+    """Settings for the endpoint controller and its sources.
 
-    `sources` names the enabled sources; endpoints that are there are published in any case. The graces are the seconds for which
-    a route that is refused and an object without any address keep what is published.
+    RecordSets are created in `record_set_namespace`, or in their EndpointRecordSet's namespace if it is None.
+    Existing EndpointRecordSets are published even if their source is not in `sources`. The grace periods set how
+    long records are kept after a route is rejected or an object loses all its addresses.
     """
 
     record_set_namespace: str | None = None
@@ -33,7 +34,7 @@ class AppsConfig:
 
 
 def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp]:
-    """Attach every app that is switched on; before any cache runs."""
+    """Create the endpoint app and the enabled sources. Call this before starting any informer."""
     app, informers = endpoint.attach(
         context, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
     )

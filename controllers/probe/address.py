@@ -1,4 +1,4 @@
-"""Where a name server listens, as people write it and as it is asked."""
+"""Parsing of name server addresses."""
 
 from __future__ import annotations
 
@@ -9,14 +9,12 @@ from typing import Final
 from zonemodel.name import Fqdn, validate_domain_name
 
 DNS_PORT: Final = 53
-ADDRESS_SYNTAX: Final = (
-    "an address or a name, with :port if it is not 53; an IPv6 address with a port stands in brackets"
-)
+ADDRESS_SYNTAX: Final = "an IP address or hostname with an optional :port (for IPv6, [address]:port)"
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Address:
-    """One socket that a name server answers on; `host` is the canonical text of an IPv4 or IPv6 address."""
+    """A name server's socket address. `host` is a canonical IPv4 or IPv6 address."""
 
     host: str
     port: int = DNS_PORT
@@ -29,7 +27,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class ServerName:
-    """A name server that is known by its name; its addresses have to be looked up. `port` is None where none was given."""
+    """A name server hostname that still has to be resolved, with an optional port."""
 
     name: Fqdn
     port: int | None = None
@@ -39,17 +37,17 @@ class ServerName:
 
 
 def parse_server(text: str, default_port: int | None = None) -> Address | ServerName:
-    """Read `host[:port]`, an address or a name. Raises ValueError, whose text says what is allowed."""
+    """Parse `host[:port]`, where host is an IP address or a hostname. Raises ValueError."""
     host, port = _split_host_port(text)
     if "%" in host:
-        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}; a scope means something on one host only")
+        raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}; IPv6 scope IDs are not supported")
     try:
         return Address(str(ip_address(host)), port if port is not None else default_port or DNS_PORT)
     except ValueError:
         pass
     name = host.removesuffix(".")
     if text.startswith("[") or validate_domain_name(name) is not None or name.rpartition(".")[2].isdecimal():
-        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}")
+        raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}")
     return ServerName(Fqdn(name), port if port is not None else default_port)
 
 
@@ -57,7 +55,7 @@ def _split_host_port(text: str) -> tuple[str, int | None]:
     if text.startswith("["):
         host, bracket, rest = text[1:].partition("]")
         if not bracket or (rest and not rest.startswith(":")):
-            raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}")
+            raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}")
         return host, _parse_port(rest[1:], text) if rest else None
     if text.count(":") == 1:
         host, _, port = text.partition(":")
@@ -67,5 +65,5 @@ def _split_host_port(text: str) -> tuple[str, int | None]:
 
 def _parse_port(digits: str, text: str) -> int:
     if not (digits.isascii() and digits.isdecimal() and len(digits) <= 5 and 1 <= int(digits) <= 65535):
-        raise ValueError(f"found {text!r}, allowed: {ADDRESS_SYNTAX}, where a port is 1 to 65535")
+        raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}; the port must be 1 to 65535")
     return int(digits)

@@ -1,12 +1,7 @@
-"""What one authoritative server says to one question, read from its message.
+"""Construction of probe questions and classification of authoritative responses.
 
-Pure. Owns the difference between "no", "something else", "not mine to say" and "no answer". Values are canonical texts, so that two
-of them are equal exactly when the records are: addresses parsed, names in lowercase, strings of TXT joined.
-
-What is to be found out about a name of a zone, and the questions that this takes.
-
-Pure. A wildcard is asked for under a label that nobody has used before: what counts is what it makes of names, and no name of its own
-may stand in the way (RFC 4592 section 3.3.1).
+Record values are canonical text, so equal records compare equal. Wildcards are probed with a random label,
+because an existing name would prevent wildcard synthesis (RFC 4592 section 3.3.1).
 """
 
 from __future__ import annotations
@@ -29,30 +24,30 @@ from zonemodel.records import TYPES_BY_CODE
 
 MAX_CNAME_CHAIN: Final = 16
 MAX_RECORDS: Final = 512
-"""So many records of one type at one name are read; whoever has more is not judged by a part of them."""
+"""Maximum RRset size. A larger RRset is reported as TOO_MANY instead of being truncated."""
 MAX_NAME_SERVERS: Final = 64
-"""So many name servers of the zone itself: what each of many servers says of them is kept, and compared."""
+"""Maximum size of the apex NS RRset, which is stored and compared for every server."""
 _ADDRESS_TYPES: Final = frozenset({dns.rdatatype.A, dns.rdatatype.AAAA})
 _LAME_RCODES: Final = frozenset({dns.rcode.REFUSED, dns.rcode.NOTAUTH})
 
 
 class AnswerKind(Enum):
-    """The kinds of answers."""
+    """The outcome of a query."""
 
-    DATA = "data"  # records of the asked type at the asked name
-    NO_DATA = "no data"  # the name is there, the type is not
+    DATA = "data"  # records of the queried name and type
+    NO_DATA = "no data"  # the name exists but has no records of this type
     NO_NAME = "no name"  # NXDOMAIN
-    ALIAS = "alias"  # a CNAME at the asked name, for another type
-    REFERRAL = "referral"  # the name is delegated away below the apex
-    LAME = "lame"  # the server does not speak for the zone
-    FAILED = "failed"  # SERVFAIL and the like, or a message that cannot be read
-    SILENT = "silent"  # nothing came in time
-    UNROUTABLE = "unroutable"  # this host has no way to the address
-    UNASKED = "unasked"  # there is such a server, and nobody asked it
+    ALIAS = "alias"  # a CNAME in response to a query for another type
+    REFERRAL = "referral"  # the name is in a delegated child zone
+    LAME = "lame"  # the server is not authoritative for the zone
+    FAILED = "failed"  # an error RCODE or a malformed response
+    SILENT = "silent"  # the query timed out
+    UNROUTABLE = "unroutable"  # this host has no route to the address
+    UNASKED = "unasked"  # the server was not queried
 
     @property
     def is_answer(self) -> bool:
-        """True when the server has spoken for the zone."""
+        """Whether the server responded as an authority for the zone."""
         return self in _AUTHORITATIVE_OUTCOMES
 
 
@@ -63,7 +58,7 @@ _AUTHORITATIVE_OUTCOMES: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A name, absolute and in lowercase without its last dot, and the number of a type."""
+    """A lowercase absolute name without the trailing dot, and a numeric record type."""
 
     name: str
     type: int
@@ -74,11 +69,11 @@ class Question:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """One answer; `rcode` is its RCODE, or the outcome's own word when there was no message.
+    """The result of one query. `rcode` is the RCODE, or a pseudo-code such as TIMEOUT.
 
-    `values` are the records of the asked type, for ALIAS those at the end of the chain as far as the server told it, and `chain` the
-    names along it. For REFERRAL `cut` is the delegated name, `values` are its name servers and `glue` the addresses that the server gives
-    with them for the asked name (RFC 9471). `ttl_s` is the largest TTL among them.
+    `values` holds the records of the queried type and `ttl_s` the largest TTL. For ALIAS, `chain` lists the CNAME
+    targets and `values` the records at its end. For REFERRAL, `cut` is the delegated name, `values` its name
+    servers and `glue` the queried name's glue addresses (RFC 9471).
     """
 
     outcome: AnswerKind
@@ -91,13 +86,13 @@ class Answer:
 
     @property
     def code(self) -> str:
-        """The RCODE, unless it stands for an answer that was none."""
+        """The RCODE, or the outcome's name for a NOERROR response that is not authoritative."""
         return self.outcome.name if self.rcode == "NOERROR" and not self.outcome.is_answer else self.rcode
 
 
 TIMED_OUT: Final = Answer(AnswerKind.SILENT, "TIMEOUT")
 DEADLINE_EXCEEDED: Final = Answer(AnswerKind.SILENT, "OVERDUE")
-"""The round took too long: whether the server would have answered is not known."""
+"""The round's deadline expired, so it is unknown whether the server would have answered."""
 NO_ROUTE: Final = Answer(AnswerKind.UNROUTABLE, "UNREACHABLE")
 MALFORMED: Final = Answer(AnswerKind.FAILED, "MALFORMED")
 NOT_AUTHORITATIVE: Final = Answer(AnswerKind.LAME, "NOERROR")
@@ -107,7 +102,7 @@ NOT_QUERIED: Final = Answer(AnswerKind.UNASKED, "NOTASKED")
 
 
 def parse_answer(message: dns.message.Message, question: Question, zone: str) -> Answer:
-    """Read the message of a server that ought to be authoritative for `zone`."""
+    """Classify a response from a server that should be authoritative for `zone`."""
     code = message.rcode()
     rcode = dns.rcode.to_text(code)
     if code in _LAME_RCODES:
@@ -141,12 +136,12 @@ def format_rdata(rdata: dns.rdata.Rdata) -> str:
 
 
 def format_name(name: dns.name.Name) -> str:
-    """Return a name as questions spell it; the root is the empty text."""
+    """Format a name in lowercase without the trailing dot. The root is the empty string."""
     return name.to_text(omit_final_dot=True).lower().removesuffix(".")
 
 
 def is_within(name: str, zone: str) -> bool:
-    """Say whether a name is the zone's apex or lies below it; a dot that is escaped is part of a label."""
+    """Return whether a name is at or below the zone's apex. An escaped dot does not separate labels."""
     if not zone or name == zone:
         return True
     below = name.removesuffix(f".{zone}")
@@ -159,7 +154,7 @@ def _normalize_name(text: str) -> str:
 
 
 def _follow_cnames(message: dns.message.Message, question: Question) -> tuple[tuple[str, ...], int | None]:
-    """Return the names that CNAMEs lead over, and the largest TTL of those; none when CNAME is what was asked for."""
+    """Return the chain of CNAME targets and its largest TTL. The chain is empty for a CNAME query."""
     chain: list[str] = []
     ttl_s: int | None = None
     name = question.name
@@ -179,7 +174,7 @@ def _is_cname(rrset: dns.rrset.RRset) -> bool:
 
 
 def _parse_referral(message: dns.message.Message, question: Question, zone: str, rcode: str) -> Answer:
-    """A server of the zone refers to name servers of names below the apex only; any other referral means that it is not one."""
+    """Classify a non-authoritative response. Anything but a referral to a child zone means that the server is lame."""
     for rrset in message.authority:
         owner = format_name(rrset.name)
         below = rrset.rdtype == dns.rdatatype.NS and owner != zone and is_within(owner, zone)
@@ -187,8 +182,8 @@ def _parse_referral(message: dns.message.Message, question: Question, zone: str,
             if len(rrset) > MAX_RECORDS:
                 return TOO_MANY
             values = frozenset(format_rdata(each) for each in rrset)
-            at_the_cut = owner == question.name and question.type == dns.rdatatype.NS
-            outcome = AnswerKind.DATA if at_the_cut else AnswerKind.REFERRAL
+            is_delegation_query = owner == question.name and question.type == dns.rdatatype.NS
+            outcome = AnswerKind.DATA if is_delegation_query else AnswerKind.REFERRAL
             glue = (
                 _find_rrset(message.additional, question.name, question.type)
                 if question.type in _ADDRESS_TYPES
@@ -206,15 +201,15 @@ def _find_rrset(section: list[dns.rrset.RRset], name: str, rdtype: int) -> dns.r
 
 
 MAX_NAME_CHARS: Final = MAX_NAME_OCTETS - 2
-"""Of a name in text, without its last dot: on the wire it has the first label's length and the root more."""
+"""Maximum length of a name as text. The wire format adds the first length octet and the root label."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProbeRecord:
-    """A relative name and the number of a type.
+    """A relative name and numeric record type to probe.
 
-    With `proof`, every way counts that leads from the name to data: the star of a wildcard is asked for as it is written too, and aliases
-    are followed inside the zone.
+    Set `proof` to verify a withdrawal: a wildcard is then also queried literally, and in-zone CNAMEs are
+    followed.
     """
 
     name: str
@@ -223,7 +218,7 @@ class ProbeRecord:
 
 
 def build_question(name: str, type_code: int, domain: Fqdn, label: str) -> Question:
-    """Return the question about a relative name; `label`, or as much of it as fits into a name, stands for the star of a wildcard."""
+    """Build the question for a relative name. A wildcard's `*` is replaced by `label`, truncated to fit."""
     queried = name
     if name == "*" or name.startswith("*."):
         remaining = MAX_NAME_CHARS - len(owner_fqdn(OwnerName(name), domain)) + 1
@@ -232,7 +227,7 @@ def build_question(name: str, type_code: int, domain: Fqdn, label: str) -> Quest
 
 
 def build_questions(record: ProbeRecord, domain: Fqdn, label: str) -> list[Question]:
-    """Return the questions about a subject, in a round with that label."""
+    """Build the questions for a record, using the round's random `label` for wildcards."""
     queried = [build_question(record.name, record.type, domain, label)]
     if record.proof and record.name.startswith("*"):
         queried.append(Question(owner_fqdn(OwnerName(record.name), domain), record.type))
@@ -240,7 +235,7 @@ def build_questions(record: ProbeRecord, domain: Fqdn, label: str) -> list[Quest
 
 
 def cname_question(answer: Answer, question: Question, zone: str) -> Question | None:
-    """Return the question that an alias leads to and that its server has not answered along with it, None when there is none."""
+    """Return the follow-up question for an in-zone CNAME target that the response did not resolve, if any."""
     if answer.outcome is not AnswerKind.ALIAS or answer.values or not is_within(answer.chain[-1], zone):
         return None
     return Question(answer.chain[-1], question.type)

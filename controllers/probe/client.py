@@ -1,13 +1,6 @@
-"""Places of which there are only so many, shared fairly: whoever has the fewest gets the next one that is free, and some are kept for
-those who have none.
+"""A DNS client with rate limits, socket limits, TCP fallback and EDNS fallback.
 
-Owns who waits and in which order. Never knows what a place is for. Plain event-loop state without locks: use it from one loop.
-
-One question to one server: UDP first, TCP when the answer was cut, without EDNS for a server that does not know it.
-
-Owns sockets, the time that one question may take, and the bounds on what is sent, on how many sockets are open at a time, and on what
-one round may have of those and of the time. Each question has a source port and an ID of its own; messages that do not belong to it are
-passed over. Sends queries only, never an update.
+Each query uses its own source port and ID. Responses that do not match it are ignored.
 """
 
 from __future__ import annotations
@@ -44,9 +37,9 @@ QUERIES_PER_S: Final = 48.0
 
 
 class FairSemaphore:
-    """Hands out at most `limit` places at a time; a party is whatever is the same object for those that share its places.
+    """A semaphore that gives the next permit to the key that holds the fewest.
 
-    The last `kept` of them go to parties that have none: with no more parties than that, nobody waits for others to have a first one.
+    The last `reserved` permits go only to keys that hold none. Not thread-safe.
     """
 
     def __init__(self, limit: int, reserved: int = 0) -> None:
@@ -57,7 +50,7 @@ class FairSemaphore:
 
     @asynccontextmanager
     async def acquire(self, key: object) -> AsyncIterator[None]:
-        """Hold one place during the block."""
+        """Hold one permit on behalf of `key` for the duration of the block."""
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiters.setdefault(key, deque()).append(waiter)
         self._wake_waiters()
@@ -66,7 +59,7 @@ class FairSemaphore:
         except asyncio.CancelledError:
             if waiter.cancelled():
                 self._remove_waiter(key, waiter)
-            else:  # it was given a place in the very moment
+            else:  # The permit was granted just before the cancellation.
                 self._release(key)
             raise
         try:
@@ -100,7 +93,7 @@ class FairSemaphore:
             waiter.set_result(None)
 
     def _next_waiters(self) -> list[tuple[object, asyncio.Future[None]]]:
-        """Return each party's next turn; one that was cancelled is taken out by whoever waited for it."""
+        """Return the first pending waiter of each key. Cancelled waiters remove themselves."""
         first = (
             (key, next((each for each in waiters if not each.done()), None)) for key, waiters in self._waiters.items()
         )
@@ -109,46 +102,47 @@ class FairSemaphore:
 
 EDNS_PAYLOAD_OCTETS: Final = 1232
 ATTEMPT_TIMEOUT_FRACTIONS: Final = (0.25, 0.25, 0.5)
-"""How long each message for one question is waited for, as parts of the time that the question has: one that got lost is soon sent again,
-and a server that is slow has the last for itself."""
+"""Each attempt's share of the query timeout. Short attempts recover from packet loss; the last allows for a slow
+server.
+"""
 TIMEOUT_S: Final = 5.0
 MAX_SOCKETS: Final = 256
-"""So many sockets are open for questions at a time, over all zones and providers of a process."""
+"""Process-wide limit on open query sockets."""
 RESERVED_SOCKET_DIVISOR: Final = 4
-"""One of so many of those is kept for rounds that have none: as many as there are rounds at a time, over all providers."""
+"""A quarter of the sockets is reserved, which guarantees one for each concurrent round."""
 MAX_QUERIES_PER_ROUND: Final = 64
-"""So many questions of one round are under way at a time: a zone with many slow servers must not hold up all others."""
+"""Limit on a round's in-flight queries, so that a zone with many slow servers cannot starve other zones."""
 MAX_INLINE_PARSE_OCTETS: Final = 4096
 _BACKEND: Final[Any] = dns.asyncbackend.get_backend("asyncio")
 _PARSER_POOL: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="dns-answer")
-"""Reads longer messages beside the event loop: what a hostile server makes of 64 KiB takes a hundred times as long as an answer."""
+"""Large responses are parsed off the event loop: a crafted 64 KiB message costs 100 times as much as a normal one."""
 _NO_ROUTE_ERRNOS: Final = frozenset(
     {errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EINVAL}
 )
 _SUCCESS_RCODES: Final = frozenset({dns.rcode.NOERROR, dns.rcode.NXDOMAIN})
 _NO_EDNS_RCODES: Final = frozenset({dns.rcode.FORMERR, dns.rcode.NOTIMP})
 _SEMAPHORES: WeakKeyDictionary[asyncio.AbstractEventLoop, FairSemaphore] = WeakKeyDictionary()
-_CURRENT_ROUND: ContextVar[object] = ContextVar("asking", default=None)
-"""The round that a question is of: sockets are shared by rounds."""
+_CURRENT_ROUND: ContextVar[object] = ContextVar("current_round", default=None)
+"""The key for sharing sockets fairly between rounds."""
 
 
 class DnsClient(Protocol):
-    """Asks servers; a protocol, so that judging can be tried on servers that do not exist."""
+    """The interface for sending a DNS query."""
 
     async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
-        """Return the server's message, or the Answer that says why there is none."""
+        """Return the response, or an Answer that describes the failure."""
 
 
 class BoundedDnsClient:
-    """Asks by another exchange, no more than `limit` questions at a time and for no longer than `time_s`; use one for each round.
+    """A wrapper that limits one round to `limit` concurrent queries and `budget_s` seconds in total.
 
-    What is not answered by then has not been answered at all. `overdue` says that there was such a question.
+    Queries that miss the deadline return DEADLINE_EXCEEDED and set `deadline_exceeded`.
     """
 
-    def __init__(self, exchange: DnsClient, limit: int = MAX_QUERIES_PER_ROUND, budget_s: float | None = None) -> None:
-        self._exchange = exchange
+    def __init__(self, client: DnsClient, limit: int = MAX_QUERIES_PER_ROUND, budget_s: float | None = None) -> None:
+        self._client = client
         self._semaphore = asyncio.Semaphore(limit)
         self._loop = asyncio.get_running_loop()
         self._deadline = self._loop.time() + budget_s if budget_s is not None else None
@@ -157,12 +151,11 @@ class BoundedDnsClient:
     async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
-        """Return the server's message, or the Answer that says why there is none."""
         if self._deadline is None or self._loop.time() < self._deadline:
             try:
                 async with asyncio.timeout_at(self._deadline), self._semaphore:
                     _CURRENT_ROUND.set(self)
-                    return await self._exchange.query(server, question, timeout_s, recursion=recursion)
+                    return await self._client.query(server, question, timeout_s, recursion=recursion)
             except TimeoutError:
                 pass
         self.deadline_exceeded = True
@@ -170,7 +163,7 @@ class BoundedDnsClient:
 
 
 class NetworkDnsClient:
-    """Asks over the network, each server no faster than `pace` allows."""
+    """A DnsClient that uses the network and rate-limits queries per server."""
 
     def __init__(self, rate_limiter: KeyedRateLimiter | None = None) -> None:
         self._rate_limiter = rate_limiter or KeyedRateLimiter(RateLimitPolicy(QUERIES_PER_S))
@@ -178,20 +171,20 @@ class NetworkDnsClient:
     async def query(
         self, server: Address, question: Question, timeout_s: float = TIMEOUT_S, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
-        """Return the server's message, or the Answer that says why there is none.
+        """Send a query, retrying on timeout, and return the response or an Answer that describes the failure.
 
-        `timeout_s` bounds what is waited for the server, not the wait for its turn. A UDP message that got lost is sent again, and again.
+        `timeout_s` excludes time spent waiting for the rate limiter or a socket.
         """
         if not has_route(server):
             return NO_ROUTE
         reply: dns.message.Message | Answer = TIMED_OUT
         use_edns = True
-        for part in ATTEMPT_TIMEOUT_FRACTIONS:
+        for fraction in ATTEMPT_TIMEOUT_FRACTIONS:
             try:
                 query = _build_query(question, recursion=recursion, use_edns=use_edns)
-            except dns.exception.DNSException:  # a name that a server told and that cannot be asked for
+            except dns.exception.DNSException:  # A name taken from an earlier response may be invalid.
                 return MALFORMED
-            reply = await self._attempt(server, query, timeout_s * part)
+            reply = await self._attempt(server, query, timeout_s * fraction)
             _record_metric(reply)
             if isinstance(reply, dns.message.Message) and use_edns and reply.rcode() in _NO_EDNS_RCODES:
                 use_edns = False
@@ -236,7 +229,7 @@ class NetworkDnsClient:
 
 
 class _DatagramSocket(Protocol):
-    """What is used of a socket here."""
+    """The subset of dnspython's datagram socket interface that queries use."""
 
     family: int
 
@@ -246,7 +239,7 @@ class _DatagramSocket(Protocol):
 
 
 class _SizeLimitedSocket:
-    """Passes datagrams over that are much longer than anybody asked for: reading one takes as long as reading a hundred others."""
+    """A socket that discards datagrams far above the advertised EDNS size, because they are expensive to parse."""
 
     def __init__(self, inner: _DatagramSocket) -> None:
         self._inner = inner
@@ -261,14 +254,14 @@ class _SizeLimitedSocket:
 
 
 @asynccontextmanager
-async def _open_udp_socket(server: Address) -> AsyncIterator[Any]:  # what dns.asyncquery takes for a socket has no type
+async def _open_udp_socket(server: Address) -> AsyncIterator[Any]:  # dns.asyncquery has no public socket type
     family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
     async with await _BACKEND.make_socket(family, socket.SOCK_DGRAM) as inner:
         yield _SizeLimitedSocket(inner)
 
 
 async def _query_tcp(server: Address, query: bytes) -> bytes:
-    """Return what a server answers, unread. Raises OSError, and EOFError when it ends too early."""
+    """Return the raw response. Raises OSError, or EOFError if the connection closes early."""
     reader, writer = await asyncio.open_connection(server.host, server.port)
     try:
         writer.write(len(query).to_bytes(2, "big") + query)
@@ -279,7 +272,7 @@ async def _query_tcp(server: Address, query: bytes) -> bytes:
 
 
 async def _parse_response(wire: bytes, query: dns.message.Message) -> dns.message.Message:
-    """Return the message that answers a query. Raises DNSException for any other."""
+    """Parse a response. Raises DNSException if it is malformed or does not match the query."""
     read = partial(dns.message.from_wire, wire, ignore_trailing=True)
     reply = (
         await asyncio.get_running_loop().run_in_executor(_PARSER_POOL, read)
@@ -292,7 +285,6 @@ async def _parse_response(wire: bytes, query: dns.message.Message) -> dns.messag
 
 
 def _socket_semaphore() -> FairSemaphore:
-    """Return what bounds the open sockets of this process, in which one event loop asks servers."""
     loop = asyncio.get_running_loop()
     found = _SEMAPHORES.get(loop)
     if found is None:
@@ -301,9 +293,9 @@ def _socket_semaphore() -> FairSemaphore:
 
 
 def has_route(server: Address) -> bool:
-    """Say whether this host has a way to an address; sends nothing.
+    """Return whether this host has a route to the address, without sending a packet.
 
-    A datagram without a way is lost without a word, and the server would be taken for silent.
+    Without this check, an unroutable address would be reported as a timeout.
     """
     family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
     try:
@@ -315,7 +307,6 @@ def has_route(server: Address) -> bool:
 
 
 def _record_metric(reply: dns.message.Message | Answer) -> None:
-    """Count a question by what came of it: an answer, another RCODE than those of answers, or why there is no reply."""
     code = reply.outcome.value if isinstance(reply, Answer) else dns.rcode.to_text(reply.rcode())
     if isinstance(reply, dns.message.Message) and reply.rcode() in _SUCCESS_RCODES:
         code = SUCCESS_CODE

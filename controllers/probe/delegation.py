@@ -1,18 +1,8 @@
-"""The addresses of name servers that are known by name: from resolvers, from the zone's own servers, and as they came along.
+"""Discovery of a zone's name servers and their addresses.
 
-Owns when an address counts as known. A resolver that fails or refuses has said nothing about a name, so that a server without a known
-address is never taken for one that has none. Nothing is kept from one look-up to the next.
-
-All name servers of a zone, from those that the zone above delegates to: what each of them names at the apex, and what these name.
-
-Owns that set. Every server is asked and every name counts, since resolvers ask any of them; whoever cannot be asked stands in the set all
-the same, as a server that nothing is known of. Bounded, since other people's zones say how many there are.
-
-Who answers for a zone: the servers that are named, or those that the delegation leads to.
-
-Owns the walk down to the zone; from there on it is the zone's own word that counts. It begins at the closest zone above that a resolver
-knows and asks that zone's own servers, so that what a resolver remembers of the zone itself is not believed. Names of servers are looked
-up anew for each walk.
+Discovery queries the parent zone's servers directly, because resolvers may have cached a stale delegation. It
+then adds every name server in any apex NS RRset, since resolvers may use any of them. A server that cannot be
+resolved or queried stays in the result as unknown. Responses are untrusted, so all counts are bounded.
 """
 
 from __future__ import annotations
@@ -45,9 +35,9 @@ from controllers.probe.client import TIMEOUT_S, DnsClient
 from controllers.probe.round import UNRESOLVED, Server
 
 MAX_ADDRESSES: Final = 16
-"""So many addresses of one name server are asked."""
+"""Maximum number of addresses queried per name server."""
 MAX_LOOKUP_SERVERS: Final = 8
-"""So many servers of a zone are asked for an address in it; one that is behind with the zone does not know them all."""
+"""Number of a zone's servers queried for an in-zone address. One is not enough, because it may be out of date."""
 ADDRESS_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA)
 TOO_MANY: Final = "TOOMANY"
 
@@ -56,13 +46,13 @@ _CONCLUSIVE_RCODES: Final = frozenset({dns.rcode.NOERROR, dns.rcode.NXDOMAIN})
 
 @dataclass(frozen=True, slots=True)
 class HostAddresses:
-    """Addresses of a name; without `all_known` there may be others."""
+    """The addresses of a host. If `complete` is False, there may be more."""
 
     addresses: frozenset[str] = frozenset()
     complete: bool = True
 
     def with_glue(self, glue: Iterable[str]) -> HostAddresses:
-        """Return these and those that came along. With glue a name can be reached, whoever else does not know it."""
+        """Add glue addresses. Any glue makes the result complete, since it is enough to reach the host."""
         more = frozenset(glue)
         return HostAddresses(self.addresses | more, self.complete or bool(more))
 
@@ -71,20 +61,20 @@ UNKNOWN: Final = HostAddresses(complete=False)
 
 
 class AddressResolver:
-    """Looks names up through resolvers, and names of a zone at its own servers."""
+    """A and AAAA lookups through recursive resolvers or a zone's own servers."""
 
-    def __init__(self, exchange: DnsClient, resolvers: Sequence[Address], timeout_s: float) -> None:
-        self._exchange = exchange
+    def __init__(self, client: DnsClient, resolvers: Sequence[Address], timeout_s: float) -> None:
+        self._client = client
         self._resolvers = resolvers
         self._timeout_s = timeout_s
 
     async def resolve(self, name: str) -> HostAddresses:
-        """Return what resolvers say."""
+        """Look up a name through the recursive resolvers."""
         families = await asyncio.gather(*(self._query_resolvers(name, family) for family in ADDRESS_TYPES))
         return _merge_families(families)
 
     async def resolve_authoritative(self, servers: Sequence[Address], name: str, zone: str) -> HostAddresses:
-        """Return what any of the zone's own servers say of a name in it."""
+        """Look up an in-zone name on the zone's servers and return the union of their answers."""
         queried = [(server, family) for server in servers[:MAX_LOOKUP_SERVERS] for family in ADDRESS_TYPES]
         results = await asyncio.gather(*(self._query_server(server, name, family, zone) for server, family in queried))
         found = [
@@ -95,7 +85,7 @@ class AddressResolver:
 
     async def _query_resolvers(self, name: str, family: dns.rdatatype.RdataType) -> frozenset[str] | None:
         for resolver in self._resolvers:
-            reply = await self._exchange.query(resolver, Question(name, family), self._timeout_s, recursion=True)
+            reply = await self._client.query(resolver, Question(name, family), self._timeout_s, recursion=True)
             if isinstance(reply, dns.message.Message) and _is_conclusive(reply):
                 return frozenset(
                     format_rdata(each)
@@ -109,7 +99,7 @@ class AddressResolver:
         self, server: Address, name: str, family: dns.rdatatype.RdataType, zone: str
     ) -> frozenset[str] | None:
         question = Question(name, family)
-        reply = await self._exchange.query(server, question, self._timeout_s)
+        reply = await self._client.query(server, question, self._timeout_s)
         if not isinstance(reply, dns.message.Message):
             return None
         answer = parse_answer(reply, question, zone)
@@ -117,19 +107,19 @@ class AddressResolver:
 
 
 def build_server(name: str, hosts: HostAddresses, port: int) -> tuple[Server, str | None]:
-    """Return the name server with the addresses that it is asked at, and what is wrong with them."""
+    """Return a Server, and an error message if its addresses are missing or incomplete."""
     ordered = sorted(hosts.addresses)
     addresses = tuple(Address(host, port) for host in ordered[:MAX_ADDRESSES])
     if len(ordered) > MAX_ADDRESSES:
-        error = f"name server {name} has {len(ordered)} addresses, of which {MAX_ADDRESSES} are asked"
+        error = f"name server {name} has {len(ordered)} addresses; only {MAX_ADDRESSES} are queried"
         return Server(name, addresses, TOO_MANY), error
     if not hosts.complete:
-        return Server(name, addresses, UNRESOLVED), f"no resolver tells all addresses of name server {name}"
+        return Server(name, addresses, UNRESOLVED), f"could not resolve all addresses of name server {name}"
     return Server(name, addresses), None if addresses else f"name server {name} has no address"
 
 
 def _is_conclusive(reply: dns.message.Message) -> bool:
-    """A failure tells nothing about a name, and neither does a referral to others who may know it."""
+    """Return whether the reply is a positive or negative answer, as opposed to an error or a referral."""
     if reply.rcode() not in _CONCLUSIVE_RCODES:
         return False
     kinds = {rrset.rdtype for rrset in reply.authority}
@@ -137,7 +127,7 @@ def _is_conclusive(reply: dns.message.Message) -> bool:
 
 
 def _union(results: Iterable[frozenset[str] | None]) -> frozenset[str] | None:
-    """Return what any of them tells, None when none does."""
+    """Return the union of the successful lookups, or None if all failed."""
     sets = [each for each in results if each is not None]
     return frozenset[str]().union(*sets) if sets else None
 
@@ -153,17 +143,17 @@ MAX_APEX_STEPS: Final = 4
 MAX_LISTED: Final = 3
 MAX_NS_NAMES: Final = 512
 MAX_GLUE_ADDRESSES: Final = 256
-"""So many names, and so many addresses of each that is asked, are kept; each of many servers may tell ever more of them."""
+"""Maximum number of glue addresses stored per name server."""
 
 Glue = dict[str, list[str]]
 
 
 @dataclass(frozen=True, slots=True)
 class Delegation:
-    """The servers of a zone; `faults` say what is wrong with the way to them.
+    """A zone's name servers and the errors found while discovering them.
 
-    `names` are those of the servers, None when they are known by address, so that nobody can tell which name at the apex is whose.
-    `denied` when there are none since the zone above says so, and not since it could not be asked.
+    `names` is None if any server is configured by address. `denied` means that the parent zone answered and has
+    no delegation.
     """
 
     servers: tuple[Server, ...]
@@ -174,7 +164,7 @@ class Delegation:
 
 @dataclass(frozen=True, slots=True)
 class NameServerSet:
-    """Name servers as one zone names them, with the addresses that came along."""
+    """An NS RRset and its glue."""
 
     owner: str
     names: frozenset[str]
@@ -182,24 +172,24 @@ class NameServerSet:
 
 
 class ApexResolver:
-    """The name servers of one zone in one walk; servers listen on `port`."""
+    """The state of one discovery of name servers from a zone's apex NS records."""
 
     def __init__(
-        self, zone: str, exchange: DnsClient, address_resolver: AddressResolver, timeout_s: float, port: int
+        self, zone: str, client: DnsClient, address_resolver: AddressResolver, timeout_s: float, port: int
     ) -> None:
         self._zone = zone
-        self._exchange = exchange
+        self._client = client
         self._address_resolver = address_resolver
         self._timeout_s = timeout_s
         self._port = port
-        self._names: dict[str, None] = {}  # in the order in which they were told
+        self._names: dict[str, None] = {}  # in discovery order
         self._hosts: dict[str, HostAddresses] = {}
         self._glue: dict[str, set[str]] = {}
         self._resolved: set[str] = set()
         self._answers: dict[Address, Answer] = {}
 
     async def discover(self, delegated: NameServerSet) -> Delegation:
-        """Return every server, with those that could not be asked as servers without an address."""
+        """Return all name servers reachable from the delegation. Unresolved servers are included without addresses."""
         self._add(delegated.names, delegated.glue)
         for _ in range(MAX_APEX_STEPS):
             await self._find_addresses()
@@ -220,7 +210,7 @@ class ApexResolver:
             hosts.update(glue.get(name, ())[: MAX_GLUE_ADDRESSES - len(hosts)])
 
     async def _find_addresses(self) -> None:
-        """Look names up, and those in the zone again as soon as one of its own servers speaks for it."""
+        """Resolve new server names. In-zone names are resolved again once an authoritative server is known."""
         authoritative = [each for each, answer in self._answers.items() if answer.outcome is AnswerKind.DATA]
         names = [each for each in self._selected_names if each not in self._resolved]
         found = await asyncio.gather(*(self._resolve(each, authoritative) for each in names))
@@ -244,7 +234,7 @@ class ApexResolver:
 
     async def _query_ns(self, server: Address) -> None:
         question = Question(self._zone, dns.rdatatype.NS)
-        reply = await self._exchange.query(server, question, self._timeout_s)
+        reply = await self._client.query(server, question, self._timeout_s)
         if not isinstance(reply, dns.message.Message):
             self._answers[server] = reply
             return
@@ -271,25 +261,27 @@ class ApexResolver:
             errors += [error] if error is not None else []
         if (surplus := len(self._names) - MAX_SERVERS) > 0:
             servers.append(Server(f"{surplus} more name servers", (), NOT_QUERIED.rcode))
-            errors.append(f"the zone has {len(self._names)} name servers, of which {MAX_SERVERS} are asked")
+            errors.append(f"the zone has {len(self._names)} name servers; only {MAX_SERVERS} are queried")
         return servers, errors
 
     def _apex_errors(self, delegated: frozenset[str]) -> list[str]:
         errors = []
         if more := [each for each in self._names if each not in delegated]:
-            errors.append(f"the apex names {_format_list(sorted(more))}, which the zone above does not delegate to")
+            errors.append(
+                f"the apex NS records include {_format_list(sorted(more))}, which the parent zone does not delegate to"
+            )
         unresponsive = [
             f"{address} {answer.code}"
             for address, answer in sorted(self._answers.items())
             if answer.outcome not in (AnswerKind.DATA, AnswerKind.UNROUTABLE)
         ]
         if unresponsive:
-            errors.append(f"the name servers at the apex are not told by {_format_list(unresponsive)}")
+            errors.append(f"the apex NS query failed on {_format_list(unresponsive)}")
         return errors
 
 
 def parse_glue(message: dns.message.Message, zone: str) -> Glue:
-    """Return the addresses that came along; those outside the zone of the server are none of its business."""
+    """Return a response's addresses by name, ignoring out-of-bailiwick records."""
     glue: Glue = {}
     for rrset in (*message.answer, *message.additional):
         if (
@@ -309,11 +301,11 @@ def _format_list(items: Sequence[str]) -> str:
 MAX_REFERRALS: Final = 16
 MAX_PARENT_SERVERS: Final = 3
 MAX_PARENT_ADDRESSES: Final = 2
-"""So many name servers of the zone above, and of the addresses of each, are asked until one tells."""
+"""Maximum number of addresses tried per name server of the parent zone."""
 
 
 def system_resolvers() -> tuple[Address, ...]:
-    """Return the resolvers of this host, none when it has none."""
+    """Return the host's configured resolvers, if any."""
     try:
         found = dns.resolver.Resolver()
     except (dns.exception.DNSException, OSError):
@@ -322,19 +314,19 @@ def system_resolvers() -> tuple[Address, ...]:
 
 
 class DelegationResolver:
-    """Finds the servers of zones; `port` is where servers listen that are known by name only."""
+    """Name server discovery for zones. `port` is used for servers that have no explicit port."""
 
     def __init__(
-        self, exchange: DnsClient, resolvers: Sequence[Address], timeout_s: float = TIMEOUT_S, port: int = DNS_PORT
+        self, client: DnsClient, resolvers: Sequence[Address], timeout_s: float = TIMEOUT_S, port: int = DNS_PORT
     ) -> None:
-        self._exchange = exchange
+        self._client = client
         self._resolvers = resolvers
         self._timeout_s = timeout_s
         self._port = port
-        self._address_resolver = AddressResolver(exchange, resolvers, timeout_s)
+        self._address_resolver = AddressResolver(client, resolvers, timeout_s)
 
     async def resolve_configured(self, servers: Iterable[Address | ServerName]) -> Delegation:
-        """Return the servers that are named, with the addresses of those known by a name."""
+        """Resolve an explicitly configured list of name servers."""
         fixed = list(dict.fromkeys(servers))
         names = [each for each in fixed if isinstance(each, ServerName)]
         found = dict(
@@ -354,20 +346,20 @@ class DelegationResolver:
         return Delegation(tuple(result), tuple(errors), frozenset(each.name for each in names) if all_by_name else None)
 
     async def discover(self, zone: str) -> Delegation:
-        """Return the servers that the zone above delegates to, and all that they name at the apex beside themselves."""
+        """Return the name servers listed in the parent's delegation or in the zone's apex NS records."""
         if not self._resolvers:
-            return Delegation((), ("no resolver is known to find the delegation with",))
+            return Delegation((), ("no resolver is configured for looking up the delegation",))
         parent = await self._closest_parent(zone)
         if parent is None:
-            return Delegation((), (f"no resolver tells the name servers above {zone}",))
+            return Delegation((), (f"could not resolve the name servers of any parent zone of {zone}",))
         delegated = await self._follow_referrals(zone, parent)
         if isinstance(delegated, Delegation):
             return delegated
-        apex = ApexResolver(zone, self._exchange, self._address_resolver, self._timeout_s, self._port)
+        apex = ApexResolver(zone, self._client, self._address_resolver, self._timeout_s, self._port)
         return await apex.discover(delegated)
 
     async def _closest_parent(self, zone: str) -> NameServerSet | None:
-        """Return the name servers of the closest zone above that resolvers know."""
+        """Return the name servers of the closest ancestor zone."""
         for ancestor in _ancestors(zone):
             named = await self._query_resolvers(ancestor)
             if named is not None:
@@ -375,23 +367,23 @@ class DelegationResolver:
         return None
 
     async def _follow_referrals(self, zone: str, start: NameServerSet) -> NameServerSet | Delegation:
-        """Follow referrals down to the zone; returns a delegation to nobody, which says why, when it cannot be reached."""
+        """Follow referrals down to the zone. On failure, return an empty Delegation with the error."""
         current = start
         for _ in range(MAX_REFERRALS):
             found = await self._query_parent(current, zone)
             if isinstance(found, Delegation) or found.owner == zone:
                 return found
             current = found
-        return Delegation((), (f"the delegation of {zone} leads over more than {MAX_REFERRALS} zones",))
+        return Delegation((), (f"the delegation of {zone} needs more than {MAX_REFERRALS} referrals",))
 
     async def _query_parent(self, parent: NameServerSet, zone: str) -> NameServerSet | Delegation:
-        """Return the name servers that one of the servers above names for the zone, or for a zone on the way to it."""
+        """Query the parent's servers in order until one returns a referral toward the zone."""
         denied = False
         for name in sorted(parent.names)[:MAX_PARENT_SERVERS]:
             hosts = parent.glue.get(name) or (await self._address_resolver.resolve(name)).addresses
             for host in sorted(hosts, key=lambda each: (":" in each, each))[:MAX_PARENT_ADDRESSES]:
                 question = Question(zone, dns.rdatatype.NS)
-                reply = await self._exchange.query(Address(host, self._port), question, self._timeout_s)
+                reply = await self._client.query(Address(host, self._port), question, self._timeout_s)
                 if not isinstance(reply, dns.message.Message):
                     continue
                 found = _parse_ns_set(reply, zone, parent.owner) if reply.rcode() == dns.rcode.NOERROR else None
@@ -407,21 +399,20 @@ class DelegationResolver:
     async def _query_resolvers(self, name: str) -> NameServerSet | None:
         for resolver in self._resolvers:
             question = Question(name, dns.rdatatype.NS)
-            reply = await self._exchange.query(resolver, question, self._timeout_s, recursion=True)
+            reply = await self._client.query(resolver, question, self._timeout_s, recursion=True)
             if isinstance(reply, dns.message.Message) and reply.rcode() in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
                 return _parse_ns_set(reply, name, None) if reply.rcode() == dns.rcode.NOERROR else None
         return None
 
 
 def _ancestors(zone: str) -> Iterator[str]:
-    """Yield the names above a zone, the closest first, the root last."""
     while zone:
         zone = zone.partition(".")[2]
         yield zone
 
 
 def _parse_ns_set(message: dns.message.Message, zone: str, below: str | None) -> NameServerSet | None:
-    """Return the name servers of the zone, or of a zone on the way to it that lies properly below `below`."""
+    """Return the NS RRset of `zone`, or of one of its ancestors that is strictly below `below`."""
     for rrset in (*message.answer, *message.authority):
         owner = format_name(rrset.name)
         if rrset.rdclass != dns.rdataclass.IN or rrset.rdtype != dns.rdatatype.NS or not is_within(zone, owner):

@@ -1,12 +1,7 @@
-"""One round over a zone: finds its servers, asks everything, and follows aliases where a proof depends on them.
+"""Execution and scheduling of probe rounds.
 
-Owns what is asked, and nothing that is remembered: each round finds the servers anew.
-
-The rounds of all zones: which is due when, and what the newest one of each zone said.
-
-Owns scheduling. A zone has at most one round under way, and its newest round is all that is kept of it; whoever looks at a zone never waits
-for servers. Zones whose servers keep us waiting have workers of their own, so that they hold up one another and nobody else; of those that
-are not known to, no namespace takes the last workers if it has one already. The manager runs `controllers`.
+A zone has at most one round in progress. Reconcilers read its latest result and never wait for DNS. Slow zones
+use a separate worker pool, so they delay only each other.
 """
 
 from __future__ import annotations
@@ -35,16 +30,17 @@ LABEL_OCTETS: Final = 10
 CLOCK_NAME_OCTETS: Final = 8
 INTERVAL_S: Final = 60.0
 MAX_TIMEOUTS_PER_ROUND: Final = 24
-"""So many times in a row may a round wait in vain for servers: on the way to the zone, and for those of its servers that are silent."""
+"""A round's base time budget, as a multiple of the query timeout."""
 BUDGET_PER_QUESTION_S: Final = 0.7
-"""What a round has for each name beside that: its part of a server's pace when all rounds of all workers ask that one server."""
+"""Extra time budget per question, enough for all workers to share one server's rate limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProbePlan:
-    """What to find out about a zone, and whom to ask: `servers`, else the `name_servers`, else those that the delegation leads to.
+    """The records to probe in a zone and the servers to query.
 
-    Without `resolvers` those of this host are asked. A plan with another `stamp` is another plan, whatever else is the same.
+    `servers` takes precedence over `name_servers`; if both are empty, the delegation is used. `resolvers`
+    defaults to the host's resolvers. Changing `stamp` forces a new round.
     """
 
     domain: Fqdn
@@ -57,32 +53,33 @@ class ProbePlan:
     stamp: object = None
 
     def has_same_servers(self, other: ProbePlan) -> bool:
-        """Say whether a round for the one asks the same servers about the same zone as one for the other, as far as plans tell."""
+        """Return whether both plans have the same domain and server configuration."""
         mine, theirs = ((each.domain, each.servers, each.name_servers, each.resolvers) for each in (self, other))
         return mine == theirs
 
 
 class Prober:
-    """Probes zones with one exchange, so that the pace per server holds over all of them; `port` is that of servers known by name.
+    """Runner of probe rounds. All zones share one client, and so one rate limit per server.
 
-    `clock` counts seconds and is never put; what it says means nothing to another prober.
+    `port` is the default name server port. `clock` is monotonic, and its readings are not comparable between
+    probers.
     """
 
     def __init__(
         self,
-        exchange: DnsClient,
+        client: DnsClient,
         port: int,
         wall_clock: Callable[[], datetime] = lambda: datetime.now(UTC),
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._exchange = exchange
+        self._client = client
         self._port = port
         self._wall_clock = wall_clock
         self._clock = clock
         self._clock_name = secrets.token_hex(CLOCK_NAME_OCTETS)
 
     async def probe(self, plan: ProbePlan) -> ProbeRound:
-        """Return what every server says now."""
+        """Discover the zone's name servers and query each of them for the planned records."""
         started, started_s = self._wall_clock(), self._clock()
         label = secrets.token_hex(LABEL_OCTETS)
         questions = [each for record in plan.records for each in build_questions(record, plan.domain, label)]
@@ -90,11 +87,11 @@ class Prober:
             each for record in plan.records if record.proof for each in build_questions(record, plan.domain, label)
         }
         limit_s = round_timeout_s(plan.timeout_s, len(questions))
-        exchange, cache = BoundedDnsClient(self._exchange, budget_s=limit_s), AnswerCache(len(questions))
-        delegation = await self._find_servers(plan, exchange)
-        answers = await probe(plan.domain, delegation.servers, questions, exchange, plan.timeout_s, cache)
-        answers = await self._follow_cnames(plan, answers, proofs, exchange, cache)
-        overdue = (f"the look was ended after {limit_s:.0f} s, before every server had answered",)
+        client, cache = BoundedDnsClient(self._client, budget_s=limit_s), AnswerCache(len(questions))
+        delegation = await self._find_servers(plan, client)
+        answers = await probe(plan.domain, delegation.servers, questions, client, plan.timeout_s, cache)
+        answers = await self._follow_cnames(plan, answers, proofs, client, cache)
+        overdue = (f"the probe timed out after {limit_s:.0f} s, before all servers had answered",)
         return ProbeRound(
             plan.domain,
             delegation.servers,
@@ -102,7 +99,7 @@ class Prober:
             started,
             self._wall_clock(),
             label,
-            (*(overdue if exchange.deadline_exceeded else ()), *delegation.errors),
+            (*(overdue if client.deadline_exceeded else ()), *delegation.errors),
             frozenset((*apex_questions(plan.domain), *questions)),
             delegation.names,
             started_s,
@@ -111,10 +108,10 @@ class Prober:
             delegation.denied,
         )
 
-    async def _find_servers(self, plan: ProbePlan, exchange: DnsClient) -> Delegation:
+    async def _find_servers(self, plan: ProbePlan, client: DnsClient) -> Delegation:
         if plan.servers:
             return Delegation(plan.servers)
-        resolver = DelegationResolver(exchange, plan.resolvers or system_resolvers(), plan.timeout_s, self._port)
+        resolver = DelegationResolver(client, plan.resolvers or system_resolvers(), plan.timeout_s, self._port)
         return await (
             resolver.resolve_configured(plan.name_servers) if plan.name_servers else resolver.discover(plan.domain)
         )
@@ -124,10 +121,10 @@ class Prober:
         plan: ProbePlan,
         answers: Mapping[Address, Answers],
         proofs: Collection[Question],
-        exchange: DnsClient,
+        client: DnsClient,
         cache: AnswerCache,
     ) -> Mapping[Address, Answers]:
-        """Ask where aliases lead, inside the zone, as far as servers have not told it with the alias: each server where its own lead."""
+        """Query each server for the in-zone CNAME targets that its own responses left unresolved."""
         found = {address: dict(each) for address, each in answers.items()}
         followed = dict.fromkeys(found, proofs)
         apex = apex_questions(plan.domain)[0]
@@ -140,14 +137,14 @@ class Prober:
             if not followed:
                 break
             pending = {address: [apex, *sorted(each, key=str)] for address, each in followed.items()}
-            more = await query_servers(plan.domain, pending, exchange, plan.timeout_s, cache)
+            more = await query_servers(plan.domain, pending, client, plan.timeout_s, cache)
             for address, each in more.items():
                 found[address].update(each)
         return found
 
 
 def round_timeout_s(timeout_s: float, questions: int) -> float:
-    """Return in how many seconds a round with so many questions has to end."""
+    """Return the time budget of a round, in seconds."""
     return MAX_TIMEOUTS_PER_ROUND * timeout_s + questions * BUDGET_PER_QUESTION_S
 
 
@@ -160,21 +157,21 @@ def _unresolved_targets(zone: str, answers: Answers, queried: Collection[Questio
 
 
 WORKERS: Final = 16
-"""Of the quick zones, and as many of the slow ones."""
+"""Size of each worker pool, fast and slow."""
 RESERVED_WORKERS: Final = 4
-"""So many of the quick ones are kept for namespaces that have none: a zone is slow only when its first round has shown it."""
+"""Fast workers reserved for namespaces with no running round, since a new zone may turn out to be slow."""
 MIN_INTERVAL_S: Final = 1.0
 INITIAL_RETRY_S: Final = 5.0
-"""A round in which some server was not heard is made again after this, and ever later while that goes on, till it is the interval."""
+"""Delay after an incomplete round. It doubles with each further one, up to the plan's interval."""
 FAST_DEADLINE_S: Final = 30.0
-"""A round that takes longer is broken off, and made by those who have the time; the zone stays with them for some rounds."""
+"""A round that takes longer is cancelled, and its zone moves to the slow pool."""
 TIMEOUT_PENALTY_S: Final = 8 * FAST_DEADLINE_S
-"""What a round counts for that was broken off: nobody knows how long it would have taken."""
+"""The duration assumed for a cancelled round. It keeps the zone in the slow pool for several rounds."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProbeResult:
-    """A round that has ended, and the plan that it carried out."""
+    """A completed round and its plan."""
 
     plan: ProbePlan
     round: ProbeRound
@@ -188,9 +185,9 @@ class _ZoneSchedule:
     duration_s: float = 0.0
     scope: asyncio.Timeout | None = None
     estimated_s: float = 0.0
-    """What a round takes; half of a long one is remembered by the next."""
+    """Estimated round duration. It decays by at most half per round."""
     retry_s: float = inf
-    """How soon the next round follows one in which some server was not heard."""
+    """Current backoff after an incomplete round."""
 
     @property
     def slow(self) -> bool:
@@ -198,9 +195,9 @@ class _ZoneSchedule:
 
 
 class ProbeScheduler:
-    """Probes each zone when its plan changes and whenever its interval has passed; `done` is told of each round.
+    """A scheduler that probes each zone periodically and when its plan changes.
 
-    `name` is the provider's, for logs and metrics.
+    `on_done` is called after each round. `name` is the provider name used in logs and metrics.
     """
 
     def __init__(
@@ -215,9 +212,9 @@ class ProbeScheduler:
         self._clock = clock
         self._entries: dict[ObjectKey, _ZoneSchedule] = {}
         self._running: Counter[str] = Counter()
-        """How many quick rounds of each namespace are under way."""
+        """Number of running rounds in the fast pool, by namespace."""
         self._parked: dict[str, dict[ObjectKey, None]] = {}
-        """The zones that wait until rounds of others have ended, in order."""
+        """Zones waiting for a fast worker, by namespace, in arrival order."""
         self._fast: Controller[ObjectKey] = Controller(f"{name}-probe", self._run_fast, workers=WORKERS)
         self._slow: Controller[ObjectKey] = Controller(f"{name}-probe-slow", self._run_slow, workers=WORKERS)
 
@@ -226,7 +223,7 @@ class ProbeScheduler:
         return self._fast, self._slow
 
     def request(self, zone: ObjectKey, plan: ProbePlan) -> ProbeResult | None:
-        """Return the newest round of a zone, whatever plan it carried out; a round for this plan follows if it is due."""
+        """Set the zone's plan and return its latest result, which may belong to an earlier plan."""
         entry = self._entries.get(zone)
         if entry is None:
             entry = self._entries[zone] = _ZoneSchedule(plan)
@@ -235,15 +232,16 @@ class ProbeScheduler:
         return entry.result
 
     def forget(self, zone: ObjectKey) -> None:
-        """Drop a zone: it is not asked about any more, and a round that is under way is broken off."""
+        """Stop probing a zone and cancel its running round."""
         entry = self._entries.pop(zone, None)
         if entry is not None and entry.scope is not None and not entry.scope.expired():
             entry.scope.reschedule(asyncio.get_running_loop().time())
 
     def _due_s(self, entry: _ZoneSchedule) -> float:
-        """Return in how many seconds the zone is to be probed; a changed plan waits only for as long as keeps rounds apart.
+        """Return the seconds until the zone's next round.
 
-        A zone that takes longer than its interval rests for as long as it took: nobody's servers are to be asked all the time.
+        With an unchanged plan, the pause is at least as long as the last round, so servers are never queried
+        continuously.
         """
         if entry.result is None:
             return 0.0
@@ -268,7 +266,7 @@ class ProbeScheduler:
             self._unpark()
 
     def _unpark(self) -> None:
-        """Let the next zone try, of the namespace with the fewest rounds under way."""
+        """Enqueue the next waiting zone from the namespace with the fewest running rounds."""
         self._running = +self._running
         if self._parked:
             namespace = min(self._parked, key=lambda each: self._running[each])
@@ -284,7 +282,7 @@ class ProbeScheduler:
     async def _run(self, zone: ObjectKey, limit_s: float | None) -> Requeue | None:
         entry = self._entries.get(zone)
         if entry is None or entry.slow is not (limit_s is None):
-            return None  # the others have it
+            return None  # The zone was removed or belongs to the other pool.
         due_s = self._due_s(entry)
         if due_s > 0:
             return Requeue(due_s)
@@ -310,7 +308,7 @@ class ProbeScheduler:
     async def _probe_with_deadline(
         self, entry: _ZoneSchedule, plan: ProbePlan, limit_s: float | None
     ) -> ProbeRound | None:
-        """Return the round for a plan, None when it was broken off: by the limit, or since the zone is forgotten."""
+        """Run a round. Return None if it times out or `forget` cancels it."""
         try:
             async with asyncio.timeout(limit_s) as scope:
                 entry.scope = scope
@@ -324,5 +322,4 @@ class ProbeScheduler:
 
 
 def _next_retry_s(entry: _ZoneSchedule) -> float:
-    """Return how soon another round follows one more in which some server was not heard."""
     return INITIAL_RETRY_S if entry.retry_s == inf else min(2 * entry.retry_s, entry.plan.interval_s)

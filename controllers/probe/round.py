@@ -1,8 +1,4 @@
-"""One round over a zone: every server is asked every question, all anew.
-
-Owns the order within a round and how a server that does not answer is spared the rest of it. A round is a value when it has ended;
-nothing of it is asked from memory.
-"""
+"""A probe round, which sends every question to every name server of a zone."""
 
 from __future__ import annotations
 
@@ -31,24 +27,24 @@ from controllers.probe.client import TIMEOUT_S, DnsClient
 MAX_IN_FLIGHT: Final = 32
 MAX_CONSECUTIVE_TIMEOUTS: Final = 3
 MAX_CONCURRENT_SERVERS: Final = 32
-"""So many addresses are asked at a time; of each there are as many questions under way as `OUTSTANDING_LIMIT` says, all kept in memory."""
+"""Maximum number of addresses probed at once, each with up to MAX_IN_FLIGHT queries."""
 CACHE_BASE_CHARS: Final = 128 * 1024
 CACHE_CHARS_PER_QUESTION: Final = 2048
-"""So much of different answers is kept of a round: the first for every zone, the second for each question of its plan."""
+"""A round may store CACHE_BASE_CHARS of distinct answers, plus this much per question."""
 VALUE_OVERHEAD_CHARS: Final = 64
-"""What a value takes beside its text."""
+"""Approximate memory overhead of each stored value."""
 NEVER: Final = datetime.min.replace(tzinfo=UTC)
 UNRESOLVED: Final = "UNRESOLVED"
-"""The gap of a server that may have addresses which nobody has told."""
+"""The `incomplete_reason` of a server whose address lookup failed."""
 
 Answers = Mapping[Question, Answer]
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Server:
-    """One authoritative server: how it is called, and every address that it is asked at.
+    """An authoritative name server and the addresses to query.
 
-    `gap` is a word for addresses that it may have beside these and that are not asked, empty when there are none.
+    `incomplete_reason` is set if the server may have other addresses that are not queried.
     """
 
     name: str
@@ -57,7 +53,7 @@ class Server:
 
     @property
     def unqueried(self) -> tuple[str, Answer] | None:
-        """What stands for the addresses that nobody asks: how they are called, and an answer that says nothing."""
+        """A label and placeholder answer for the addresses that are not queried, if any."""
         if not self.addresses:
             return self.name, Answer(
                 AnswerKind.UNASKED, self.incomplete_reason
@@ -71,11 +67,10 @@ class Server:
 
 @dataclass(frozen=True, slots=True)
 class ProbeRound:
-    """What every server of a zone said, by address, between two moments of the wall clock, and of a clock that nobody puts.
+    """The answers collected in one round, by server address.
 
-    `clock` names that clock, which means nothing beyond one process. `label` was new in this round: questions about wildcards ask for
-    it. `faults` say what was wrong on the way to the servers. `names` are those of the servers, None when these are known by address.
-    `denied` says that the zone above was asked and does not delegate to anybody; else nothing is known while there are no servers.
+    `started_s` and `ended_s` are readings of the monotonic clock identified by `clock`. `label` is the random
+    label used for wildcards. `errors`, `names` and `denied` come from server discovery; see Delegation.
     """
 
     zone: str
@@ -93,10 +88,10 @@ class ProbeRound:
     denied: bool = False
 
     def answers_for(self, question: Question) -> list[tuple[str, Answer]]:
-        """Return each server's word on a question with the server's name, one for each of its addresses that there is a way to.
+        """Return (server label, answer) for each routable address, or nothing if the question was not in this round.
 
-        A server all of whose addresses are out of reach is there with that answer, and so are addresses that nobody knows or asks. A
-        question of another round is told by none.
+        Servers with no routable address, and addresses that were not queried, are represented by placeholder
+        answers.
         """
         found = []
         for server in self.servers:
@@ -113,37 +108,37 @@ class ProbeRound:
 
     @property
     def incomplete(self) -> bool:
-        """Whether some server has not answered in time, or not been found: a message may have got lost that another look may hear."""
+        """Whether a query timed out or a server could not be found, so that a retry may help."""
         if any(server.incomplete_reason == UNRESOLVED for server in self.servers) or not (self.servers or self.denied):
             return True
         return any(answer.outcome is AnswerKind.SILENT for each in self.answers.values() for answer in each.values())
 
     def unqueried_servers(self) -> tuple[str, ...]:
-        """Return the name servers that the apex names and that are none of those that were asked."""
+        """Return the name servers that are listed in the apex NS records but were not queried."""
         if self.names is None:
             return ()
         results = self.apex(dns.rdatatype.NS)
         return tuple(sorted({name for _, answer in results for name in answer.values} - self.names))
 
     def apex(self, kind: dns.rdatatype.RdataType) -> list[tuple[str, Answer]]:
-        """Return each server's word on a type at the apex."""
+        """Return each server's answer for a record type at the apex."""
         return self.answers_for(Question(self.zone, kind))
 
 
 def apex_questions(zone: str) -> list[Question]:
-    """Return what every round asks."""
+    """Return the apex SOA and NS questions, which every round includes."""
     return [Question(zone, kind) for kind in (dns.rdatatype.SOA, dns.rdatatype.NS)]
 
 
 class AnswerCache:
-    """What is kept of the answers of one round: an answer that several servers give is kept once, and those past the bound not at all."""
+    """A size-limited store that deduplicates the answers of one round."""
 
     def __init__(self, questions: int) -> None:
         self._remaining_chars = CACHE_BASE_CHARS + questions * CACHE_CHARS_PER_QUESTION
         self._known: dict[Answer, Answer] = {}
 
     def intern(self, answer: Answer) -> Answer:
-        """Return the answer to keep: TOO_MANY, which says nothing, when there is no room for it."""
+        """Return the shared copy of an answer, or TOO_MANY if the cache is full."""
         known = self._known.get(answer)
         if known is not None:
             return known
@@ -160,27 +155,27 @@ async def probe(
     zone: str,
     servers: Sequence[Server],
     questions: Iterable[Question],
-    exchange: DnsClient,
+    client: DnsClient,
     timeout_s: float = TIMEOUT_S,
     cache: AnswerCache | None = None,
 ) -> Mapping[Address, Answers]:
-    """Ask every server every question about `zone`, and for its apex SOA and NS first; `timeout_s` is for one question."""
+    """Send the apex questions and `questions` to every server. `timeout_s` applies to each query."""
     queried = list(dict.fromkeys((*apex_questions(zone), *questions)))
     addresses = sorted({address for server in servers for address in server.addresses})
     return await query_servers(
-        zone, dict.fromkeys(addresses, queried), exchange, timeout_s, cache or AnswerCache(len(queried))
+        zone, dict.fromkeys(addresses, queried), client, timeout_s, cache or AnswerCache(len(queried))
     )
 
 
 async def query_servers(
-    zone: str, queried: Mapping[Address, Sequence[Question]], exchange: DnsClient, timeout_s: float, cache: AnswerCache
+    zone: str, queried: Mapping[Address, Sequence[Question]], client: DnsClient, timeout_s: float, cache: AnswerCache
 ) -> Mapping[Address, Answers]:
-    """Ask each address its own questions about `zone`, of which the first is for the SOA at the apex."""
+    """Send each address its own list of questions, which must start with the apex SOA."""
     semaphore = asyncio.Semaphore(MAX_CONCURRENT_SERVERS)
 
     async def probe_server(address: Address) -> Answers:
         async with semaphore:
-            return await _ServerProbe(zone, address, exchange, timeout_s, cache).query_all(queried[address])
+            return await _ServerProbe(zone, address, client, timeout_s, cache).query_all(queried[address])
 
     async with asyncio.TaskGroup() as tasks:
         running = {address: tasks.create_task(probe_server(address)) for address in queried}
@@ -188,19 +183,21 @@ async def query_servers(
 
 
 class _ServerProbe:
-    """The questions of one round to one address."""
+    """The queries of one round to one address. Repeated timeouts skip the remaining queries."""
 
-    def __init__(self, zone: str, server: Address, exchange: DnsClient, timeout_s: float, cache: AnswerCache) -> None:
+    def __init__(self, zone: str, server: Address, client: DnsClient, timeout_s: float, cache: AnswerCache) -> None:
         self._zone = zone
         self._server = server
-        self._exchange = exchange
+        self._client = client
         self._timeout_s = timeout_s
         self._cache = cache
         self._last_timeout = TIMED_OUT
         self._timeouts = 0
 
     async def query_all(self, questions: Sequence[Question]) -> Answers:
-        """Ask for the apex SOA, the first question, alone: who has none does not have the zone, and its "no" is about another one."""
+        """Query the apex SOA, then the rest. A server without the SOA does not host the zone, so its answers cannot
+        be used.
+        """
         first = await self._query(questions[0])
         if first.outcome is not AnswerKind.DATA:
             rest = NOT_AUTHORITATIVE if first.outcome.is_answer else first
@@ -225,7 +222,7 @@ class _ServerProbe:
         return answers
 
     async def _query(self, question: Question) -> Answer:
-        reply = await self._exchange.query(self._server, question, self._timeout_s)
+        reply = await self._client.query(self._server, question, self._timeout_s)
         if isinstance(reply, dns.message.Message):
             self._timeouts = 0
             return self._cache.intern(parse_answer(reply, question, self._zone))

@@ -1,10 +1,4 @@
-"""What the status of an EndpointRecordSet says. Pure.
-
-The endpoint controller: keeps the RecordSets of every EndpointRecordSet as its hostnames, targets and zones have it.
-
-Owns event mapping, the order gather → decide → act, and EndpointRecordSet.status. Never asks a provider anything but by its
-conversion API, never writes what it has not made.
-"""
+"""Reconciliation and status of EndpointRecordSets."""
 
 from __future__ import annotations
 
@@ -75,13 +69,13 @@ from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 from kube.timestamp import format_time
 
-RECORDS_RETAINED_MESSAGE = "What was published for it before stays as it is."
+RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
 
 
 def build_status(
     endpoint: EndpointRecordSet, inputs: EndpointInputs, plans: Mapping[str, HostnamePlan], now: str
 ) -> EndpointRecordSetStatus:
-    """Return the status with what came of every hostname, those that its source left out too."""
+    """Build the status, with an entry for every hostname, including those that the source skipped."""
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
     found = [
@@ -101,9 +95,9 @@ def build_status(
 
 
 def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
-    """Return the hostnames that the source of an endpoint did not put in, each once; what says it otherwise says nothing.
+    """Parse the annotation that lists skipped hostnames, ignoring duplicate and malformed entries.
 
-    Whoever writes EndpointRecordSets can write the annotation, too, so it is worth no more than that.
+    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it.
     """
     try:
         listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
@@ -130,7 +124,7 @@ def _hostname_status(
     generated = _record_set_statuses(plan, inputs)
     reason, message = EndpointReason.RESOLVED, ""
     if plan.previous and plan.resolved and plan.zone is not None:
-        message = f"It moves: RecordSets in other zones stay until those in Zone {plan.zone.key} are Programmed."
+        message = f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
     if plan.failure is not None:
         reason = plan.failure.reason
         message = f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if generated else plan.failure.message
@@ -188,7 +182,7 @@ def _skipped_status(
 
 
 def _summary_condition(plans: Mapping[str, HostnamePlan], generation: int) -> Condition:
-    """One reason that all failures share is the summary's own."""
+    """Build the top-level Resolved condition, using the failures' reason if they all share one."""
     failed = [(hostname, plan.failure) for hostname, plan in sorted(plans.items()) if plan.failure is not None]
     if not failed:
         return _resolved_condition(EndpointReason.RESOLVED, "", generation)
@@ -217,7 +211,7 @@ WORKERS: Final = 16
 DENIED_RETRY_S: Final = 60.0
 REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
-"""Reasons that somebody else's change ends, of which no event tells."""
+"""Failures that can clear without a watch event, and so are retried on a timer."""
 FAILED_RETRY_S: Final = 600.0
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
 
@@ -225,7 +219,10 @@ ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
 def attach(
     context: AppContext, *, namespace: str | None = None, timeout_s: float = CONVERSION_TIMEOUT_S
 ) -> tuple[AttachedApp, EndpointInformers]:
-    """Attach the app and tell its caches; `namespace` is where all RecordSets go, None sends each to its endpoint's own namespace."""
+    """Create the endpoint app and its informers.
+
+    RecordSets are created in `namespace`, or in their EndpointRecordSet's namespace if it is None.
+    """
     informers = EndpointInformers.create(context)
 
     @contextmanager
@@ -240,7 +237,7 @@ def attach(
 
 
 class EndpointController:
-    """One leadership of the app."""
+    """The EndpointRecordSet controller. A new instance is created for each leader term."""
 
     def __init__(
         self, context: AppContext, informers: EndpointInformers, namespace: str | None, timeout_s: float
@@ -254,25 +251,25 @@ class EndpointController:
         self.controller: Controller[ObjectKey] = Controller(
             "endpoint", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
         )
-        self._events = Watches()
-        events, controller = self._events, self.controller
-        events.watch(informers.endpoints, self._map_endpoint, controller)
-        events.watch(informers.capabilities, self._map_capability, controller)
-        events.watch(context.providers, self._map_provider, controller)
-        events.watch(context.zones, self._map_zone, controller)
-        events.watch(context.record_sets, self._map_record_set, controller)
-        events.watch(context.namespaces, self._map_namespace, controller)
-        events.watch(context.withdrawals, retirement.observe_withdrawal, controller)
+        self._watches = Watches()
+        watches, controller = self._watches, self.controller
+        watches.watch(informers.endpoints, self._map_endpoint, controller)
+        watches.watch(informers.capabilities, self._map_capability, controller)
+        watches.watch(context.providers, self._map_provider, controller)
+        watches.watch(context.zones, self._map_zone, controller)
+        watches.watch(context.record_sets, self._map_record_set, controller)
+        watches.watch(context.namespaces, self._map_namespace, controller)
+        watches.watch(context.withdrawals, retirement.observe_withdrawal, controller)
 
     def close(self) -> None:
-        """Stop following the caches."""
-        self._events.close()
+        """Unsubscribe from the informers."""
+        self._watches.close()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Make the records of one endpoint as they have to be, and tell about it."""
+        """Sync the RecordSets of an EndpointRecordSet and update its status."""
         inputs = gather(self._context, self._informers, key, self._namespace)
         if inputs.endpoint is None and key in self._informers.endpoints.undecodable:
-            return None  # it is there but cannot be read, which is no reason to take anything away
+            return None  # The object still exists, so keep its records.
         endpoint = inputs.live_endpoint
         plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
         plans, previous_rejected = await self._writer.apply(inputs, plans)
@@ -288,7 +285,7 @@ class EndpointController:
     async def _plan(
         self, endpoint: EndpointRecordSet, inputs: EndpointInputs
     ) -> tuple[dict[str, HostnamePlan], list[float]]:
-        """Return the plan of each hostname, and in how many seconds conversions are to be asked for again."""
+        """Return a plan for each hostname, and the retry delays in seconds for failed conversions."""
         delays_s: list[float] = []
 
         async def plan(hostname: str) -> HostnamePlan:
@@ -309,7 +306,7 @@ class EndpointController:
     async def _plan_previous_zones(
         self, plan: HostnamePlan, inputs: EndpointInputs, delays_s: list[float]
     ) -> HostnamePlan:
-        """Plan the RecordSets of zones that a hostname comes from, too; while that cannot be told they stay as they are."""
+        """Add the RecordSets in zones that the hostname is moving out of. They stay unchanged if conversion fails."""
         previous: list[GeneratedRecordSet] = []
         for zone in previous_zones(plan, inputs):
             request = build_request_for_zone(zone, plan.hostname, inputs)
@@ -323,7 +320,7 @@ class EndpointController:
         )
 
     def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:
-        """Nothing tells when an API answers otherwise, so it is asked again after a while."""
+        """Return the retry delay for a failed conversion. Conversion APIs cannot be watched."""
         match converted.reason:
             case EndpointReason.CONVERSION_UNAVAILABLE:
                 return self._conversions.retry_after_s(request.api)
@@ -348,7 +345,7 @@ class EndpointController:
         self._emit_events(endpoint, status)
 
     def _emit_events(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
-        """That all is well from the beginning is no news."""
+        """Emit an Event for each changed condition, except an initial Resolved=True."""
         before = find_condition(endpoint.status.conditions, RESOLVED)
         for each in changed_conditions(endpoint.status.conditions, status.conditions):
             resolved = each.status is ConditionStatus.TRUE
@@ -372,7 +369,7 @@ class EndpointController:
             yield from (key for key, _ in self._informers.endpoints.items())
 
     def _map_zone(self, change: Change[Zone]) -> Iterator[ObjectKey]:
-        """Every endpoint with a hostname within the zone's domain; of a zone's status only Accepted concerns them."""
+        """Yield the endpoints that have a hostname in the Zone's domain."""
         old, new = change.old, change.new
         if old is not None and new is not None and _zone_fingerprint(old) == _zone_fingerprint(new):
             return
@@ -383,7 +380,7 @@ class EndpointController:
             yield from self._endpoints_in_zone(change.key)
 
     def _endpoints_in_zone(self, zone: ObjectKey) -> Iterator[ObjectKey]:
-        """Endpoints whose records are in a zone that is going, whether or not its domain still is the best one."""
+        """Yield the endpoints that own RecordSets in the Zone."""
         for record_set in self._context.record_sets.by_index(OWNED_ZONE_INDEX, zone):
             owner = owner_key(record_set)
             if owner is not None:

@@ -1,15 +1,7 @@
-"""Whom an API server speaks for when it passes a request on: the front proxy's certificate, and its headers (Kubernetes aggregation).
+"""The endpoint conversion APIs, served through the Kubernetes aggregation layer.
 
-The cluster publishes both in the ConfigMap extension-apiserver-authentication. Owns reading it and judging a request. Whoever cannot
-be recognised is nobody: nothing is ever let in because something could not be read.
-
-Conversion APIs as this process answers them: questions are created, answered at once and kept nowhere.
-
-Owns how a question is judged, and the documents by which an API server learns what is served. Knows no transport.
-
-The conversion APIs as an aggregated API (apiregistration.k8s.io): discovery and creation over HTTP, for the front proxy alone.
-
-The API server has authenticated and authorised whoever asks before it passes a request on. Owns paths and status codes.
+kube-apiserver authenticates and authorizes callers, so only requests from its front proxy are accepted. All
+requests are rejected until the front-proxy configuration has been read. Conversion objects are never stored.
 """
 
 from __future__ import annotations
@@ -49,7 +41,9 @@ AUTH_CONFIG_KEY: Final = ObjectKey(AUTH_CONFIG_NAMESPACE, AUTH_CONFIG_NAME)
 
 @dataclass(frozen=True, slots=True)
 class FrontProxy:
-    """What a front proxy is recognised by: a certificate of `ca_pem` with one of these common names, any when there are none."""
+    """Front-proxy authentication settings. If `common_names` is empty, any certificate signed by `ca_pem` is
+    accepted.
+    """
 
     ca_pem: str
     common_names: tuple[str, ...]
@@ -57,16 +51,16 @@ class FrontProxy:
 
 
 def parse_front_proxy(obj: Mapping[str, Any]) -> FrontProxy:
-    """Parse the ConfigMap. Raises ValueError, KeyError when it has no authority or no header for user names."""
+    """Parse the authentication ConfigMap. Raises ValueError or KeyError if the CA or username headers are missing."""
     data = obj["data"]
     ca_pem, headers = data["requestheader-client-ca-file"], _parse_string_list(data["requestheader-username-headers"])
     if not ca_pem.strip() or not headers:
-        raise ValueError(f"{AUTH_CONFIG_NAME} names no authority or no header")
+        raise ValueError(f"ConfigMap {AUTH_CONFIG_NAME} has no request-header CA or no username headers")
     return FrontProxy(ca_pem, _parse_string_list(data.get("requestheader-allowed-names") or "[]"), headers)
 
 
 def front_proxy_informer(client: Client) -> Informer[FrontProxy]:
-    """Return the cache that follows the one ConfigMap."""
+    """Create an informer for the extension-apiserver-authentication ConfigMap."""
     return Informer(
         client,
         CONFIG_MAPS,
@@ -77,12 +71,12 @@ def front_proxy_informer(client: Client) -> Informer[FrontProxy]:
 
 
 def watch_client_ca(informer: Informer[FrontProxy], set_client_ca: Callable[[str], None]) -> None:
-    """Have the server ask clients for certificates of the authority whenever it changes."""
+    """Call `set_client_ca` whenever the front-proxy CA changes."""
 
     def on_change(change: Any) -> None:
         if change.new is not None and (change.old is None or change.old.ca_pem != change.new.ca_pem):
             set_client_ca(change.new.ca_pem)
-            _log.info("front proxy is known", common_names=change.new.common_names)
+            _log.info("front-proxy CA loaded", common_names=change.new.common_names)
 
     informer.subscribe(on_change)
 
@@ -90,9 +84,9 @@ def watch_client_ca(informer: Informer[FrontProxy], set_client_ca: Callable[[str
 def authenticate(
     proxy: FrontProxy | None, certificate: Mapping[str, Any] | None, headers: Mapping[str, str]
 ) -> str | None:
-    """Return whom a request is made for, None when it does not come from the front proxy.
+    """Return the proxied username, or None if the request does not come from the front proxy.
 
-    `certificate` is that of the connection as `ssl.SSLSocket.getpeercert` has it, verified against the authority already.
+    `certificate` is the result of `ssl.SSLSocket.getpeercert`, already verified against the CA.
     """
     if proxy is None or not certificate:
         return None
@@ -105,7 +99,7 @@ def authenticate(
 def _parse_string_list(text: str) -> tuple[str, ...]:
     found = orjson.loads(text)
     if not isinstance(found, list) or not all(isinstance(each, str) for each in found):
-        raise ValueError(f"found {text[:80]!r}, a list of texts is required")
+        raise ValueError(f"expected a list of strings, got {text[:80]!r}")
     return tuple(found)
 
 
@@ -114,14 +108,14 @@ VERBS: Final = ("create",)
 
 @dataclass(frozen=True, slots=True)
 class RequestFieldError:
-    """One refused field of a question."""
+    """An invalid field in a conversion request."""
 
     field: str
     message: str
 
 
 class InvalidConversionRequestError(ValueError):
-    """A question that cannot be answered: it has not the shape of one. `faults` are all that is wrong with it."""
+    """A malformed conversion request. `errors` lists every invalid field."""
 
     def __init__(self, errors: Iterable[RequestFieldError]) -> None:
         self.errors = tuple(errors)
@@ -130,7 +124,7 @@ class InvalidConversionRequestError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class ConversionApi:
-    """The API of one provider version."""
+    """The conversion API of one provider version."""
 
     conversion: EndpointConversion
 
@@ -147,7 +141,7 @@ class ConversionApi:
         return self.conversion.resource.api_version
 
     def handle(self, request: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the question with its status. Raises QuestionError."""
+        """Run the conversion and return the object with its status set. Raises InvalidConversionRequestError."""
         spec = self._parse(request)
         outcome = self.conversion.convert(spec.input)
         if isinstance(outcome, Unconvertible):
@@ -171,7 +165,7 @@ class ConversionApi:
     def _parse(self, request: Mapping[str, Any]) -> ConversionSpec:
         ref = self.conversion.resource
         errors = [
-            RequestFieldError(field, f"found {request.get(field)!r}, allowed: {expected}")
+            RequestFieldError(field, f"must be {expected}, got {request.get(field)!r}")
             for field, expected in (("apiVersion", ref.api_version), ("kind", ref.kind))
             if request.get(field) != expected
         ]
@@ -186,10 +180,10 @@ class ConversionApi:
             ) from error
 
     def schema(self) -> dict[str, Any]:
-        """Return the schema of a question and its answer."""
+        """Return the OpenAPI schema of the conversion object."""
         return {
             "type": "object",
-            "description": "Question what records an endpoint becomes; answered when it is created, kept nowhere.",
+            "description": "A request to convert an endpoint to DNS records. The result is returned on creation and is not stored.",
             "required": ["spec"],
             "properties": {
                 "apiVersion": {"type": "string", "description": "Group and version of the object."},
@@ -268,14 +262,14 @@ Handler = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class AggregatedApi:
-    """Adds the paths of conversion APIs to a server."""
+    """HTTP handlers for the conversion APIs and their discovery documents."""
 
     def __init__(self, apis: Sequence[ConversionApi], proxy: Informer[FrontProxy]) -> None:
         self._apis = tuple(apis)
         self._proxy = proxy
 
     def mount(self, application: web.Application) -> None:
-        """Add every path."""
+        """Register the routes on `application`."""
         router = application.router
         router.add_get("/apis", self._require_front_proxy(self._list_groups))
         for api in self._apis:
@@ -318,17 +312,15 @@ def _static_handler(document: Mapping[str, Any]) -> Handler:
 def _create_handler(api: ConversionApi) -> Handler:
     async def create(request: web.Request) -> web.Response:
         if request.content_type != "application/json":
-            message = f"Content-Type: found {request.content_type}, allowed: application/json"
+            message = f"Content-Type must be application/json, got {request.content_type}"
             return _status_response(415, "UnsupportedMediaType", message)
         try:
             body = orjson.loads(await request.read())
         except orjson.JSONDecodeError as error:
-            return _status_response(
-                400, "BadRequest", f"body: found no JSON ({error}), allowed: {api.conversion.resource.kind}"
-            )
+            return _status_response(400, "BadRequest", f"the request body is not valid JSON: {error}")
         if not isinstance(body, dict) or not isinstance(body.get("metadata") or {}, dict):
             return _status_response(
-                400, "BadRequest", f"body: found no object, allowed: {api.conversion.resource.kind}"
+                400, "BadRequest", f"the request body must be an object of kind {api.conversion.resource.kind}"
             )
         try:
             return _json_response(201, api.handle(body))
@@ -344,9 +336,7 @@ def _create_handler(api: ConversionApi) -> Handler:
 
 
 async def _method_not_allowed(request: web.Request) -> web.Response:
-    return _status_response(
-        405, "MethodNotAllowed", "conversions are created only: they are answered at once and kept nowhere"
-    )
+    return _status_response(405, "MethodNotAllowed", "conversions are not stored and support only the create verb")
 
 
 def _status_response(code: int, reason: str, message: str, details: Mapping[str, Any] | None = None) -> web.Response:

@@ -1,9 +1,6 @@
-"""What the answer to a question is worth: an API that converts is not trusted further than it can be checked. Pure.
+"""Client for endpoint conversion APIs, with response validation and caching.
 
-Has endpoints converted: posts questions to the API that a capability names, and remembers answers for a while.
-
-An API that cannot be reached is left alone for a moment, so that a thousand endpoints do not wait for it one after the other. Owns
-that memory. Never decides what becomes of records.
+Backoff is shared per API, so that endpoints do not each wait for an unavailable API to time out.
 """
 
 from __future__ import annotations
@@ -50,7 +47,7 @@ MAX_REPORTED_ERRORS: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class EndpointFailure:
-    """Why there are no fragments."""
+    """The reason and message for a hostname that could not be resolved to RecordSets."""
 
     reason: EndpointReason
     message: str
@@ -60,16 +57,16 @@ EndpointConversionResult = tuple[Fragment, ...] | EndpointFailure
 
 
 def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointConversionResult:
-    """Return the fragments of an answered question, or what is wrong with the answer."""
+    """Validate a conversion response and return its fragments or a failure."""
     try:
         response = ConversionResponse.model_validate(obj.get("status"))
     except ValidationError as error:
         errors = [f"status.{_path(each['loc'])}: {each['msg']}" for each in error.errors(include_url=False)]
         return _invalid_response("; ".join(errors[:MAX_REPORTED_ERRORS]))
     if response.uid != request.uid:
-        return _invalid_response("status.uid is not the one of the question.")
+        return _invalid_response("status.uid does not match the request.")
     if response.result.status is ConversionStatus.FAILURE:
-        message = response.result.message or "The conversion API gave no message."
+        message = response.result.message or "The conversion API returned no error message."
         detail = f"{response.result.reason}: {message}" if response.result.reason else message
         return EndpointFailure(EndpointReason.CONVERSION_FAILED, _truncate(detail))
     fragments = response.output.fragments if response.output is not None else ()
@@ -79,18 +76,18 @@ def parse_response(request: ConversionSpec, obj: Mapping[str, Any]) -> EndpointC
 
 def _validate_fragments(fragments: tuple[Fragment, ...], name: str) -> str | None:
     if not fragments:
-        return "status.output.fragments is empty beside the result Success."
+        return "status.output.fragments must not be empty when the result is Success."
     if len(fragments) > MAX_FRAGMENTS:
-        return f"status.output.fragments has {len(fragments)} items, allowed are {MAX_FRAGMENTS}."
+        return f"status.output.fragments must have at most {MAX_FRAGMENTS} items, got {len(fragments)}."
     seen: set[RecordType] = set()
     for index, fragment in enumerate(fragments):
         field = f"status.output.fragments[{index}]"
         if fragment.name != name:
-            return f"{field}.name is {fragment.name!r}, the question has {name!r}."
+            return f"{field}.name must be {name!r}, got {fragment.name!r}."
         if fragment.type not in CONVERTED_TYPES:
-            return f"{field}.type is {fragment.type}, allowed are {', '.join(CONVERTED_TYPES)}."
+            return f"{field}.type must be one of {', '.join(CONVERTED_TYPES)}, got {fragment.type}."
         if fragment.type in seen:
-            return f"{field}.type is {fragment.type} once more, allowed is each type once."
+            return f"{field}.type must be unique, got a second {fragment.type}."
         seen.add(fragment.type)
         if problem := _validate_fragment_body(fragment):
             return f"{field}{problem}"
@@ -98,19 +95,19 @@ def _validate_fragments(fragments: tuple[Fragment, ...], name: str) -> str | Non
 
 
 def _validate_fragment_body(fragment: Fragment) -> str | None:
-    """A body of another type cannot be meant; no body at all may be, when the provider's options say it all."""
+    """Check that the record data matches the type. Provider options, such as an alias, may replace the data."""
     own = fragment.type.field
     others = [each.field for each in CONVERTED_TYPES if each.field != own and getattr(fragment, each.field) is not None]
     if others:
-        return f".{others[0]} stands beside the type {fragment.type}."
+        return f".{others[0]} must not be set for type {fragment.type}."
     if getattr(fragment, own) is None and not fragment.options:
-        return f".{own} is missing, and there are no options in its place."
+        return f".{own} is required unless options are set."
     return None
 
 
 def _invalid_response(message: str) -> EndpointFailure:
     return EndpointFailure(
-        EndpointReason.CONVERSION_INVALID, _truncate(f"The conversion API answered wrongly: {message}")
+        EndpointReason.CONVERSION_INVALID, _truncate(f"The conversion API returned an invalid response: {message}")
     )
 
 
@@ -146,7 +143,7 @@ class _Outage:
 
 
 class EndpointConversionClient:
-    """Asks for conversions; use one for each leadership."""
+    """A caching conversion client. Create one for each leader term."""
 
     def __init__(self, client: Client, clock: Callable[[], float], *, timeout_s: float = CONVERSION_TIMEOUT_S) -> None:
         self._client = client
@@ -157,7 +154,7 @@ class EndpointConversionClient:
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
 
     async def convert(self, api: ResourceRef, conversion_input: ConversionInput) -> EndpointConversionResult:
-        """Return the fragments of an endpoint, or why there are none. Never raises a KubeError."""
+        """Convert an endpoint to RecordSet fragments. API errors are returned as an EndpointFailure."""
         cached = self._cache.get((api, conversion_input))
         if cached is not None and cached.until > self._clock():
             return cached.result
@@ -171,7 +168,7 @@ class EndpointConversionClient:
         return result
 
     def retry_after_s(self, api: ResourceRef) -> float:
-        """Return the seconds until an API that could not be reached is asked again."""
+        """Return the remaining backoff for an unavailable API, in seconds."""
         outage = self._outages.get(api)
         return max(0.1, outage.until - self._clock()) if outage is not None else BACKOFF.first_s
 
@@ -182,7 +179,7 @@ class EndpointConversionClient:
             async with asyncio.timeout(self._timeout_s):
                 return parse_response(spec, await self._client.create(api, request))
         except TimeoutError:
-            return _unavailable(api, f"it gave no answer within {self._timeout_s:g} s")
+            return _unavailable(api, f"the request timed out after {self._timeout_s:g} s")
         except KubeError as error:
             return _classify_error(api, error)
 
@@ -200,7 +197,7 @@ class EndpointConversionClient:
                 self._cache.popitem(last=False)
 
     def _record_outage(self, api: ResourceRef, result: EndpointFailure, started: float) -> None:
-        """Questions that were under way together fail together, and count as one failure."""
+        """Extend the API's backoff. Requests that were in flight together count as one failure."""
         before, now = self._outages.get(api), self._clock()
         if before is not None and started < before.since:
             return
@@ -213,11 +210,12 @@ def _classify_error(api: ResourceRef, error: KubeError) -> EndpointFailure:
     match error:
         case Forbidden() | Unauthorized():
             return EndpointFailure(
-                EndpointReason.CONVERSION_DENIED, f"The API server lets nobody of ours ask {api.group}."
+                EndpointReason.CONVERSION_DENIED,
+                f"Access to {api.group} was denied. Check the manager's RBAC permissions.",
             )
         case BadRequest() | Invalid():
             return EndpointFailure(
-                EndpointReason.CONVERSION_INVALID, f"{api.group} refused the question as malformed (HTTP {error.code})."
+                EndpointReason.CONVERSION_INVALID, f"{api.group} rejected the request as malformed (HTTP {error.code})."
             )
         case ResourceNotServed() | NotFound():
             return _unavailable(api, f"the API server does not serve {api.plural} of version {api.version}")
@@ -225,11 +223,11 @@ def _classify_error(api: ResourceRef, error: KubeError) -> EndpointFailure:
             return _unavailable(api, f"HTTP {error.code}" if error.code else "the connection failed")
         case _:
             return EndpointFailure(
-                EndpointReason.CONVERSION_INVALID, f"{api.group} answered in an unexpected way (HTTP {error.code})."
+                EndpointReason.CONVERSION_INVALID, f"{api.group} returned an unexpected response (HTTP {error.code})."
             )
 
 
 def _unavailable(api: ResourceRef, detail: str) -> EndpointFailure:
     return EndpointFailure(
-        EndpointReason.CONVERSION_UNAVAILABLE, f"{api.group} cannot be asked at the moment: {detail}."
+        EndpointReason.CONVERSION_UNAVAILABLE, f"Conversion API {api.group} is unavailable: {detail}."
     )

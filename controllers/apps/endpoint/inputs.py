@@ -1,7 +1,4 @@
-"""Which Zone a hostname belongs to. Whole labels count, never text endings. Pure.
-
-Everything that the records of one endpoint depend on, read at one moment. Owns gathering from caches. Decides nothing.
-"""
+"""Zone selection and the cached objects that an EndpointRecordSet reconcile reads."""
 
 from __future__ import annotations
 
@@ -33,7 +30,7 @@ from kube.objects import ObjectKey
 
 
 def domain_suffixes(hostname: str) -> Iterator[str]:
-    """Yield the names that a zone of the hostname may have, the longest first; a wildcard's own label is in none of them."""
+    """Yield the hostname and its parent domains, longest first, omitting a wildcard label."""
     rest = hostname.removeprefix("*.")
     while rest:
         yield rest
@@ -41,7 +38,7 @@ def domain_suffixes(hostname: str) -> Iterator[str]:
 
 
 def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
-    """Return the zones of the longest domain that has any, best first: the oldest, then by namespace and name."""
+    """Return the Zones of the longest matching domain, ordered by creation time, namespace and name."""
     for domain in domain_suffixes(hostname):
         found = sorted(zones_for_domain(domain), key=_creation_order)
         if found:
@@ -50,9 +47,9 @@ def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zo
 
 
 def select_zone(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> Zone | None:
-    """Return the zone of a hostname: the longest one by labels, of equal ones the oldest.
+    """Return the oldest Zone with the longest domain that contains the hostname.
 
-    One that is going or that is refused as it is now counts as gone. One that nobody has judged yet counts.
+    Terminating and rejected Zones are skipped. A Zone with no Accepted condition yet is eligible.
     """
 
     def usable(domain: str) -> list[Zone]:
@@ -62,7 +59,7 @@ def select_zone(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]
 
 
 def find_zone_rejection(zone: Zone) -> Condition | None:
-    """Return the condition that refuses a zone in its current generation, None when there is none."""
+    """Return the Zone's Accepted=False condition if it applies to the current generation."""
     found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
     rejected = found is not None and found.status is ConditionStatus.FALSE
     return found if rejected and found is not None and found.observed_generation == zone.meta.generation else None
@@ -75,7 +72,7 @@ def _creation_order(zone: Zone) -> tuple[str, str, str]:
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"
 OWNED_ZONE_INDEX: Final = "endpoint/zone"
-RECORD_KEY_INDEX: Final = "endpoint/place"
+RECORD_KEY_INDEX: Final = "endpoint/record-key"
 SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
 CAPABILITY_INDEX: Final = "endpoint/provider"
@@ -83,14 +80,14 @@ CAPABILITY_INDEX: Final = "endpoint/provider"
 
 @dataclass(frozen=True, slots=True)
 class EndpointInformers:
-    """The app's own caches."""
+    """Informers for the endpoint API group."""
 
     endpoints: Informer[EndpointRecordSet]
     capabilities: Informer[EndpointProviderCapability]
 
     @classmethod
     def create(cls, context: AppContext) -> EndpointInformers:
-        """Make the caches, and add the app's indexes to those that it shares; before any of them runs."""
+        """Create the informers and add indexes to the shared ones. Call this before starting any informer."""
         endpoints = Informer(context.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
         endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(endpoint.spec.hostnames))
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
@@ -105,11 +102,11 @@ class EndpointInformers:
 
 @dataclass(frozen=True, slots=True)
 class EndpointInputs:
-    """One endpoint and its surroundings.
+    """An EndpointRecordSet and the objects that its RecordSets depend on.
 
-    `existing` are the RecordSets that were made for it, `by_hostname` the same by the hostname that they hold. `namespace` is where
-    further ones go. `grantees` are the namespaces that a Zone has to give a name to, the endpoint's own and that one, with their labels,
-    None while those are not known.
+    `existing` holds the RecordSets generated for it, and `namespace` is where new ones are created. `grantees`
+    maps each namespace that needs a grant from the Zone to its labels, or to None if the Namespace is not cached
+    yet.
     """
 
     key: ObjectKey
@@ -123,7 +120,7 @@ class EndpointInputs:
 
     @property
     def live_endpoint(self) -> EndpointRecordSet | None:
-        """The endpoint, None when it has gone or is going."""
+        """The endpoint, or None if it is deleted or terminating."""
         return None if self.endpoint is None or self.endpoint.deleting else self.endpoint
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
@@ -146,16 +143,15 @@ class EndpointInputs:
         return self.zone(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
 
     def record_sets_for(self, hostname: str) -> Sequence[RecordSet]:
-        """Return the RecordSets that hold a hostname."""
         return self.by_hostname.get(hostname, ())
 
     def record_set(self, name: str) -> RecordSet | None:
-        """Return what stands at a name where this endpoint's RecordSets go, whosever it is."""
+        """Look up a RecordSet in the target namespace, regardless of its owner."""
         return self.context.record_sets.get(ObjectKey(self.namespace, name))
 
 
 def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, namespace: str | None) -> EndpointInputs:
-    """Return the inputs of an endpoint; `namespace` is that of all RecordSets, None for the endpoint's own."""
+    """Read an endpoint's inputs from the caches. `namespace` overrides the namespace of its RecordSets."""
     target_namespace = namespace or key.namespace
     namespaces = {name: context.namespaces.get(ObjectKey("", name)) for name in (key.namespace, target_namespace)}
     existing = sorted(context.record_sets.by_index(OWNER_INDEX, key), key=lambda each: each.key)
@@ -175,7 +171,7 @@ def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, na
 
 
 def record_set_hostname(record_set: RecordSet, zones: Informer[Zone]) -> str | None:
-    """Return the hostname that a RecordSet holds; what its annotation says, if anything, where its Zone is not there to tell."""
+    """Return a RecordSet's absolute name, falling back to its hostname annotation if the Zone is missing."""
     zone = zones.get(record_set.spec.zone_ref.resolve_key(record_set.meta.namespace))
     if zone is None:
         return record_set.meta.annotations.get(HOSTNAME_ANNOTATION)
@@ -183,18 +179,17 @@ def record_set_hostname(record_set: RecordSet, zones: Informer[Zone]) -> str | N
 
 
 def record_key(record_set: RecordSet) -> tuple[ObjectKey, str]:
-    """Return the zone of a RecordSet and its name there."""
+    """Return a RecordSet's Zone key and relative name."""
     return record_set.spec.zone_ref.resolve_key(record_set.meta.namespace), record_set.spec.name
 
 
 def absolute_name(name: str, zone: Zone) -> str:
-    """Return a name of a zone as a hostname."""
     domain = zone.spec.domain_name
     return domain if name == "@" else f"{name}.{domain}"
 
 
 def owner_key(record_set: RecordSet) -> ObjectKey | None:
-    """Return the endpoint that a RecordSet was made for, None when it is no work of this app."""
+    """Return the key of the EndpointRecordSet that generated a RecordSet, if any."""
     labels = record_set.meta.labels
     namespace, name = labels.get(OWNER_NAMESPACE_LABEL), labels.get(OWNER_NAME_LABEL)
     if labels.get(MANAGED_BY_LABEL) != ENDPOINT_MANAGER or not namespace or not name:

@@ -1,10 +1,8 @@
-"""What is to become of each hostname, and which RecordSets make it so. Pure: values in, values out.
+"""Pure planning of the RecordSets to apply and delete for an EndpointRecordSet.
 
-A hostname that is in doubt keeps what was made for it: RecordSets go when the hostname goes, when their zone is going, or when others
-have taken their place. Others in the same zone have done so once they are applied; others in another zone once they are Programmed
-there, and until then the former ones follow the endpoint's targets.
-
-Which RecordSets of an endpoint nobody needs any more, and which stay although their hostname belongs to another zone now. Pure.
+A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its Zone is
+terminating, or it has been replaced. A replacement in another Zone must be Programmed first; until then the old
+RecordSet keeps tracking the targets.
 """
 
 from __future__ import annotations
@@ -51,7 +49,7 @@ COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION,)
 
 @dataclass(frozen=True, slots=True)
 class HostnameRequest:
-    """A hostname that can be converted: by which API, and what it is asked."""
+    """A conversion request for one hostname, with its Zone and the API to call."""
 
     zone: Zone
     api: ResourceRef
@@ -60,7 +58,7 @@ class HostnameRequest:
 
 @dataclass(frozen=True, slots=True)
 class GeneratedRecordSet:
-    """One RecordSet as it has to be. `there` is the one of that name, if it exists."""
+    """A desired RecordSet. `existing` is the cached object of the same name, if any."""
 
     key: ObjectKey
     spec: RecordSetSpec
@@ -71,7 +69,7 @@ class GeneratedRecordSet:
 
     @property
     def up_to_date(self) -> bool:
-        """Whether the RecordSet is there and says all this."""
+        """Whether the existing RecordSet has the desired spec, labels and annotations."""
         existing = self.existing
         if existing is None or existing.deleting or existing.spec != self.spec:
             return False
@@ -84,7 +82,7 @@ class GeneratedRecordSet:
 
     @property
     def programmed(self) -> bool:
-        """Whether the RecordSet is there as it has to be, and its provider has programmed just that."""
+        """Whether the RecordSet is up to date and Programmed at its current generation."""
         if self.existing is None or not self.up_to_date:
             return False
         found = find_condition(self.existing.status.conditions, ConditionType.PROGRAMMED)
@@ -92,7 +90,7 @@ class GeneratedRecordSet:
         return current and found is not None and found.status is ConditionStatus.TRUE
 
     def manifest(self) -> dict[str, Any]:
-        """Return the RecordSet to be applied; one that was looked at must still be the same one then."""
+        """Build the manifest for server-side apply, with a UID precondition if the RecordSet exists."""
         metadata: dict[str, Any] = {
             "namespace": self.key.namespace,
             "name": self.key.name,
@@ -107,9 +105,9 @@ class GeneratedRecordSet:
 
 @dataclass(frozen=True, slots=True)
 class HostnamePlan:
-    """One hostname: its zone, the RecordSets that it wants, or why it wants none.
+    """The Zone and desired RecordSets of a hostname, or the failure that prevents publishing it.
 
-    `former` are its RecordSets in zones that it does not belong to (any more), as they have to be for as long as they stay.
+    `previous` holds the desired state of its RecordSets in Zones that it is moving out of.
     """
 
     hostname: str
@@ -124,16 +122,16 @@ class HostnamePlan:
 
     @property
     def programmed(self) -> bool:
-        """Whether everything that it wants is there, and DNS has it."""
+        """Whether the hostname is resolved and all its RecordSets are Programmed."""
         return self.resolved and bool(self.desired) and all(record_set.programmed for record_set in self.desired)
 
     def with_failure(self, reason: EndpointReason, message: str) -> HostnamePlan:
-        """Return this hostname with an objection that came up later; the first one stays."""
+        """Return the plan marked as failed. An earlier failure takes precedence."""
         return self if self.failure is not None else replace(self, failure=EndpointFailure(reason, message))
 
 
 def build_request(hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
-    """Return what to ask for a hostname, or what is known to stand against it."""
+    """Select a Zone and return the conversion request for a hostname, or a failed plan."""
     if error := validate_hostname(hostname):
         return _failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")
     zone = select_zone(hostname, inputs.zones_for_domain)
@@ -141,7 +139,7 @@ def build_request(hostname: str, inputs: EndpointInputs) -> HostnameRequest | Ho
 
 
 def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
-    """Return what to ask for a hostname in a zone that it lies within, or what stands against it."""
+    """Return the conversion request for a hostname in the given Zone, or a failed plan."""
     provider = zone.spec.provider
     label = f"{provider.name}/{provider.version}"
     capabilities = inputs.capabilities_for(provider)
@@ -150,7 +148,7 @@ def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) ->
             hostname,
             zone,
             EndpointReason.CONVERSION_UNSUPPORTED,
-            f"No EndpointProviderCapability says how endpoints are converted for {label}.",
+            f"No EndpointProviderCapability exists for provider {label}.",
         )
     if len(capabilities) > 1:
         names = ", ".join(sorted(capability.meta.name for capability in capabilities)[:3])
@@ -158,7 +156,7 @@ def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) ->
             hostname,
             zone,
             EndpointReason.CAPABILITY_CONFLICT,
-            f"{len(capabilities)} EndpointProviderCapabilities speak for {label} ({names}), allowed is one.",
+            f"Provider {label} has {len(capabilities)} EndpointProviderCapabilities ({names}). Delete all but one.",
         )
     conversion = capabilities[0].spec.conversion
     api = ResourceRef(
@@ -174,7 +172,7 @@ def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) ->
 def plan_hostname(
     request: HostnameRequest, converted: EndpointConversionResult, inputs: EndpointInputs
 ) -> HostnamePlan:
-    """Return what is to become of a hostname with the answer to its question."""
+    """Plan a hostname's RecordSets from its conversion result."""
     hostname, zone = request.input.hostname, request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(hostname, zone, failure=converted)
@@ -189,14 +187,14 @@ def plan_hostname(
                 hostname,
                 zone,
                 EndpointReason.RECORD_SET_NOT_OWNED,
-                f"RecordSet {each.key} exists already and was not made for this EndpointRecordSet; it stays as it is.",
+                f"RecordSet {each.key} already exists and is not owned by this EndpointRecordSet.",
             )
         desired.append(each)
     return HostnamePlan(hostname, zone, tuple(desired))
 
 
 def _conversion_input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput:
-    assert inputs.endpoint is not None, "only endpoints that are there have hostnames"
+    assert inputs.endpoint is not None, "deleted endpoints are never planned"
     name = relative_to(Fqdn(hostname), Fqdn(zone.spec.domain_name))
     assert name is not None, "the zone was chosen among the hostname's suffixes"
     return ConversionInput(
@@ -217,12 +215,15 @@ def _plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
     if found:
         return _failed_plan(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {found[0].key} is being deleted.")
     return _failed_plan(
-        hostname, None, EndpointReason.ZONE_NOT_FOUND, "No Zone has a domain name that the hostname lies within."
+        hostname, None, EndpointReason.ZONE_NOT_FOUND, "No Zone matches the hostname. Create a Zone for its domain."
     )
 
 
 def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> EndpointFailure | None:
-    """The Zone's own namespace needs no grant. Where a RecordSet is written to is no licence for whoever has it written there."""
+    """Check that the Zone grants the record to both the endpoint's namespace and the RecordSet's namespace.
+
+    Checking both prevents a tenant from borrowing the grants of a shared RecordSet namespace.
+    """
     for namespace, labels in inputs.grantees.items():
         if namespace == zone.meta.namespace:
             continue
@@ -239,7 +240,7 @@ def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> Endp
 def _build_record_set(
     hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: EndpointInputs
 ) -> GeneratedRecordSet:
-    assert inputs.endpoint is not None, "only endpoints that are there want anything"
+    assert inputs.endpoint is not None, "deleted endpoints are never planned"
     name = record_set_name(inputs.key, hostname, zone, fragment)
     spec = {
         **fragment.dump(),
@@ -266,7 +267,7 @@ def _build_record_set(
 
 
 def _is_adoption_enabled(zone: Zone, inputs: EndpointInputs) -> bool:
-    """Say whether a zone's RecordSets take over what is there: when it says so, and its Provider knows how that is said."""
+    """Return whether the Zone opts in to adoption and its Provider supports `adoption.enabled`."""
     if zone.meta.annotations.get(ADOPTION_ANNOTATION) != "enabled":
         return False
     version = inputs.provider_version(zone.spec.provider)
@@ -275,14 +276,14 @@ def _is_adoption_enabled(zone: Zone, inputs: EndpointInputs) -> bool:
 
 
 def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragment) -> str:
-    """Return the one name that a RecordSet has; whatever is immutable in it makes another name."""
+    """Return a deterministic RecordSet name that changes whenever an immutable field does."""
     provider = zone.spec.provider
     identity = (str(owner), hostname, str(zone.key), provider.name, provider.version, fragment.name, fragment.type)
     return hashed_name(f"{owner.name}-{fragment.type.lower()}", identity)
 
 
 def hashed_name(stem: str, identity: tuple[str, ...]) -> str:
-    """Return `stem` and a digest of what the name stands for, short enough for a label's value."""
+    """Return `stem` with a hash of `identity` appended, truncated to fit in a label value."""
     digest = hashlib.sha256("\0".join(identity).encode()).hexdigest()[:DIGEST_CHARS]
     return f"{stem[: MAX_LABEL_CHARS - DIGEST_CHARS - 1].rstrip('.-')}-{digest}"
 
@@ -296,7 +297,7 @@ def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bo
 
 
 def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
-    """Return the zones that have RecordSets of a hostname, stay, and are not the hostname's own; each once."""
+    """Return the other Zones that still have RecordSets for the hostname, except terminating ones."""
     found: dict[ObjectKey, Zone] = {}
     for existing in inputs.record_sets_for(plan.hostname):
         zone = inputs.zone_for(existing)
@@ -308,7 +309,7 @@ def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
 
 
 def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> Iterator[RecordSet]:
-    """Yield the RecordSets that are no longer needed, with what came of applying the others known."""
+    """Yield the generated RecordSets that can be deleted."""
     desired = {record_set.key for plan in plans.values() for record_set in plan.desired}
     for hostname, generated in inputs.by_hostname.items():
         for existing in generated:
@@ -323,11 +324,11 @@ def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> I
 def _is_orphaned(
     existing: RecordSet, hostname: str | None, plans: Mapping[str, HostnamePlan], inputs: EndpointInputs
 ) -> bool:
-    """Say whether a RecordSet that nobody wants has nothing left to hold a name for."""
+    """Return whether a RecordSet that is no longer desired is safe to delete."""
     if inputs.live_endpoint is None:
         return True
     if hostname is None:
-        return False  # its zone is not there, and whoever took its annotation away did not say what it is for
+        return False  # Both the Zone and the hostname annotation are missing.
     zone, plan = inputs.zone_for(existing), plans.get(hostname)
     if plan is None or (zone is not None and zone.deleting):
         return True
@@ -336,6 +337,6 @@ def _is_orphaned(
     if zone is not None and zone.key == plan.zone.key:
         return True
     if zone is not None and find_zone_rejection(zone) is not None:
-        # A refused zone goes on with the records that it has, and may be accepted again; it takes no others.
+        # A rejected Zone keeps serving the records that it already has, and may be accepted again.
         return CORE_FINALIZER not in existing.meta.finalizers
     return plan.programmed

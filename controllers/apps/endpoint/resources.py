@@ -1,9 +1,4 @@
-"""The endpoint kinds as an installation has them: definitions, and what admission says beyond their schema.
-
-What a cluster needs to find the conversion APIs: one APIService each, in front of the managers' webhook Service.
-
-Never talks to an API.
-"""
+"""CRD definitions, admission validation and APIService manifests for the endpoint API group."""
 
 from __future__ import annotations
 
@@ -48,15 +43,13 @@ from zonemodel.name import validate_target_name
 Manifest = Mapping[str, Any]
 
 EXPECTED_HOSTNAME: Final = "an absolute name: lowercase, no trailing dot, xn-- for IDN; the first label may be *"
-EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a zone"
+EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a scope ID"
 EXPECTED_TARGET_NAME: Final = "an absolute name: lowercase, no trailing dot"
-EXPECTED_NAME: Final = (
-    f"a name of at most {MAX_LABEL_CHARS} characters, since it stands in a label of what is made for it"
-)
+EXPECTED_NAME: Final = f"a name of at most {MAX_LABEL_CHARS} characters, because it is used as a label value"
 
 ENDPOINT_KIND: Final = KindDefinition(
     ENDPOINT_RECORD_SETS,
-    "Hostnames to publish with what they point at; the zones are found by the hostnames.",
+    "An EndpointRecordSet publishes hostnames that point to a set of targets. Each hostname is matched to a Zone by domain.",
     EndpointRecordSetSpec,
     EndpointRecordSetStatus,
     (
@@ -69,7 +62,7 @@ ENDPOINT_KIND: Final = KindDefinition(
 )
 CAPABILITY_KIND: Final = KindDefinition(
     ENDPOINT_PROVIDER_CAPABILITIES,
-    "Where endpoints are converted for a provider version.",
+    "An EndpointProviderCapability names the API that converts endpoints to RecordSets for a provider version.",
     EndpointProviderCapabilitySpec,
     None,
     (
@@ -82,7 +75,7 @@ CAPABILITY_KIND: Final = KindDefinition(
 
 
 def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with an EndpointRecordSet."""
+    """Validate the name and spec of an EndpointRecordSet."""
     root = Field("", new)
     spec = root.child("spec")
     errors = list(_validate_name(root.at("metadata.name"))) if old is None else []
@@ -99,7 +92,7 @@ def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
 
 
 def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with the status of an EndpointRecordSet; `old` makes no difference."""
+    """Validate the status of an EndpointRecordSet."""
     root = Field("", new)
     status, generation = root.child("status"), root.at("metadata.generation").integer or 0
     errors: list[FieldError] = []
@@ -116,9 +109,9 @@ def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldE
 
 
 def validate_capability(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with an EndpointProviderCapability; that it is the only one is found out later."""
+    """Validate an EndpointProviderCapability. Duplicates are detected later, by the controller."""
     spec = Field("", new).child("spec")
-    errors = list(require_object(spec.child("provider"), "name and version of a Provider"))
+    errors = list(require_object(spec.child("provider"), "an object with the name and version of a Provider"))
     errors += require_object_name(spec.at("provider.name"))
     errors += require_string(spec.at("provider.version"), "a version of the Provider")
     errors += require_object_name(spec.at("conversion.group"))
@@ -145,7 +138,7 @@ def _validate_hostname_field(hostname: Field) -> Iterator[FieldError]:
 
 
 def _validate_target(target: Field) -> Iterator[FieldError]:
-    absent = list(require_object(target, "type and value"))
+    absent = list(require_object(target, "an object with type and value"))
     if absent:
         yield from absent
         return
@@ -170,7 +163,7 @@ def _validate_target_name(text: str) -> str | None:
         ip_address(text)
     except ValueError:
         return validate_target_name(text)
-    return "is an address, whose type is IPAddress"
+    return "is an IP address, so use type IPAddress"
 
 
 def _is_canonical(text: str) -> bool:
@@ -189,7 +182,7 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
     if not allowed:
         yield status.error("True, False or Unknown", FieldErrorType.NOT_SUPPORTED)
     elif reason.text not in allowed:
-        expected = f"with {RESOLVED}={status.text} one of {', '.join(sorted(allowed))}"
+        expected = f"one of {', '.join(sorted(allowed))} when {RESOLVED}={status.text}"
         yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
     if condition.child("observedGeneration").present:
         yield from require_integer(condition.child("observedGeneration"), 0, generation)
@@ -219,7 +212,7 @@ VERSION_PRIORITY: Final = 15
 
 
 def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE) -> dict[str, Any]:
-    """Return the APIService (apiregistration.k8s.io/v1); cert-manager fills in the authority, as the annotation asks."""
+    """Build the APIService for a conversion API. cert-manager injects the CA bundle."""
     ref = conversion.resource
     return {
         "apiVersion": "apiregistration.k8s.io/v1",
@@ -239,5 +232,5 @@ def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE
 
 
 def conversion_rule(conversion: EndpointConversion) -> dict[str, Any]:
-    """Return the RBAC rule that lets the manager ask the API."""
+    """Return the RBAC rule that allows the manager to call a conversion API."""
     return {"apiGroups": [conversion.resource.group], "resources": [CONVERSION_PLURAL], "verbs": ["create"]}

@@ -1,12 +1,7 @@
-"""Addresses that names give up: a RecordWithdrawal is left behind for each, so that nobody reuses one that DNS still points at.
+"""Writes of generated RecordSets, and of RecordWithdrawals for the addresses removed from them.
 
-Owns which claims are needed and their making. They are made before the records change, and never changed or deleted here: a person
-archives them.
-
-Makes RecordSets as planned: applies those that differ, deletes those that are no longer needed, and nobody else's.
-
-Owns the order: claims to withdrawn addresses first, then what is wanted, then what is left over. A refusal by the API server is told
-of the hostname and keeps what was there.
+A RecordWithdrawal tracks when a removed address has left DNS and is safe to reuse. Withdrawals are created first,
+then RecordSets are applied, then orphans are deleted. Withdrawals are never updated or deleted here.
 """
 
 from __future__ import annotations
@@ -52,12 +47,12 @@ _log = structlog.get_logger(__name__)
 
 OWNER_LABELS: Final = (MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL)
 ACTIVE_REASONS: Final = (Reason.ACCEPTED, Reason.RECORD_SET_CONFLICT)
-"""Reasons of a RecordSet that holds its name, or takes it over once the one that holds it goes."""
+"""Accepted reasons of a RecordSet that owns its name or is waiting to take it over."""
 
 
 @dataclass(frozen=True, slots=True)
 class RetiredAddress:
-    """One address that the name of a RecordSet gives up."""
+    """An address that is being removed from a RecordSet."""
 
     record_set: RecordSet
     zone: Zone
@@ -65,24 +60,26 @@ class RetiredAddress:
 
 
 class AddressRetirer:
-    """Leaves claims behind; use one for each leadership."""
+    """Creator of RecordWithdrawals for removed addresses. Create one for each leader term."""
 
     def __init__(self, context: AppContext) -> None:
         self._context = context
         self._uncached: dict[ObjectKey, set[ObjectKey]] = {}
-        """Claims on each Zone that are made but not in the cache yet: past the limit all claims on a Zone would be refused."""
+        """Withdrawals not yet in the cache, by Zone. They are counted because exceeding a Zone's limit rejects all
+        its withdrawals.
+        """
 
     async def create_withdrawals(
         self, inputs: EndpointInputs, changes: Iterable[GeneratedRecordSet], removals: Iterable[RecordSet]
     ) -> None:
-        """Make the claims for what is about to change. Raises KubeError, and then nothing may change yet."""
+        """Create withdrawals for the pending changes. If this raises KubeError, the changes must not be applied."""
         for retired in self._find_retired(inputs, list(changes), list(removals)):
             await self._create_withdrawal(retired)
 
     def _find_retired(
         self, inputs: EndpointInputs, changes: Sequence[GeneratedRecordSet], removals: Sequence[RecordSet]
     ) -> Iterator[RetiredAddress]:
-        """Names count as they are in DNS: one that moves to another zone gives up nothing that it has there, too."""
+        """Yield the removed addresses. Names are compared in absolute form, so moving between Zones retires nothing."""
         retained = {
             (self._name(each.key.namespace, each.spec), text) for each in changes for text in _addresses(each.spec)
         }
@@ -102,16 +99,18 @@ class AddressRetirer:
         return absolute_name(spec.name, zone) if zone is not None else None
 
     def _is_still_published(self, existing: RecordSet, address: str, affected_keys: Container[ObjectKey]) -> bool:
-        """Say whether somebody else's RecordSet of the same name goes on with an address, or will once it is its turn.
+        """Return whether another RecordSet with the same name publishes the address, or is waiting to.
 
-        In the same Zone only: what somebody has in a Zone of their own, of the same domain, says nothing about the servers of this one.
+        Only the same Zone counts, because another Zone for the same domain may use different name servers.
         """
         found = self._context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
         others = (each for each in found if each.key not in affected_keys and not each.deleting)
         return any(_accepted_reason(each) in ACTIVE_REASONS and address in _addresses(each.spec) for each in others)
 
     def _needs_withdrawal(self, inputs: EndpointInputs, existing: RecordSet, zone: Zone) -> bool:
-        """A Zone that is going would wait for its claims for ever; and not every provider can prove anything."""
+        """Return whether removed addresses need a withdrawal. On a terminating Zone, one would block deletion
+        forever.
+        """
         annotations = inputs.endpoint.meta.annotations if inputs.endpoint is not None else existing.meta.annotations
         if zone.deleting or "disabled" in (
             annotations.get(RETIREMENT_ANNOTATION),
@@ -125,9 +124,9 @@ class AddressRetirer:
         )
 
     def _is_granted(self, existing: RecordSet, zone: Zone) -> bool:
-        """What the Zone does not grant it never published, and a claim on it would count against the Zone all the same.
+        """Return whether the Zone grants the record. Ungranted records must not use up the Zone's withdrawal limit.
 
-        A namespace that has gone since took its endpoint along, whose records were granted.
+        If the endpoint's namespace has been deleted, assume that it had the grant.
         """
         owner = existing.meta.labels.get(OWNER_NAMESPACE_LABEL, "")
         for name in {existing.meta.namespace, owner} - {zone.meta.namespace}:
@@ -147,7 +146,7 @@ class AddressRetirer:
         return bool(relevant) and all(each.record_withdrawal is not None for each in relevant)
 
     def observe_withdrawal(self, change: Change[RecordWithdrawal]) -> tuple[()]:
-        """Note that the cache has a claim, or has had it. Concerns no endpoint."""
+        """Record that a withdrawal has reached the cache. Enqueues nothing."""
         for claim in (change.old, change.new):
             if claim is not None:
                 zone = claim.spec.zone_ref.resolve_key(claim.meta.namespace)
@@ -155,7 +154,9 @@ class AddressRetirer:
         return ()
 
     async def _create_withdrawal(self, retired: RetiredAddress) -> None:
-        """Make a claim unless it is in the cache. One that was made before may have been archived since, unseen."""
+        """Create a withdrawal unless it is cached. One created earlier may have been deleted before reaching the
+        cache.
+        """
         claim = _withdrawal_manifest(retired)
         key = ObjectKey.parse(claim)
         context = self._context
@@ -164,7 +165,7 @@ class AddressRetirer:
         uncached = self._uncached.setdefault(retired.zone.key, set())
         if context.count_withdrawals(retired.zone.key) + len(uncached - {key}) >= MAX_WITHDRAWALS:
             self._warn(
-                retired, f"Zone {retired.zone.key} has {MAX_WITHDRAWALS} RecordWithdrawals, no more are allowed."
+                retired, f"Zone {retired.zone.key} has reached the limit of {MAX_WITHDRAWALS} RecordWithdrawals."
             )
             return
         uncached.add(key)
@@ -174,8 +175,8 @@ class AddressRetirer:
             return
         except (Invalid, Forbidden, NotFound) as error:
             uncached.discard(key)
-            _log.warning("withdrawal claim refused", key=str(key), message=error.message)
-            self._warn(retired, "The API server refuses a RecordWithdrawal for it.")
+            _log.warning("RecordWithdrawal rejected", key=str(key), message=error.message)
+            self._warn(retired, "The API server rejected the RecordWithdrawal.")
         except KubeError:
             uncached.discard(key)
             raise
@@ -185,12 +186,12 @@ class AddressRetirer:
             ObjectReference.from_meta(RECORD_SETS, retired.record_set.meta),
             EventType.WARNING,
             "EndpointWithdrawalNotClaimed",
-            f"Nobody proves that {retired.address} is given up: {detail}",
+            f"Removal of {retired.address} from DNS will not be verified: {detail}",
         )
 
 
 def _lost_conflict(existing: RecordSet) -> bool:
-    """Say whether somebody else has the name, so that these records never were in DNS."""
+    """Return whether the RecordSet was never published because another one owns its name."""
     return _accepted_reason(existing) == Reason.RECORD_SET_CONFLICT and CORE_FINALIZER not in existing.meta.finalizers
 
 
@@ -234,7 +235,7 @@ REJECTION_ERRORS = (BadRequest, Forbidden, Invalid, NotFound, TooLarge)
 
 
 class RecordSetWriter:
-    """Carries plans out; use one for each leadership."""
+    """Writer that applies hostname plans. Create one for each leader term."""
 
     def __init__(self, client: Client, retirement: AddressRetirer) -> None:
         self._client = client
@@ -243,9 +244,10 @@ class RecordSetWriter:
     async def apply(
         self, inputs: EndpointInputs, plans: dict[str, HostnamePlan]
     ) -> tuple[dict[str, HostnamePlan], bool]:
-        """Return the plans with what the API server said to them, and whether it refused a RecordSet of a former zone.
+        """Apply the plans and delete orphaned RecordSets.
 
-        Raises KubeError when a later attempt may do better.
+        Returns the plans with API rejections recorded as failures, and whether a write to a previous Zone was
+        rejected. Raises KubeError for retryable errors.
         """
         to_delete = list(find_orphans(inputs, plans))
         desired = [each for plan in plans.values() for each in plan.desired]
@@ -265,17 +267,17 @@ class RecordSetWriter:
         return after, bool(rejected)
 
     async def _apply_previous(self, previous: GeneratedRecordSet, rejected: list[GeneratedRecordSet]) -> None:
-        """What has been published elsewhere stays as it was where the API server refuses a change: the hostname is judged by its zone."""
+        """Update a RecordSet in a previous Zone. A rejection does not affect the hostname's status."""
         try:
             await self._apply(previous)
         except REJECTION_ERRORS as error:
-            _log.warning("record set of a former zone refused", record_set=str(previous.key), message=error.message)
+            _log.warning("RecordSet in previous zone rejected", record_set=str(previous.key), message=error.message)
             rejected.append(previous)
 
     async def _apply_hostname(self, plan: HostnamePlan) -> HostnamePlan:
         for record_set in plan.desired:
             if record_set.up_to_date or (record_set.existing is not None and record_set.existing.deleting):
-                continue  # a new one follows once the old one has gone
+                continue  # A terminating RecordSet is recreated after it is gone.
             try:
                 await self._apply(record_set)
             except REJECTION_ERRORS as error:
@@ -283,12 +285,12 @@ class RecordSetWriter:
         return plan
 
     async def _apply(self, desired: GeneratedRecordSet) -> None:
-        """One that nobody has seen yet must not be forced: it may be somebody else's by now."""
+        """Apply a RecordSet. An uncached one is not forced, because another client may just have created it."""
         forced = desired.existing is not None
         await self._client.apply(RECORD_SETS, desired.manifest(), manager=ENDPOINT_MANAGER, force=forced)
 
     async def _delete(self, existing: RecordSet) -> None:
-        """Only in the very state in which it was seen to be ours."""
+        """Delete a RecordSet unless it has changed since its ownership was checked."""
         try:
             await self._client.delete(
                 RECORD_SETS,
@@ -299,7 +301,7 @@ class RecordSetWriter:
             )
         except NotFound:
             return
-        _log.info("record set no longer needed", record_set=str(existing.key))
+        _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
 
 
 def _retained(previous: Iterable[GeneratedRecordSet], to_delete: Iterable[RecordSet]) -> list[GeneratedRecordSet]:
@@ -311,4 +313,4 @@ def _retained(previous: Iterable[GeneratedRecordSet], to_delete: Iterable[Record
 
 def _rejection_message(desired: GeneratedRecordSet, error: KubeError) -> str:
     causes: Iterable[str] = (f"{each.field}: {each.message}" for each in error.causes[:3])
-    return f"RecordSet {desired.key} was refused: {'; '.join(causes) or error.message}"
+    return f"RecordSet {desired.key} was rejected: {'; '.join(causes) or error.message}"

@@ -1,1 +1,1 @@
-"""The Gateway source: Gateways with the hostnames of their accepted HTTPRoutes → EndpointRecordSets (Gateway API, v1)."""
+"""The Gateway source, which generates EndpointRecordSets from Gateways and their accepted HTTPRoutes."""

@@ -1,6 +1,7 @@
-"""The Gateway source: keeps one EndpointRecordSet for each Gateway. Owns event mapping.
+"""The controller that maintains one EndpointRecordSet per Gateway.
 
-A cluster may not have the Gateway API: until both of its resources have been read completely, nothing is decided.
+The Gateway API may not be installed, so nothing is reconciled until the Gateway and HTTPRoute informers have
+synced.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ GATEWAY_SOURCE: Final = SourceRegistration(
 
 
 class GatewayController:
-    """One leadership of the source. Its keys are those of EndpointRecordSets' Gateways."""
+    """The Gateway source controller, keyed by Gateway. A new instance is created for each leader term."""
 
     def __init__(
         self,
@@ -80,18 +81,18 @@ class GatewayController:
         self.controller: Controller[ObjectKey] = Controller(
             "endpoint-gateway", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
         )
-        self._events = Watches()
-        self._events.watch(gateways, lambda change: (change.key,), self.controller)
-        self._events.watch(routes, _map_route, self.controller)
-        self._events.watch(endpoints, self._map_endpoint, self.controller)
-        self._events.watch(context.namespaces, self._map_namespace, self.controller)
+        self._watches = Watches()
+        self._watches.watch(gateways, lambda change: (change.key,), self.controller)
+        self._watches.watch(routes, _map_route, self.controller)
+        self._watches.watch(endpoints, self._map_endpoint, self.controller)
+        self._watches.watch(context.namespaces, self._map_namespace, self.controller)
 
     def close(self) -> None:
-        """Stop following the caches."""
-        self._events.close()
+        """Unsubscribe from the informers."""
+        self._watches.close()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Make the EndpointRecordSet of one Gateway as the Gateway and its routes have it."""
+        """Sync a Gateway's EndpointRecordSet with the Gateway and its routes."""
         if not (self._gateways.synced.is_set() and self._routes.synced.is_set()):
             return Requeue(CACHE_SYNC_RETRY_S)
         gateway = self._gateways.get(key)
@@ -104,7 +105,7 @@ class GatewayController:
             ):
                 await self._writer.delete(existing)
             return None
-        published = plan_endpoint(
+        plan = plan_endpoint(
             gateway,
             self._routes.by_index(GATEWAY_INDEX, key),
             {name.name: meta.labels for name, meta in self._context.namespaces.items()},
@@ -113,16 +114,16 @@ class GatewayController:
             self._grace_s,
             routes_incomplete=any(self._routes.get(each) is None for each in self._routes.undecodable),
         )
-        requeue = await self._writer.sync(published.endpoint, ObjectReference.from_meta(GATEWAYS, gateway.meta))
+        requeue = await self._writer.sync(plan.endpoint, ObjectReference.from_meta(GATEWAYS, gateway.meta))
         delays_s = [
             each
-            for each in (published.requeue_after_s, requeue.after_s if requeue is not None else None)
+            for each in (plan.requeue_after_s, requeue.after_s if requeue is not None else None)
             if each is not None
         ]
         return Requeue(min(delays_s)) if delays_s else None
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
-        """A change of its status concerns nobody here."""
+        """Yield the owning Gateway, ignoring status-only updates."""
         old, new = change.old, change.new
         if old is not None and new is not None and old.meta.generation == new.meta.generation:
             same = old.meta.labels == new.meta.labels and old.meta.annotations == new.meta.annotations
@@ -133,7 +134,7 @@ class GatewayController:
                 yield from _owner_keys(each)
 
     def _map_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
-        """Listeners may choose namespaces by their labels."""
+        """Yield the Gateways with routes in a relabelled namespace, since listeners can select namespaces by label."""
         old, new = change.old, change.new
         if old is not None and new is not None and old.labels == new.labels:
             return

@@ -1,13 +1,7 @@
-"""Gateways and HTTPRoutes (gateway.networking.k8s.io/v1) as far as they count here. Owns parsing only.
+"""Pure computation of the hostnames and targets that a Gateway and its HTTPRoutes publish.
 
-Which hostnames a route and a listener have in common (Gateway API, "Hostname matching"). Pure.
-
-Whether a route is accepted by everything that it attaches to, and what that means for its hostnames. Pure.
-
-A route that loses its acceptance is in doubt for a while: controllers restart, and status lags behind spec. What it published stays
-until a controller has said no, about the route as it is now, for a time of grace.
-
-What a Gateway publishes with its routes. Pure: objects in, hostnames and targets out.
+Gateway controllers restart and status lags behind spec, so a route's hostnames are withdrawn only after its
+current generation has been Accepted=False for a grace period.
 """
 
 from __future__ import annotations
@@ -39,7 +33,9 @@ HTTP_PROTOCOLS: Final = frozenset({"HTTP", "HTTPS"})
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """One listener; `namespaces` is Same, All, Selector or None of allowedRoutes, `kinds` the allowed ones, empty for the usual."""
+    """A Gateway listener. `namespaces`, `selector` and `kinds` come from allowedRoutes; empty `kinds` means the
+    default.
+    """
 
     name: str
     hostname: str
@@ -52,7 +48,7 @@ class Listener:
 
 @dataclass(frozen=True, slots=True)
 class Gateway:
-    """One Gateway."""
+    """The Gateway fields that affect DNS."""
 
     meta: ObjectMeta
     listeners: tuple[Listener, ...]
@@ -61,7 +57,7 @@ class Gateway:
 
 @dataclass(frozen=True, slots=True)
 class ParentRef:
-    """What a route attaches to, with its defaults filled in."""
+    """A route's parent reference, with defaults applied."""
 
     group: str
     kind: str
@@ -76,7 +72,7 @@ class ParentRef:
 
 @dataclass(frozen=True, slots=True)
 class RouteParentStatus:
-    """What a controller says of a route at a parent; `since` is when it last changed its mind (RFC 3339)."""
+    """A route's Accepted condition for one parent."""
 
     ref: ParentRef
     status: str
@@ -87,7 +83,7 @@ class RouteParentStatus:
 
 @dataclass(frozen=True, slots=True)
 class HttpRoute:
-    """One HTTPRoute."""
+    """The HTTPRoute fields that affect DNS."""
 
     meta: ObjectMeta
     hostnames: tuple[str, ...]
@@ -96,14 +92,14 @@ class HttpRoute:
 
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
-    """Parse API JSON. Raises ValueError, KeyError for what is no Gateway."""
+    """Parse a Gateway. Raises ValueError or KeyError if it is malformed."""
     listeners = (obj.get("spec") or {}).get("listeners") or ()
     addresses = (obj.get("status") or {}).get("addresses") or ()
     return Gateway(ObjectMeta.parse(obj), tuple(map(_parse_listener, listeners)), _parse_addresses(addresses))
 
 
 def parse_http_route(obj: Mapping[str, Any]) -> HttpRoute:
-    """Parse API JSON. Raises ValueError, KeyError for what is no HTTPRoute."""
+    """Parse an HTTPRoute. Raises ValueError or KeyError if it is malformed."""
     meta = ObjectMeta.parse(obj)
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     return HttpRoute(
@@ -161,7 +157,7 @@ def _parse_addresses(addresses: Iterable[Mapping[str, Any]]) -> Targets:
 
 
 def intersect_hostnames(routes: Iterable[str], listener: str) -> set[str]:
-    """Return the names that both have; a side that names none stands for all names, and both together for nothing."""
+    """Intersect route and listener hostnames. An empty side matches any name; if both are empty, so is the result."""
     listed = set(routes)
     if not listed:
         return {listener} if listener else set()
@@ -171,14 +167,14 @@ def intersect_hostnames(routes: Iterable[str], listener: str) -> set[str]:
 
 
 def _more_specific(one: str, other: str) -> str | None:
-    """Return the more specific of two names where one covers the other."""
+    """Return the more specific of two overlapping hostnames, or None if they do not overlap."""
     if one == other or _covers(other, one):
         return one
     return other if _covers(one, other) else None
 
 
 def _covers(wildcard: str, name: str) -> bool:
-    """A wildcard stands for one label or more, and covers wildcards below it."""
+    """Return whether `wildcard` matches `name`. In the Gateway API, `*` matches one or more labels."""
     return wildcard.startswith("*.") and name != wildcard and name.removeprefix("*").endswith(wildcard[1:])
 
 
@@ -186,7 +182,7 @@ ACCEPTANCE_GRACE_S: Final = 300.0
 
 
 class RouteAcceptance(Enum):
-    """What may be done with the hostnames of a route."""
+    """A route's acceptance state, which determines what happens to its hostnames."""
 
     ACCEPTED = "publish"
     UNKNOWN = "keep what is published"
@@ -195,7 +191,7 @@ class RouteAcceptance(Enum):
 
 @dataclass(frozen=True, slots=True)
 class RouteEvaluation:
-    """The standing of a route; `again_s` says in how many seconds it changes by itself."""
+    """A route's acceptance. `requeue_after_s` is the remaining grace period, if one is running."""
 
     acceptance: RouteAcceptance
     message: str = ""
@@ -206,7 +202,7 @@ ACCEPTED: Final = RouteEvaluation(RouteAcceptance.ACCEPTED)
 
 
 def evaluate_route(route: HttpRoute, now: datetime, grace_s: float = ACCEPTANCE_GRACE_S) -> RouteEvaluation:
-    """Return the standing of a route: accepted when every one of its parents accepts it."""
+    """Evaluate a route, which is accepted only if all its parents accept it."""
     evaluations = [_evaluate_parent(route, parent, now, grace_s) for parent in route.parents]
     rejected = [each for each in evaluations if each.acceptance is RouteAcceptance.REJECTED]
     unknown = [each for each in evaluations if each.acceptance is RouteAcceptance.UNKNOWN]
@@ -221,12 +217,12 @@ def evaluate_route(route: HttpRoute, now: datetime, grace_s: float = ACCEPTANCE_
 def _evaluate_parent(route: HttpRoute, parent: ParentRef, now: datetime, grace_s: float) -> RouteEvaluation:
     statuses = [each for each in route.parent_statuses if each.ref == parent]
     current = [each for each in statuses if (each.observed_generation or 0) >= route.meta.generation]
-    label = f"HTTPRoute {route.meta.key} at {parent.kind} {parent.key}"
+    label = f"HTTPRoute {route.meta.key} on {parent.kind} {parent.key}"
     if any(each.status == "True" for each in current):
         return ACCEPTED
     rejections = [each for each in current if each.status == "False"]
     if not rejections:
-        return RouteEvaluation(RouteAcceptance.UNKNOWN, f"{label} has not been judged yet as it is now.")
+        return RouteEvaluation(RouteAcceptance.UNKNOWN, f"{label} has not been accepted yet at its current generation.")
     message = f"{label} is not accepted: {rejections[0].reason}."
     remaining_s = max(_remaining_grace_s(each, now, grace_s) for each in rejections)
     if remaining_s > 0:
@@ -235,7 +231,7 @@ def _evaluate_parent(route: HttpRoute, parent: ParentRef, now: datetime, grace_s
 
 
 def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: float) -> float:
-    """A refusal whose time cannot be read never becomes old enough."""
+    """Return the remaining grace period. It never expires if lastTransitionTime is invalid."""
     try:
         since = datetime.fromisoformat(rejection.last_transition_time)
     except ValueError:
@@ -248,7 +244,7 @@ def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: flo
 GATEWAY_MANAGER: Final = "dns-api-gateway"
 GATEWAY_NAMESPACE_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-namespace"
 GATEWAY_ANNOTATION: Final = f"gateway.{ENDPOINT_GROUP}/gateway"
-"""Namespace and name of the Gateway in full: a label's value is too short for some names."""
+"""The Gateway's full namespace/name, which may be too long for a label value."""
 GATEWAY_NAME_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-name"
 
 NamespaceLabels = Mapping[str, Mapping[str, str]]
@@ -256,7 +252,7 @@ NamespaceLabels = Mapping[str, Mapping[str, str]]
 
 @dataclass(frozen=True, slots=True)
 class GatewayPlan:
-    """The endpoint of a Gateway; `again_s` says in how many seconds it changes by itself."""
+    """A Gateway's desired endpoint. `requeue_after_s` is the time until the next grace period expires."""
 
     endpoint: DesiredEndpoint
     requeue_after_s: float | None
@@ -272,10 +268,10 @@ def plan_endpoint(
     *,
     routes_incomplete: bool = False,
 ) -> GatewayPlan:
-    """Return what a Gateway publishes.
+    """Compute the desired EndpointRecordSet of a Gateway.
 
-    `published` are the hostnames that it publishes now: those of routes in doubt stay, and all of them while there are routes that
-    cannot be read (`blind`). `labels` are those of namespaces.
+    `published` holds the current hostnames. Those of routes with unknown acceptance are kept, and all are kept if
+    some routes could not be decoded (`routes_incomplete`). `labels` maps namespaces to their labels.
     """
     accepted: set[str] = set(published) if routes_incomplete else set()
     skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
@@ -285,7 +281,8 @@ def plan_endpoint(
         if evaluation.requeue_after_s is not None:
             delays_s.append(evaluation.requeue_after_s)
         matched = route_hostnames(gateway, route, labels.get(route.meta.namespace))
-        # Anybody may name a Gateway in a route: whom no listener lets in is told what there is room for beside the others.
+        # Any route can reference a Gateway, so routes that no listener allows get only the remaining status
+        # entries.
         bucket = skipped if is_route_allowed(gateway, route, labels.get(route.meta.namespace)) else disallowed
         bucket.add(route, _skip_unmatched(gateway, route, matched))
         if evaluation.acceptance is RouteAcceptance.ACCEPTED:
@@ -315,7 +312,7 @@ def plan_endpoint(
 
 
 class _SkippedHostnames:
-    """What is left out of routes, by the namespace that they are of; of several objections to one hostname there the last one counts."""
+    """Skipped hostnames by route namespace. Within a namespace, the last reason for a hostname wins."""
 
     def __init__(self) -> None:
         self._by_namespace: dict[str, dict[str, SkippedHostname]] = {}
@@ -324,7 +321,7 @@ class _SkippedHostnames:
         self._by_namespace.setdefault(route.meta.namespace, {}).update((each.hostname, each) for each in found)
 
     def select(self, accepted: Container[str], limit: int) -> list[SkippedHostname]:
-        """Return as many as there is room for, of hostnames that are not published."""
+        """Return up to `limit` entries for hostnames that are not in `accepted`."""
         by_namespace = {
             namespace: [each for each in found.values() if each.hostname not in accepted]
             for namespace, found in self._by_namespace.items()
@@ -338,12 +335,12 @@ def _without(found: Mapping[str, SkippedHostname], known: Iterable[SkippedHostna
 
 
 def is_route_allowed(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
-    """Say whether any listener that a route names takes it, whatever its hostnames are."""
+    """Return whether any referenced listener allows the route, regardless of hostnames."""
     return any(True for _ in _attached_listeners(gateway, route, labels))
 
 
 def route_hostnames(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> set[str]:
-    """Return the hostnames under which the Gateway's listeners serve a route, accepted or not."""
+    """Return the route's hostnames that match the Gateway's listeners, regardless of acceptance."""
     found: set[str] = set()
     for listener in _attached_listeners(gateway, route, labels):
         found |= intersect_hostnames(route.hostnames, listener.hostname)
@@ -351,7 +348,6 @@ def route_hostnames(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str
 
 
 def _attached_listeners(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> Iterator[Listener]:
-    """Yield the listeners that take a route."""
     for parent in route.parents:
         if not parent.is_gateway or parent.key != gateway.meta.key:
             continue
@@ -366,7 +362,7 @@ def endpoint_key(gateway: ObjectKey) -> ObjectKey:
 
 
 def owner_labels(gateway: ObjectKey) -> dict[str, str]:
-    """Return the labels that say whose EndpointRecordSet it is; a longer name than a label's value has is cut."""
+    """Return the labels that identify the owning Gateway. Long names are truncated and hashed."""
     return {
         MANAGED_BY_LABEL: GATEWAY_MANAGER,
         GATEWAY_NAMESPACE_LABEL: gateway.namespace,
@@ -375,14 +371,14 @@ def owner_labels(gateway: ObjectKey) -> dict[str, str]:
 
 
 def owning_gateway(meta: ObjectMeta) -> ObjectKey | None:
-    """Return the Gateway that an EndpointRecordSet was made for, None when it was made by somebody else."""
+    """Return the key of the Gateway that an EndpointRecordSet was generated for, if any."""
     namespace, _, name = meta.annotations.get(GATEWAY_ANNOTATION, "").partition("/")
     key = ObjectKey(namespace, name)
     return key if name and is_owned_by(meta.labels, key) else None
 
 
 def is_owned_by(labels: Mapping[str, str], gateway: ObjectKey) -> bool:
-    """Say whether an EndpointRecordSet with these labels was made for a Gateway."""
+    """Return whether the labels identify `gateway` as the owner."""
     return all(labels.get(name) == value for name, value in owner_labels(gateway).items())
 
 
@@ -415,8 +411,10 @@ def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostn
 
 
 def _skip_unmatched(gateway: Gateway, route: HttpRoute, matched: set[str]) -> list[SkippedHostname]:
-    """Return the hostnames of a route that none of the listeners which take the route has, nor any name below them."""
-    message = f"No listener of Gateway {gateway.meta.key} that takes HTTPRoute {route.meta.key} has the hostname."
+    """Return an entry for each route hostname that matches no attached listener."""
+    message = (
+        f"No listener of Gateway {gateway.meta.key} both allows HTTPRoute {route.meta.key} and matches the hostname."
+    )
     return [
         SkippedHostname(hostname=each, reason=EndpointReason.NO_MATCHING_LISTENER, message=message)
         for each in route.hostnames

@@ -1,1 +1,1 @@
-"""The Service source: Services of type LoadBalancer that name hostnames → EndpointRecordSets."""
+"""The Service source, which generates EndpointRecordSets from annotated LoadBalancer Services."""

@@ -1,7 +1,4 @@
-"""What a Service publishes. Pure: the Service in, hostnames and targets out.
-
-The Service source: keeps one EndpointRecordSet for each load-balanced Service that names hostnames. Owns event mapping.
-"""
+"""The controller that maintains one EndpointRecordSet per annotated LoadBalancer Service."""
 
 from __future__ import annotations
 
@@ -33,7 +30,7 @@ LEGACY_ANNOTATION: Final = f"{LEGACY_PREFIX}hostname"
 LEGACY_TARGET: Final = f"{LEGACY_PREFIX}target"
 LEGACY_CONTROLLER: Final = f"{LEGACY_PREFIX}controller"
 LEGACY_CONTROLLER_NAME: Final = "dns-controller"
-"""What external-dns calls itself: it leaves objects of any other controller alone."""
+"""external-dns ignores objects whose controller annotation has any other value."""
 SERVICE_NAMESPACE_LABEL: Final = f"service.{ENDPOINT_GROUP}/service-namespace"
 SERVICE_NAME_LABEL: Final = f"service.{ENDPOINT_GROUP}/service-name"
 LOAD_BALANCER: Final = "LoadBalancer"
@@ -41,7 +38,7 @@ LOAD_BALANCER: Final = "LoadBalancer"
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """The part of a Service that counts here."""
+    """The Service fields that affect DNS."""
 
     meta: ObjectMeta
     is_load_balancer: bool
@@ -49,19 +46,19 @@ class Service:
 
     @property
     def has_hostnames(self) -> bool:
-        """Whether it names hostnames at all."""
+        """Whether the Service has a hostname annotation."""
         return HOSTNAMES_ANNOTATION in self.meta.annotations or LEGACY_ANNOTATION in self.meta.annotations
 
 
 def parse_service(obj: Mapping[str, Any]) -> Service:
-    """Parse API JSON; raises ValueError for an object without a name."""
+    """Parse a Service. Raises ValueError if it has no name."""
     is_load_balancer = (obj.get("spec") or {}).get("type") == LOAD_BALANCER
     ingress = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return Service(ObjectMeta.parse(obj), is_load_balancer, _parse_ingress(ingress) if is_load_balancer else Targets())
 
 
 def build_endpoint(service: Service) -> DesiredEndpoint:
-    """Return what a Service publishes; an empty endpoint when it has no address, is going, or is no load balancer."""
+    """Compute a Service's desired endpoint, which is empty if the Service is terminating or not a LoadBalancer."""
     annotations = service.meta.annotations
     live = service.is_load_balancer and not service.meta.deleting
     retirement = annotations.get(RETIREMENT_ANNOTATION)
@@ -80,7 +77,7 @@ def endpoint_key(service: ObjectKey) -> ObjectKey:
 
 
 def owner_labels(service: ObjectKey) -> dict[str, str]:
-    """Return the labels that say whose EndpointRecordSet it is."""
+    """Return the labels that identify the owning Service."""
     return {
         MANAGED_BY_LABEL: SERVICE_MANAGER,
         SERVICE_NAMESPACE_LABEL: service.namespace,
@@ -89,7 +86,7 @@ def owner_labels(service: ObjectKey) -> dict[str, str]:
 
 
 def owning_service(labels: Mapping[str, str]) -> ObjectKey | None:
-    """Return the Service that an EndpointRecordSet with these labels was made for, None when it was made by somebody else."""
+    """Return the key of the Service that an EndpointRecordSet's labels identify as its owner, if any."""
     namespace, name = labels.get(SERVICE_NAMESPACE_LABEL), labels.get(SERVICE_NAME_LABEL)
     if labels.get(MANAGED_BY_LABEL) != SERVICE_MANAGER or not namespace or not name:
         return None
@@ -97,10 +94,10 @@ def owning_service(labels: Mapping[str, str]) -> ObjectKey | None:
 
 
 def parse_hostnames(annotations: Mapping[str, str]) -> Hostnames:
-    """Return the hostnames that annotations list.
+    """Parse the hostnames annotation, falling back to the external-dns one.
 
-    external-dns takes names in any case and with a last dot, so its list may have them. Where it would not publish the addresses of the
-    Service, neither do we.
+    The fallback behaves like external-dns: it accepts upper case and trailing dots, and publishes nothing if
+    external-dns would not publish the Service's own addresses.
     """
     own = annotations.get(HOSTNAMES_ANNOTATION)
     if own is not None:
@@ -120,12 +117,12 @@ def _skip_unsupported(hostname: str, error: str) -> SkippedHostname:
 def _validate_legacy_annotations(annotations: Mapping[str, str]) -> str | None:
     controller = annotations.get(LEGACY_CONTROLLER, LEGACY_CONTROLLER_NAME)
     if controller != LEGACY_CONTROLLER_NAME:
-        detail = f"{LEGACY_CONTROLLER} gives the Service to {controller[:63]!r}"
+        detail = f"{LEGACY_CONTROLLER} assigns the Service to {controller[:63]!r}"
     elif LEGACY_TARGET in annotations:
-        detail = f"{LEGACY_TARGET} asks for another target than the Service's addresses, which is not read here"
+        detail = f"{LEGACY_TARGET} is not supported"
     else:
         return None
-    return f"{detail}. Name hostnames in {HOSTNAMES_ANNOTATION} to publish the Service's addresses all the same."
+    return f"{detail}. To publish the Service's addresses anyway, list the hostnames in {HOSTNAMES_ANNOTATION}."
 
 
 def _parse_ingress(ingress: Iterable[Mapping[str, Any]]) -> Targets:
@@ -162,7 +159,7 @@ SERVICE_SOURCE: Final = SourceRegistration(
 
 
 class ServiceController:
-    """One leadership of the source."""
+    """The Service source controller. A new instance is created for each leader term."""
 
     def __init__(
         self,
@@ -175,16 +172,16 @@ class ServiceController:
         self._endpoints = endpoints
         self._writer = EndpointWriter(context, endpoints, SERVICE_MANAGER, no_targets_grace_s)
         self.controller: Controller[ObjectKey] = Controller("endpoint-service", self.reconcile, workers=WORKERS)
-        self._events = Watches()
-        self._events.watch(services, _map_service, self.controller)
-        self._events.watch(endpoints, _map_endpoint, self.controller)
+        self._watches = Watches()
+        self._watches.watch(services, _map_service, self.controller)
+        self._watches.watch(endpoints, _map_endpoint, self.controller)
 
     def close(self) -> None:
-        """Stop following the caches."""
-        self._events.close()
+        """Unsubscribe from the informers."""
+        self._watches.close()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Make the EndpointRecordSet of one Service as the Service has it."""
+        """Create, update or delete a Service's EndpointRecordSet."""
         service = self._services.get(key)
         if service is not None:
             return await self._writer.sync(build_endpoint(service), ObjectReference.from_meta(SERVICES, service.meta))
@@ -196,7 +193,6 @@ class ServiceController:
 
 
 def _map_service(change: Change[Service]) -> Iterator[ObjectKey]:
-    """Services that never named a hostname are none of ours."""
     old, new = change.old, change.new
     if not any(each is not None and each.has_hostnames for each in (old, new)):
         return
@@ -205,7 +201,7 @@ def _map_service(change: Change[Service]) -> Iterator[ObjectKey]:
 
 
 def _map_endpoint(change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
-    """A change of its status concerns nobody here."""
+    """Yield the owning Service, ignoring status-only updates."""
     old, new = change.old, change.new
     if old is not None and new is not None:
         same = old.spec == new.spec and old.meta.labels == new.meta.labels

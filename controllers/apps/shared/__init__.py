@@ -1,0 +1,1 @@
+"""Code shared by the endpoint controller and its sources."""

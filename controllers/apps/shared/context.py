@@ -1,7 +1,4 @@
-"""What apps work with: the client, the caches of core kinds, and core's judgement on grants.
-
-Apps never import core, so the manager hands these over. Decides nothing.
-"""
+"""Dependencies that the manager injects into apps, which must not import the core controllers."""
 
 from __future__ import annotations
 
@@ -26,14 +23,15 @@ from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from kube.timestamp import utc_now
 
 GrantEvaluator = Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
-"""Says whether a Zone gives a namespace with these labels a name and record type."""
+"""A function that checks whether a Zone grants a record name and type to a namespace with the given labels."""
 
 
 @dataclass(frozen=True, slots=True)
 class AppContext:
-    """Given to each app when it is attached to a manager. `withdrawals_of` counts the claims on a Zone.
+    """The API client, shared informers and policy checks available to apps.
 
-    `is_denied` returns whether the authority rule keeps a Zone from acquiring its domain.
+    `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
+    its domain.
     """
 
     client: Client
@@ -51,14 +49,15 @@ class AppContext:
 
 
 ControllerFactory = Callable[[], AbstractContextManager[Sequence[Controller[Any]]]]
-"""Begins a leadership: the context has the controllers to run, and ends what they follow."""
+"""A context manager factory that yields the controllers for one leader term and removes their watches on exit."""
 
 
 @dataclass(frozen=True, slots=True)
 class AttachedApp:
-    """An app in a manager's process. `informers` must be complete before anything runs.
+    """An app registered with the manager.
 
-    `optional` ones follow resources that a cluster may not have; the app works once they are complete.
+    `informers` must sync before controllers start. `optional_informers` watch resources that may not be installed
+    and do not block startup.
     """
 
     lead: ControllerFactory

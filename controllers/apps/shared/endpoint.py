@@ -1,10 +1,4 @@
-"""What an object is reached by, as its status tells it: targets that can be published, and what is none. Pure.
-
-What every source shares: keeping the one EndpointRecordSet of an object as the object has it, and touching nobody else's.
-
-Owns the writes, and the time that an object without any address is given to get one again. Never decides which hostnames or targets an
-object has.
-"""
+"""Target parsing and EndpointRecordSet writes shared by the Service and Gateway sources."""
 
 from __future__ import annotations
 
@@ -40,22 +34,19 @@ MAX_QUOTED_CHARS = 80
 
 @dataclass(frozen=True, slots=True)
 class Targets:
-    """As many targets as an endpoint has, each once and in order; `faults` say what else is told and why it is no target."""
+    """Sorted, unique targets, with an error message for each one that was dropped."""
 
     valid: tuple[EndpointTarget, ...] = ()
     errors: tuple[str, ...] = ()
 
     @property
     def unknown(self) -> bool:
-        """Whether there must be something, but nothing that can be read: that is another thing than nothing."""
+        """Whether targets were reported but none is valid. This must not be treated as having no targets."""
         return bool(self.errors) and not self.valid
 
 
 def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
-    """Return the targets among addresses and names; addresses win over names, since it can be reached by them.
-
-    Addresses may have any form, names any case and a last dot. Nobody promises an order, and one that changes is no change.
-    """
+    """Normalize and sort targets. Hostnames are used only if there is no valid IP address."""
     errors: list[str] = []
     found = {TargetType.IP_ADDRESS: list[str](), TargetType.HOSTNAME: list[str]()}
     for address in addresses:
@@ -64,18 +55,21 @@ def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
         except ValueError:
             canonical = "%"
         if "%" in canonical:
-            errors.append(f"{address[:MAX_QUOTED_CHARS]!r} is no IPv4 or IPv6 address without a zone")
+            errors.append(f"{address[:MAX_QUOTED_CHARS]!r} must be an IPv4 or IPv6 address without a scope ID")
         else:
             found[TargetType.IP_ADDRESS].append(canonical)
     for name in names:
         lower = name.lower().removesuffix(".")
         if error := validate_target_name(lower):
-            errors.append(f"{name[:MAX_QUOTED_CHARS]!r} is no name of a host: it {error}")
+            errors.append(f"{name[:MAX_QUOTED_CHARS]!r} is not a valid hostname: it {error}")
         else:
             found[TargetType.HOSTNAME].append(lower)
     kind = TargetType.IP_ADDRESS if found[TargetType.IP_ADDRESS] else TargetType.HOSTNAME
     values = sorted(set(found[kind]))
-    errors += (f"{each} is one more target than an endpoint has, {MAX_TARGETS}" for each in values[MAX_TARGETS:])
+    errors += (
+        f"{each} was dropped because an endpoint can have at most {MAX_TARGETS} targets"
+        for each in values[MAX_TARGETS:]
+    )
     return Targets(tuple(EndpointTarget(type=kind, value=each) for each in values[:MAX_TARGETS]), tuple(errors))
 
 
@@ -83,19 +77,16 @@ _log = structlog.get_logger(__name__)
 
 NO_TARGETS_GRACE_S: Final = 300.0
 MAX_WARNING_EVENTS: Final = 10
-"""More hostnames or targets than that are not told of in events."""
+"""Maximum number of hostnames or targets reported in Events per reconcile."""
 REJECTED_RETRY_S: Final = 60.0
-"""Nothing tells when somebody else's object goes, or when the API server would take what it refused."""
+"""Ownership conflicts and API rejections can clear without a watch event, so they are retried on a timer."""
 OPTIONAL_ANNOTATIONS: Final = (OMITTED_HOSTNAMES_ANNOTATION, RETIREMENT_ANNOTATION)
-"""Annotations that an EndpointRecordSet has for as long as its source has a reason for them."""
+"""Annotations that are removed from an EndpointRecordSet when its source no longer sets them."""
 
 
 @dataclass(frozen=True, slots=True)
 class DesiredEndpoint:
-    """The EndpointRecordSet of an object; `labels` say whose it is, the managed-by label among them.
-
-    `annotations` are those that it takes over from the object.
-    """
+    """The desired EndpointRecordSet of a source object. `labels` identify the owner."""
 
     key: ObjectKey
     labels: Mapping[str, str]
@@ -119,10 +110,10 @@ class DesiredEndpoint:
 
 
 class EndpointWriter:
-    """Writes the EndpointRecordSets of one source, in one leadership; `manager` is its field manager and managed-by label.
+    """Writer of one source's EndpointRecordSets. `manager` is the field manager and managed-by label value.
 
-    An object that has hostnames but no targets keeps those that it publishes for `grace_s` seconds: controllers of load balancers restart,
-    and tell nothing for a while.
+    An object that loses all its targets keeps its records for `grace_s` seconds, because a restarting load
+    balancer controller may briefly clear the status.
     """
 
     def __init__(
@@ -139,13 +130,15 @@ class EndpointWriter:
         self._no_targets_since: dict[ObjectKey, float] = {}
 
     async def sync(self, desired: DesiredEndpoint, regarding: ObjectReference) -> Requeue | None:
-        """Make the EndpointRecordSet equal to what is wanted, or have none when it is empty; says when to look again. Raises KubeError."""
+        """Apply the desired EndpointRecordSet, or delete it if there is nothing to publish. Raises KubeError."""
         existing = self._endpoints.get(desired.key)
         if existing is not None and not _contains_all(existing.meta.labels, desired.labels):
             if desired.empty:
                 return None
             self._warn(
-                regarding, "EndpointNotOwned", f"EndpointRecordSet {desired.key} exists already; it stays as it is."
+                regarding,
+                "EndpointNotOwned",
+                f"EndpointRecordSet {desired.key} already exists and has a different owner.",
             )
             return Requeue(REJECTED_RETRY_S)
         for error in desired.targets.errors[:MAX_WARNING_EVENTS] if desired.hostnames.published else ():
@@ -164,10 +157,10 @@ class EndpointWriter:
     def _apply_grace_period(
         self, desired: DesiredEndpoint, existing: EndpointRecordSet | None
     ) -> tuple[DesiredEndpoint, float | None]:
-        """Return what to publish for now, and for how many seconds, None when nothing but time makes no difference.
+        """Return the endpoint to publish and the remaining grace period in seconds, if one is running.
 
-        Without targets that is what is published already, as far as it is still wanted; for as long as it takes, when there are some that
-        cannot be read.
+        An object without targets keeps its previous ones, for hostnames that are already published. If it reports
+        only invalid targets, the previous ones are kept indefinitely.
         """
         if desired.targets.valid or not desired.hostnames.published or existing is None:
             self._no_targets_since.pop(desired.key, None)
@@ -185,7 +178,9 @@ class EndpointWriter:
         return replace(desired, hostnames=hostnames, targets=Targets(existing.spec.targets)), remaining_s
 
     async def delete(self, existing: EndpointRecordSet | None) -> None:
-        """Delete an EndpointRecordSet of this source, in the very state that was seen. Raises KubeError."""
+        """Delete an EndpointRecordSet that this source manages, unless it changed since it was read. Raises
+        KubeError.
+        """
         if existing is not None:
             self._no_targets_since.pop(existing.key, None)
         if existing is None or existing.deleting or existing.meta.labels.get(MANAGED_BY_LABEL) != self._manager:
@@ -200,12 +195,12 @@ class EndpointWriter:
             )
         except NotFound:
             return
-        _log.info("endpoint no longer needed", endpoint=str(existing.key))
+        _log.info("EndpointRecordSet deleted", endpoint=str(existing.key))
 
     async def _apply(
         self, desired: DesiredEndpoint, existing: EndpointRecordSet | None, regarding: ObjectReference
     ) -> bool:
-        """Return whether the API server took it. A refusal is told; what was there stays."""
+        """Apply the EndpointRecordSet. If the API server rejects it, emit an Event and return False."""
         metadata: dict[str, Any] = {
             "namespace": desired.key.namespace,
             "name": desired.key.name,
@@ -224,8 +219,8 @@ class EndpointWriter:
         try:
             await self._context.client.apply(ref, manifest, manager=self._manager, force=existing is not None)
         except (BadRequest, Forbidden, Invalid, NotFound, TooLarge) as error:
-            _log.warning("endpoint refused", endpoint=str(desired.key), message=error.message)
-            self._warn(regarding, "EndpointRejected", f"EndpointRecordSet {desired.key} was refused: {error.message}")
+            _log.warning("EndpointRecordSet rejected", endpoint=str(desired.key), message=error.message)
+            self._warn(regarding, "EndpointRejected", f"EndpointRecordSet {desired.key} was rejected: {error.message}")
             return False
         return True
 

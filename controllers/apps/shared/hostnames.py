@@ -1,7 +1,4 @@
-"""Hostnames that a source did not put into its EndpointRecordSet, told there so that its status can say why.
-
-Hostnames: what one is, and lists of them as annotations have them. Pure.
-"""
+"""Hostname validation, and the annotation in which sources report skipped hostnames."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ from zonemodel.model import Model
 from zonemodel.name import validate_domain_name
 
 MAX_SKIPPED_HOSTNAMES: Final = 100
-"""More than that are not told: the annotation has to stay small."""
+"""This limit keeps the annotation small."""
 
 
 SkipReason = Literal[
@@ -30,15 +27,17 @@ SkipReason = Literal[
 
 
 class SkippedHostname(Model):
-    """One hostname and why it was left out."""
+    """A hostname that a source did not publish, with the reason."""
 
-    hostname: Annotated[str, Field(min_length=1, max_length=253, description="The hostname as its source has it.")]
-    reason: Annotated[SkipReason, Field(description="Reason of its condition.")]
-    message: Annotated[str, Field(description="Message of its condition.")]
+    hostname: Annotated[
+        str, Field(min_length=1, max_length=253, description="The hostname as written in the source object.")
+    ]
+    reason: Annotated[SkipReason, Field(description="The reason for the hostname's Resolved condition.")]
+    message: Annotated[str, Field(description="The message for the hostname's Resolved condition.")]
 
 
 def round_robin(skipped: Mapping[str, Iterable[SkippedHostname]], limit: int) -> list[SkippedHostname]:
-    """Return at most `limit` of what namespaces have left out, each in its turn: nobody fills the list with theirs alone."""
+    """Select up to `limit` entries, alternating between namespaces so that none can crowd out the others."""
     ranked = sorted(
         (rank, each.hostname, namespace, each)
         for namespace, entries in skipped.items()
@@ -48,36 +47,38 @@ def round_robin(skipped: Mapping[str, Iterable[SkippedHostname]], limit: int) ->
 
 
 def encode_skipped(skipped: Iterable[SkippedHostname]) -> str:
-    """Return the annotation's text: the first of them by name."""
+    """Encode the first MAX_SKIPPED_HOSTNAMES entries, sorted by hostname, as the annotation value."""
     some = sorted(skipped, key=lambda each: each.hostname)[:MAX_SKIPPED_HOSTNAMES]
     return orjson.dumps([each.dump() for each in some]).decode()
 
 
 @dataclass(frozen=True, slots=True)
 class Hostnames:
-    """What can be published, sorted and each once, and what cannot."""
+    """The sorted, unique hostnames to publish, and those that were skipped."""
 
     published: tuple[str, ...]
     skipped: tuple[SkippedHostname, ...] = ()
 
 
 def validate_hostname(text: str) -> str | None:
-    """Return what keeps a text from being a canonical hostname, None when it is one. Its first label may be *, which counts, too."""
+    """Return an error message unless `text` is a canonical hostname. A leading `*.` is allowed and counts toward the
+    length.
+    """
     parent = text.removeprefix("*.")
     return validate_domain_name(parent) or (validate_domain_name(f"w.{parent}") if parent != text else None)
 
 
 def split_list(text: str) -> Iterator[str]:
-    """Yield the items of a list with commas, without the spaces around them and without empty ones."""
+    """Yield the stripped, non-empty items of a comma-separated list."""
     yield from (item for each in text.split(",") if (item := each.strip()))
 
 
 def partition_hostnames(
     hostnames: Iterable[str], skipped: Iterable[SkippedHostname] = (), published: Container[str] = frozenset()
 ) -> Hostnames:
-    """Return the canonical hostnames among those found, as many as one EndpointRecordSet holds; the others are told as left out.
+    """Split hostnames into those to publish and those that are invalid or over the limit.
 
-    Those that are `published` come first, so that nobody's new hostnames take the place of what is there.
+    Names that are already `published` take priority, so new names cannot displace them.
     """
     valid, invalid = [], {each.hostname: each for each in skipped}
     for hostname in sorted(set(hostnames)):
@@ -91,7 +92,7 @@ def partition_hostnames(
             valid.append(hostname)
     valid.sort(key=lambda each: (each not in published, each))
     for hostname in valid[MAX_HOSTNAMES:]:
-        message = f"One EndpointRecordSet has at most {MAX_HOSTNAMES} hostnames."
+        message = f"An EndpointRecordSet can have at most {MAX_HOSTNAMES} hostnames."
         invalid[hostname] = SkippedHostname(
             hostname=hostname, reason=EndpointReason.TOO_MANY_HOSTNAMES, message=message
         )
