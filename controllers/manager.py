@@ -1,11 +1,6 @@
-"""Admission's view of other objects: the manager's caches, with a miss confirmed at the API server.
+"""The controller manager, which runs informers, webhooks, leader election and controllers.
 
-A cache lags a little behind; without the second look a manifest applied right after the one it needs would be refused.
-
-The manager: caches, controllers and leader election of one process.
-
-Owns what runs together and in which order it starts. Knows no provider by name. Never decides anything about a zone. Admission is active
-in every process as soon as its caches are complete, controllers only in the one that holds the Lease.
+Every replica serves admission once its caches have synced. Only the leader runs controllers.
 """
 
 from __future__ import annotations
@@ -57,18 +52,19 @@ T = TypeVar("T")
 
 
 class CachedReader:
-    """Reads single objects for admission."""
+    """An object reader for admission that falls back to the API server on a cache miss.
+
+    Without the fallback, an object applied right after its dependency could be rejected.
+    """
 
     def __init__(self, client: Client, informers: CoreInformers) -> None:
         self._client = client
         self._informers = informers
 
     async def provider(self, name: str) -> Provider | None:
-        """Return the Provider of that name. Raises LookupUnavailableError."""
         return await self._read(self._informers.providers, PROVIDERS, ObjectKey("", name), parse_provider)
 
     async def zone(self, key: ObjectKey) -> Zone | None:
-        """Return the Zone of that key. Raises LookupUnavailableError."""
         return await self._read(self._informers.zones, ZONES, key, parse_zone)
 
     async def _read(
@@ -92,10 +88,9 @@ LEASE_NAME: Final = "dns-api-manager"
 
 @dataclass(frozen=True, slots=True)
 class ManagerConfig:
-    """What the manager runs and as whom; `identity` is unique to the process, `namespace` is where the Lease stands.
+    """Manager settings. `identity` must be unique per process, and `namespace` holds the leader election Lease.
 
-    Without `webhook` nothing listens: admission is then called in process, or not at all. Without `apps` nothing is published of what
-    the cluster runs. The Lease is renewed three times in `lease_duration_s`; others take over when so long nobody has.
+    Setting `webhook` or `apps` to None disables the webhook server or the endpoint controllers.
     """
 
     identity: str
@@ -107,7 +102,7 @@ class ManagerConfig:
 
 
 class Manager:
-    """Runs the controllers on one API server until cancelled."""
+    """The informers, webhooks and controllers of one process."""
 
     def __init__(self, client: Client, config: ManagerConfig) -> None:
         self._client = client
@@ -133,13 +128,13 @@ class Manager:
         self.conversion_apis = tuple(
             ConversionApi(item.endpoint) for item in config.providers if item.endpoint is not None
         )
-        """How the providers of this manager convert endpoints; whoever runs the manager serves them."""
+        """The endpoint conversion APIs of the enabled providers."""
         served = config.webhook is not None and self.conversion_apis
         self._front_proxy = front_proxy_informer(client) if served else None
         extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
         self.admission = AdmissionHandlers(CachedReader(client, self._core), extension_kinds, self._core.zone_units.get)
         self.synced = asyncio.Event()
-        """Set once every cache is complete."""
+        """Set when all required informers have synced."""
         self._stopping = False
 
     def is_ready(self) -> bool:
@@ -148,7 +143,7 @@ class Manager:
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         core, withdrawals = self._core, self._core.withdrawals
-        assert withdrawals is not None, "the manager follows withdrawals"
+        assert withdrawals is not None, "the manager always watches RecordWithdrawals"
         context = AppContext(
             client=self._client,
             providers=core.providers,
@@ -164,9 +159,9 @@ class Manager:
         return list(attach_apps(config, context))
 
     async def run(self) -> None:
-        """Follow the API, answer webhooks, compete for the Lease, and run the controllers while leading.
+        """Run informers, webhooks and leader election until cancelled, and run the controllers while leading.
 
-        Raises ListenError, in an ExceptionGroup, when the webhooks' address cannot be taken.
+        Raises ListenError in an ExceptionGroup if the webhook address cannot be bound.
         """
         elector = self._build_elector()
         async with asyncio.TaskGroup() as tasks:
@@ -176,9 +171,9 @@ class Manager:
             for informer in self._informers():
                 await informer.synced.wait()
             self.synced.set()
-            _log.info("caches are complete")
-            # Before the first write of a controller: an API server may ask this very process about it. And until after the
-            # last one, with caches that still follow.
+            _log.info("caches synced")
+            # The webhook server must outlive the controllers, because their writes may be sent to this replica for
+            # admission.
             async with self._build_webhook_server():
                 try:
                     await elector.run(self._run_controllers)
@@ -215,7 +210,7 @@ class Manager:
         )
 
     async def _run_controllers(self) -> None:
-        """Run fresh controllers: what a former leadership remembered may be out of date."""
+        """Run new controller instances, since state from an earlier leader term may be stale."""
         reconciler = CoreReconciler(self._client, self._core, self._recorder)
         assert self._core.withdrawals is not None
         waivers = WaiverReconciler(self._client, self._core.withdrawals, self._recorder)
@@ -237,7 +232,7 @@ class Manager:
                         tasks.create_task(queue.run())
 
     def _optional_informers(self) -> Iterator[Informer[Any]]:
-        """Those that nothing waits for: a cluster may lack what they follow, or not let us read it."""
+        """Yield informers that do not block startup, because their resources may be missing or forbidden."""
         for app in self._apps:
             yield from app.optional_informers
         if self._front_proxy is not None:

@@ -1,7 +1,6 @@
-"""The manifests that an installation starts with: CustomResourceDefinitions and Providers, all made from the Python types.
+"""Generation of the CRD, Provider, webhook and APIService manifests in `crds/`.
 
-Beside them, what a cluster needs to call the webhook. `python -m controllers.manifests DIR` writes them; the files in `crds/` are its
-output.
+Usage: `python -m controllers.manifests DIR`
 """
 
 from __future__ import annotations
@@ -22,9 +21,9 @@ from controllers.registry import REGISTRATIONS
 
 
 def manifest_files() -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yield (relative path, manifest) of every file, definitions before the objects that need them."""
+    """Yield (relative path, manifest) for every file, with CRDs first."""
     yield from _base_manifests()
-    # A kind without a handler could not be written at all, so those of providers that are off by default are left out.
+    # Omit providers that are disabled by default: a webhook without a handler would reject every write.
     kinds = [
         *ENDPOINT_KINDS,
         *(kind for registration in REGISTRATIONS if registration.enabled for kind in registration.kinds),
@@ -41,12 +40,12 @@ def manifest_files() -> Iterator[tuple[str, Mapping[str, Any]]]:
 
 
 def manifests() -> list[Mapping[str, Any]]:
-    """Return the manifests that every API needs, in the order to install them; how admission is reached is no part of them."""
+    """Return the CRDs, Providers and capabilities in installation order."""
     return [manifest for _, manifest in _base_manifests()]
 
 
 def definitions() -> Iterator[dict[str, Any]]:
-    """Yield the CustomResourceDefinition of every kind, those of apps and providers too."""
+    """Yield every CRD, including those of apps and providers."""
     yield from custom_resource_definitions()
     yield from (build_crd(extension.kind) for extension in ENDPOINT_KINDS)
     yield from (build_crd(extension.kind) for registration in REGISTRATIONS for extension in registration.kinds)
@@ -63,7 +62,7 @@ def _base_manifests() -> Iterator[tuple[str, Mapping[str, Any]]]:
 
 
 def render(manifest: Mapping[str, Any]) -> str:
-    """Return a manifest as the YAML text that is checked in."""
+    """Render a manifest as YAML."""
     return yaml.safe_dump(dict(manifest), sort_keys=False, allow_unicode=True, width=120)
 
 

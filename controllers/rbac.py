@@ -40,7 +40,7 @@ class ManagerFeatures:
 
 
 def manager_permissions(features: ManagerFeatures, namespace: str) -> frozenset[Permission]:
-    """Return what a manager in a namespace needs."""
+    """Return the permissions of a manager that runs in `namespace` with the given features."""
     required = set(core_permissions())
     for provider in REGISTRATIONS:
         if provider.name in features.providers:
@@ -58,15 +58,15 @@ def manager_permissions(features: ManagerFeatures, namespace: str) -> frozenset[
 
 
 def server_permissions(namespace: str = "") -> frozenset[Permission]:
-    """Return what a name server needs that serves the zones of one namespace, or of all."""
+    """Return the permissions of a name server that watches `namespace`, or all namespaces if it is empty."""
     read = allow(HOSTED_ZONES, READ_VERBS, namespace=namespace)
     return frozenset({*read, *allow(HOSTED_ZONES, ("patch",), "status", namespace=namespace)})
 
 
 def core_permissions() -> Iterator[Permission]:
-    """Yield what every manager needs: it reads claims, and writes their status, ledgers and what endpoints become."""
+    """Yield the permissions that every manager needs, whichever providers and sources are enabled."""
     for ref in (PROVIDERS, ZONES):
-        yield from allow(ref, READ_VERBS)  # admission asks for one that the cache does not have yet
+        yield from allow(ref, READ_VERBS)  # Admission uses `get` on a cache miss.
     for ref in (
         ZONE_CLASSES,
         RECORD_WITHDRAWAL_WAIVERS,

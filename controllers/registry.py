@@ -1,4 +1,4 @@
-"""Every provider of the product, in the order in which options and manifests list them. A further provider is one line here."""
+"""The built-in providers, in the order used by flags and manifests. Register new providers here."""
 
 from __future__ import annotations
 

@@ -351,7 +351,7 @@ class DelegationResolver:
             return Delegation((), ("no resolver is configured for looking up the delegation",))
         parent = await self._closest_parent(zone)
         if parent is None:
-            return Delegation((), (f"could not resolve the name servers of any parent zone of {zone}",))
+            return Delegation((), (f"no resolver returned name servers for a parent zone of {zone}",))
         delegated = await self._follow_referrals(zone, parent)
         if isinstance(delegated, Delegation):
             return delegated

@@ -1,1 +1,1 @@
-"""What every controller runs on: key queue, workers, event recorder. Knows no resource type and no DNS."""
+"""Resource-independent controller infrastructure: workers, watches, Events, metrics and tracing."""

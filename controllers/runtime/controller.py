@@ -1,11 +1,4 @@
-"""`Controller`: takes keys from its queue and reconciles them, one worker per key, for ever.
-
-Owns the judgement on what a failure means for the next attempt. Never knows what a key stands for.
-
-`EventMap`: which keys a change of any object concerns, for as long as the controllers run.
-
-Owns the subscriptions of one leadership; closing it leaves the caches as they were before.
-"""
+"""The reconcile loop, its retry policy, and the watches that feed its work queue."""
 
 from __future__ import annotations
 
@@ -32,26 +25,25 @@ K = TypeVar("K", bound=Hashable)
 _MIN_COOLDOWN_S: Final = 0.005
 _MAX_CONFLICT_RETRY_S: Final = 0.5
 _TRANSIENT_ERRORS: Final = (Forbidden, ResourceNotServed, Unauthorized)
-"""What kube-apiserver answers, too, for some seconds after its start: until it has read roles, definitions and tokens."""
+"""kube-apiserver returns these briefly after startup, until it has loaded RBAC rules, CRDs and tokens."""
 
 
 @dataclass(frozen=True, slots=True)
 class Requeue:
-    """Reconcile the key again in `after_s` seconds, even if nothing happens."""
+    """A request to reconcile the key again after `after_s` seconds."""
 
     after_s: float
 
 
 class TerminalError(Exception):
-    """The key cannot be reconciled until something changes that makes an event: no retry helps."""
+    """A reconcile error that is not retried until the next event for the key."""
 
 
 class Controller(Generic[K]):
-    """Runs `reconcile(key)` for every key that is added to `queue`, for at most `workers` keys at a time.
+    """A worker pool that calls `reconcile(key)` for each queued key, never concurrently for the same key.
 
-    A key's first event starts at once. With `settle_s`, a key rests after a run for as long as the run took, but at
-    most `settle_s`; events meanwhile are answered by one run after it. Thus a burst costs at most half of the time,
-    however expensive a run has become by then. What a run did once and for all may be left out of its time: see `spare`.
+    If `max_cooldown_s` is set, each reconcile is followed by a per-key cooldown of equal length, up to that
+    limit. Events during the cooldown are coalesced, so a burst keeps a worker busy only about half of the time.
     """
 
     def __init__(
@@ -65,7 +57,7 @@ class Controller(Generic[K]):
         stop_grace_s: float = 3.0,
     ) -> None:
         if workers < 1:
-            raise ValueError(f"workers: found {workers}, at least 1 is required")
+            raise ValueError(f"workers must be at least 1, got {workers}")
         self.name = name
         self.queue: WorkQueue[K] = WorkQueue(retry)
         self._reconcile = reconcile
@@ -80,15 +72,14 @@ class Controller(Generic[K]):
         metrics.WORKQUEUE_DEPTH.labels(name).set_function(self.queue.__len__)
 
     def enqueue(self, key: K) -> None:
-        """Reconcile the key soon."""
         self.queue.add(key)
 
     def exclude_from_cooldown(self, key: K, elapsed_s: float) -> None:
-        """Say that so much of the key's present run will not be spent by the next one, so that nothing has to rest from it."""
+        """Exclude time spent on one-off work in the current reconcile from the key's cooldown."""
         self._excluded_s[key] = self._excluded_s.get(key, 0.0) + elapsed_s
 
     async def run(self) -> None:
-        """Work until cancelled; then let running reconciles end within the grace period, and cancel the rest."""
+        """Process keys until cancelled, then give running reconciles `stop_grace_s` to finish."""
         self._stopping = False
         running: set[asyncio.Task[None]] = set()
         semaphore = asyncio.Semaphore(self._workers)
@@ -107,7 +98,7 @@ class Controller(Generic[K]):
             await asyncio.wait(running, timeout=self._stop_grace_s)
         self._stopping = True
         if unfinished := set(running):
-            self._log.warning("reconciles cut off", count=len(unfinished))
+            self._log.warning("shutdown grace period expired; cancelling reconciles", count=len(unfinished))
             for task in unfinished:
                 task.cancel()
             await asyncio.wait(unfinished)
@@ -128,35 +119,38 @@ class Controller(Generic[K]):
             )
 
     async def _reconcile_once(self, key: K) -> None:
-        """Reconcile once; whatever goes wrong ends here, as a log line and a decision when to try again."""
+        """Reconcile a key, logging any error and scheduling its retry."""
         try:
             with span("reconcile", controller=self.name, key=str(key)):
                 requeue = await self._reconcile(key)
         except (Conflict, AlreadyExists) as error:
             self._count_error(error)
             delay_s = self.queue.retry(key, max_delay_s=_MAX_CONFLICT_RETRY_S)
-            self._log.debug("reconcile met a newer state", key=str(key), message=error.message, delay_s=delay_s)
+            self._log.debug("write conflict; retrying", key=str(key), message=error.message, delay_s=delay_s)
         except RetryableError as error:
             self._count_error(error)
             delay_s = self.queue.retry(key, min_delay_s=error.retry_after_s or 0.0)
             self._log.warning(
-                "reconcile could not reach the api", key=str(key), message=error.message, delay_s=round(delay_s, 3)
+                "API server unavailable; retrying", key=str(key), message=error.message, delay_s=round(delay_s, 3)
             )
         except _TRANSIENT_ERRORS as error:
             self._count_error(error)
             delay_s = self.queue.retry(key)
             self._log.warning(
-                "reconcile was refused by the api", key=str(key), message=error.message, delay_s=round(delay_s, 3)
+                "API server rejected the request; retrying",
+                key=str(key),
+                message=error.message,
+                delay_s=round(delay_s, 3),
             )
         except TerminalError as error:
             self._count_error(error)
             self.queue.forget(key)
-            self._log.error("reconcile cannot succeed", key=str(key), message=str(error))
+            self._log.error("reconcile failed; not retrying", key=str(key), message=str(error))
         except asyncio.CancelledError as error:
             if self._stopping or not writes_allowed():
                 raise
-            self._retry_unexpected(key, error)  # something that it waited for was cancelled, not the run itself
-        except Exception as error:  # noqa: BLE001 - the worker edge
+            self._retry_unexpected(key, error)  # An awaited future was cancelled, not this task.
+        except Exception as error:  # noqa: BLE001 - one failing key must not stop the worker
             self._retry_unexpected(key, error)
         else:
             self.queue.forget(key)
@@ -200,7 +194,7 @@ class Channel(Generic[T]):
 
 
 class Watches:
-    """Subscriptions that are ended together."""
+    """A group of event subscriptions that are closed together."""
 
     def __init__(self) -> None:
         self._unsubscribes: list[Callable[[], None]] = []
@@ -221,7 +215,7 @@ class Watches:
         )
 
     def close(self) -> None:
-        """End every subscription."""
+        """Unsubscribe from all sources."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
 

@@ -1,10 +1,6 @@
-"""`/metrics` over plain HTTP, on a listener of its own, and beside it whether the process is well: `/healthz` and `/readyz`.
+"""The manager's Prometheus metrics, and the HTTP server for metrics and health checks.
 
-Owns these paths. Never answers anything else, so that whoever may read numbers reaches nothing more.
-
-Prometheus series of the manager: names, labels and how they are counted. Serves nothing; `metrics_server` does.
-
-The names are those that controller-runtime has for the same thing, with `dns_api_` in front.
+Metric names follow controller-runtime, with a `dns_api_` prefix.
 """
 
 from __future__ import annotations
@@ -25,13 +21,13 @@ _log = structlog.get_logger(__name__)
 
 
 class MetricsListenError(OSError):
-    """The address cannot be taken; the text names it and says why."""
+    """A failure to bind the metrics address."""
 
 
 class MetricsServer:
-    """An async context manager that listens while it is entered; a `host` of None means all addresses, port 0 any free one.
+    """An async context manager that serves `/metrics`, `/healthz` and `/readyz`.
 
-    `/healthz` is answered as long as anything is, `/readyz` with 503 until `is_ready` says yes.
+    A `host` of None binds all addresses, and port 0 picks a free port.
     """
 
     def __init__(self, host: str | None, port: int, is_ready: Callable[[], bool]) -> None:
@@ -43,11 +39,11 @@ class MetricsServer:
 
     @property
     def port(self) -> int:
-        """The port that is listened on."""
+        """The bound port."""
         return self._http.port
 
     async def __aenter__(self) -> MetricsServer:
-        """Listen. Raises MetricsListenError."""
+        """Start listening. Raises MetricsListenError."""
         host, port = self._address
         try:
             await self._http.listen(host, port)
@@ -55,19 +51,18 @@ class MetricsServer:
             await self._http.stop()
             message = f"metrics: cannot listen on {host or 'all addresses'}, port {port}: {error.strerror}"
             raise MetricsListenError(message) from error
-        _log.info("metrics are served", port=self.port)
+        _log.info("metrics server started", port=self.port)
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        """Stop listening."""
         await self._http.stop()
 
     async def _handle_readyz(self, request: web.Request) -> web.Response:
         if self._is_ready():
             return web.Response(text="ok\n")
-        return web.Response(text="caches are not complete yet\n", status=503)
+        return web.Response(text="not ready: caches are syncing or the manager is shutting down\n", status=503)
 
 
 async def _handle_healthz(request: web.Request) -> web.Response:
@@ -78,29 +73,41 @@ async def _handle_metrics(request: web.Request) -> web.Response:
     return web.Response(body=generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
-WORKQUEUE_DEPTH: Final = Gauge("dns_api_workqueue_depth", "Keys that wait for a worker.", ("controller",))
-ACTIVE_WORKERS: Final = Gauge("dns_api_active_workers", "Keys that are being reconciled.", ("controller",))
+WORKQUEUE_DEPTH: Final = Gauge("dns_api_workqueue_depth", "Number of keys waiting in the work queue.", ("controller",))
+ACTIVE_WORKERS: Final = Gauge("dns_api_active_workers", "Number of reconciles in progress.", ("controller",))
 RECONCILE_SECONDS: Final = Histogram(
     "dns_api_reconcile_time_seconds",
-    "Duration of one reconcile.",
+    "Reconcile duration in seconds.",
     ("controller",),
     buckets=(0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0),
 )
-RECONCILE_ERRORS: Final = Counter("dns_api_reconcile_errors", "Reconciles that failed.", ("controller", "kind"))
-EVENTS_DROPPED: Final = Counter("dns_api_events_dropped", "Events that were not recorded.", ("cause",))
+RECONCILE_ERRORS: Final = Counter(
+    "Total number of failed reconciles, by error type.", "Reconciles that failed.", ("controller", "kind")
+)
+EVENTS_DROPPED: Final = Counter(
+    "dns_api_events_dropped", "Total number of Kubernetes Events dropped, by cause.", ("cause",)
+)
 PROVIDER_CALLS: Final = Counter(
-    "dns_api_provider_calls", "Requests to what a provider manages, by what came of them.", ("provider", "code")
+    "dns_api_provider_calls", "Total number of requests to DNS providers, by result code.", ("provider", "code")
 )
 DRIFT_REPAIRS: Final = Counter(
-    "dns_api_drift_repairs", "Changes sent to put back what somebody else had altered.", ("provider",)
+    "dns_api_drift_repairs", "Total number of changes submitted to repair drift.", ("provider",)
 )
-GUARD_HOLDS: Final = Counter("dns_api_change_guard_holds", "Steps that the change guard of a ZoneClass held.")
-GUARD_HELD_ZONES: Final = Gauge("dns_api_change_guard_held_zones", "Zones with a step that the change guard holds.")
+GUARD_HOLDS: Final = Counter(
+    "dns_api_change_guard_holds", "Total number of times that a change guard blocked a zone's changes."
+)
+GUARD_HELD_ZONES: Final = Gauge(
+    "dns_api_change_guard_held_zones", "Number of zones with changes blocked by a change guard."
+)
 UNPROGRAMMED: Final = Gauge(
-    "dns_api_unprogrammed_objects", "Zones and RecordSets that are not programmed, by why not.", ("kind", "reason")
+    "dns_api_unprogrammed_objects",
+    "Number of Zones and RecordSets that are not Programmed, by reason.",
+    ("kind", "reason"),
 )
 UNPROGRAMMED_SECONDS: Final = Gauge(
-    "dns_api_unprogrammed_seconds", "For how long the one of them is not that waits longest.", ("kind", "reason")
+    "dns_api_unprogrammed_seconds",
+    "Longest time in seconds that a current object has been waiting to be Programmed.",
+    ("kind", "reason"),
 )
 
 SUCCESS_CODE: Final = "ok"
@@ -108,7 +115,7 @@ SUCCESS_CODE: Final = "ok"
 
 @contextmanager
 def provider_call(provider: str, operation: str = "") -> Iterator[None]:
-    """Count one request by its code: `ok`, or the name of the error class that it ends with; it is a span, too."""
+    """Trace and count a provider request. The `code` label is `ok` or the exception's class name."""
     code = SUCCESS_CODE
     try:
         with span("provider call", provider=provider, operation=operation):
@@ -121,7 +128,7 @@ def provider_call(provider: str, operation: str = "") -> Iterator[None]:
 
 
 class StateGauge:
-    """The keys that are in some state now: `entered` counts those that come into it, `present` shows how many are in it."""
+    """A gauge of the keys in some state, paired with a counter of transitions into that state."""
 
     def __init__(self, counter: Counter, gauge: Gauge) -> None:
         self._counter = counter
@@ -130,7 +137,7 @@ class StateGauge:
         gauge.set(0)
 
     def update(self, key: Hashable, active: bool) -> None:
-        """Say whether a key is in the state."""
+        """Record whether a key is in the state."""
         if active and key not in self._keys:
             self._keys.add(key)
             self._counter.inc()
@@ -139,6 +146,6 @@ class StateGauge:
         self._gauge.set(len(self._keys))
 
     def close(self) -> None:
-        """Show nothing any more: somebody else watches the state now."""
+        """Reset the gauge at the end of a leader term."""
         self._keys.clear()
         self._gauge.set(0)

@@ -17,7 +17,7 @@ WRITE_VERBS: Final = ("create", "patch", "delete")
 
 @dataclass(frozen=True, slots=True, order=True)
 class Permission:
-    """One verb on one resource, or on its subresource as in `zones/status`; `namespace` "" means all, `name` "" any object."""
+    """One verb on a resource or subresource, such as `zones/status`. An empty `namespace` or `name` matches all."""
 
     group: str
     resource: str

@@ -1,7 +1,7 @@
-"""`EventRecorder`: core/v1 Events about objects, for people to read.
+"""Best-effort recording of core/v1 Events.
 
-Repeats become a higher count on one Event. Events are diagnostics: they are dropped, and counted as dropped, rather than
-slow a reconcile down, grow memory or flood the API. Nothing here ever raises to the caller of `event`.
+Repeats increment an existing Event's count. Under load, Events are dropped instead of delaying reconciles or
+flooding the API server.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _RETRY: Final = Backoff(first_s=0.5, base_s=1.0, cap_s=10.0)
 
 
 class EventType(StrEnum):
-    """Whether somebody should worry."""
+    """The severity of an Event."""
 
     NORMAL = "Normal"
     WARNING = "Warning"
@@ -46,7 +46,7 @@ class EventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class EventPolicy:
-    """Bounds: waiting events, writes per second to the API, and events about one object."""
+    """Queue size, global and per-object rate limits, and the window for aggregating repeats."""
 
     max_pending: int = 2000
     rate_per_s: float = 50.0
@@ -58,7 +58,7 @@ class EventPolicy:
 
 @dataclass(frozen=True, slots=True)
 class _EventKey:
-    """Two events with the same identity are one repeated event."""
+    """The fields that identify repeats of an Event."""
 
     regarding: ObjectReference
     type: EventType
@@ -69,7 +69,7 @@ class _EventKey:
 
 @dataclass(slots=True)
 class _PendingEvent:
-    """How often an event happened since it was last written."""
+    """Occurrences of an Event that have not been written yet."""
 
     first: datetime
     last: datetime
@@ -78,7 +78,7 @@ class _PendingEvent:
 
 @dataclass(slots=True)
 class _RecordedEvent:
-    """The Event object that stands for an identity, and its count there."""
+    """An Event that has been written, and its stored count."""
 
     key: ObjectKey
     count: int
@@ -86,7 +86,7 @@ class _RecordedEvent:
 
 
 class EventRecorder:
-    """Takes events at any time; `run` writes them. `component` names the controller that reports."""
+    """An asynchronous Event writer. `event` queues Events and `run` writes them."""
 
     def __init__(
         self,
@@ -109,18 +109,18 @@ class EventRecorder:
 
     @property
     def pending(self) -> int:
-        """Events that are not written yet."""
+        """The number of queued Events."""
         return len(self._pending)
 
     def event(
         self,
         regarding: ObjectReference,
-        type: EventType | str,  # noqa: A002 - the API's own word
+        type: EventType | str,  # noqa: A002 - matches the Event field name
         reason: str,
         message: str,
         related: ObjectReference | None = None,
     ) -> None:
-        """Report that something happened to `regarding`; `related` is the object to look at next."""
+        """Queue an Event about `regarding`, optionally referencing a `related` object."""
         event_key = _EventKey(regarding, EventType(type), reason, message[:_MAX_MESSAGE_CHARS], related)
         now = self._clock()
         if (pending := self._pending.get(event_key)) is not None:
@@ -135,7 +135,7 @@ class EventRecorder:
             self._wake.set()
 
     async def run(self) -> None:
-        """Write events until cancelled; what still waits then is dropped."""
+        """Write Events until cancelled. Events still queued at that point are dropped."""
         loop = asyncio.get_running_loop()
         bucket = TokenBucket(self._policy.rate_per_s, self._policy.burst, loop.time())
         while True:
@@ -165,9 +165,9 @@ class EventRecorder:
             except RetryableError as error:
                 await asyncio.sleep(max(_RETRY.delay_s(attempt), error.retry_after_s or 0.0))
             except KubeError as error:
-                # the namespace is going away, or we may not write events there
+                # The namespace may be terminating, or RBAC may forbid Events there.
                 metrics.EVENTS_DROPPED.labels("refused").inc()
-                _log.debug("event refused", reason=event_key.reason, error=type(error).__name__, message=error.message)
+                _log.debug("event rejected", reason=event_key.reason, error=type(error).__name__, message=error.message)
                 return
         metrics.EVENTS_DROPPED.labels("api unavailable").inc()
 
@@ -180,7 +180,7 @@ class EventRecorder:
             try:
                 await self._client.patch_merge(EVENTS, patch, namespace=cached.key.namespace, name=cached.key.name)
             except NotFound:
-                pass  # expired on the server: write a new one
+                pass  # The Event has expired; create a new one.
             else:
                 self._cache_event(event_key, _RecordedEvent(cached.key, count, now))
                 return

@@ -1,7 +1,6 @@
-"""Spans of what the manager does, for OpenTelemetry: off unless somebody is to be sent them, and then free of cost.
+"""Optional OpenTelemetry tracing.
 
-Owns when there is a tracer, and the names of spans and attributes. The library is an extra, imported only when spans are wanted; how
-much is sampled, and what else is told of the process, is said by the variables that its SDK reads (OTEL_TRACES_SAMPLER, …).
+The SDK is imported only when tracing is enabled, and reads the standard OTEL_* environment variables.
 """
 
 from __future__ import annotations
@@ -28,31 +27,31 @@ _log = structlog.get_logger(__name__)
 SERVICE: Final = "dns-api-manager"
 SCOPE: Final = "dns-api"
 EXPORT_TIMEOUT_S: Final = 3.0
-"""So long one batch of spans may take, and the last one when the process ends."""
+"""Timeout for exporting a batch of spans, including the final flush."""
 
 ShutdownFunc = Callable[[], None]
 _NOOP_SPAN: Final = nullcontext()
 
 
 class MissingTracingError(Exception):
-    """Spans are wanted and the library is not installed; the message says how to install it."""
+    """Tracing was requested, but the `tracing` extra is not installed."""
 
 
 class _State:
-    """The tracer of this process, None while spans are not wanted."""
+    """The process-wide tracer, which is None while tracing is disabled."""
 
     tracer: Tracer | None = None
 
 
 def span(name: str, **attributes: str) -> AbstractContextManager[object]:
-    """Return a context that is one span, below the one around it; the class of an exception that leaves it is its status."""
+    """Return a context manager for a child of the current span. An exception's class name becomes the span's status."""
     return _NOOP_SPAN if _State.tracer is None else _span(_State.tracer, name, attributes)
 
 
 def start_otlp_export(endpoint: str) -> ShutdownFunc:
-    """Send spans to a collector, by OTLP over HTTP to its URL; call the result when the process ends.
+    """Start exporting spans over OTLP/HTTP and return a shutdown function.
 
-    Raises MissingTracingError. A collector that cannot be reached is told in the log and loses spans, nothing else.
+    Raises MissingTracingError. If the collector is unreachable, spans are dropped and a warning is logged.
     """
     try:
         from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
@@ -75,7 +74,7 @@ def _build_session() -> Session:
 
 
 def export_spans(exporter: SpanExporter) -> ShutdownFunc:
-    """Give spans to an exporter, from a thread of their own; call the result when the process ends."""
+    """Start exporting spans from a background thread and return a shutdown function."""
     from opentelemetry.sdk.resources import SERVICE_NAME, Resource
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import BatchSpanProcessor
@@ -97,17 +96,17 @@ def export_spans(exporter: SpanExporter) -> ShutdownFunc:
 
 
 class _LogForwarder(logging.Handler):
-    """Puts what the library logs into our log."""
+    """A handler that forwards OpenTelemetry's log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        _log.warning("tracing has a problem", source=record.name, reason=record.getMessage())
+        _log.warning("OpenTelemetry error", source=record.name, reason=record.getMessage())
 
 
 @contextmanager
 def _span(tracer: Tracer, name: str, attributes: dict[str, str]) -> Iterator[None]:
     from opentelemetry.trace import StatusCode
 
-    # Texts of exceptions stay out of spans, as bodies of providers do out of the log.
+    # Exception messages are omitted because they may contain secrets.
     with tracer.start_as_current_span(
         name, attributes=attributes, record_exception=False, set_status_on_exception=False
     ) as current:

@@ -78,7 +78,7 @@ async def send_patches(client: Client, sequences: Iterable[PatchSequence]) -> No
 
 
 async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:
-    """Run every write, a bounded number at a time; raises the first failure once all have ended."""
+    """Run the writes with bounded concurrency. After all have finished, raise the first error."""
     semaphore = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
     pending = tuple(writes)
 
@@ -90,7 +90,7 @@ async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:
         results = await asyncio.gather(*map(run, pending), return_exceptions=True)
     finally:
         for write in pending:
-            write.close()  # those whose turn had not come when it was cancelled
+            write.close()  # After a cancellation, some may never have started.
     for result in results:
         if isinstance(result, BaseException):
             raise result
@@ -103,30 +103,32 @@ MIN_RETRY_S: Final = 1.0
 
 
 class RejectionCache(Generic[K]):
-    """The newest refusal by key; `ground` is all that a write and its refusal depend on, as values that can be compared."""
+    """A cache of rejected writes, which avoids resending them. `cache_key` must cover every input of the write."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._entries: dict[K, tuple[object, Invalid, float]] = {}
 
     def get(self, key: K, cache_key: Callable[[], object]) -> Invalid | None:
-        """Return why the write would be refused, None when that is not known; the ground is asked for where there is a refusal."""
+        """Return the cached rejection unless it has expired or the inputs changed. `cache_key` is called only on a
+        hit.
+        """
         cached = self._entries.get(key)
         if cached is None:
             return None
         before, error, expires_at = cached
         if self._clock() < expires_at and before == cache_key():
-            return error.with_traceback(None)  # it would keep the frames of every raise, and add those of the next
+            return error.with_traceback(None)  # Otherwise the traceback grows with every raise.
         del self._entries[key]
         return None
 
     def remaining_s(self, key: K) -> float | None:
-        """Return in how many seconds a refused write is tried again at the latest, None when none is remembered; never 0."""
+        """Return the seconds until the key's rejection expires, at least MIN_RETRY_S, or None if there is none."""
         cached = self._entries.get(key)
         return max(cached[2] - self._clock(), MIN_RETRY_S) if cached is not None else None
 
     def record(self, key: K, cache_key: object, error: Invalid) -> None:
-        """Remember a refusal, and forget those that are old."""
+        """Cache a rejection and evict expired entries."""
         now = self._clock()
         self._entries = {value: cached for value, cached in self._entries.items() if now < cached[2]}
         self._entries[key] = cache_key, error, now + REJECTION_TTL_S

@@ -1,4 +1,4 @@
-"""The embedded API and a manager that runs the apps, and one provider at most; what conversions answer is up to the test."""
+"""A harness that runs the endpoint controllers against the embedded API server."""
 
 from __future__ import annotations
 
@@ -52,20 +52,20 @@ WAIT_S = 60.0
 POLL_INTERVAL_S = 0.02
 PROVIDER = HOSTED.provider.dump()
 MISSING_CLASS = {"name": "class"}
-NOTEBOOK = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
+EXAMPLE_CONVERSION = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
 
 Fault = Callable[[Mapping[str, Any]], Awaitable[dict[str, Any]]]
 
 
 class ConvertingClient(Client):
-    """A client whose questions to conversion APIs go wrong as a test has it."""
+    """A client that counts conversion requests and can inject faults into them."""
 
     fault: Fault | None = None
-    asked = 0
+    calls = 0
 
     async def create(self, ref: ResourceRef, obj: Manifest, **options: Any) -> dict[str, Any]:
         if ref.plural == CONVERSION_PLURAL:
-            self.asked += 1
+            self.calls += 1
             if self.fault is not None:
                 return await self.fault(obj)
         return await super().create(ref, obj, **options)
@@ -77,37 +77,37 @@ async def install_all(client: Client) -> None:
     await install(client)
 
 
-async def install_with_notebook(client: Client) -> None:
+async def install_with_example_provider(client: Client) -> None:
     await install_all(client)
     for own in KINDS:
         await client.apply(CRDS, build_crd(own.kind), manager="test", force=True)
     await client.create(PROVIDERS, provider_manifest())
-    await client.create(ENDPOINT_PROVIDER_CAPABILITIES, NOTEBOOK.capability())
+    await client.create(ENDPOINT_PROVIDER_CAPABILITIES, EXAMPLE_CONVERSION.capability())
 
 
 class Harness:
-    """Use as an asynchronous context manager."""
+    """An API server and a manager, used as an async context manager."""
 
-    def __init__(self, folder: Path, apps: AppsConfig, book: Notebook | None = None) -> None:
-        """With a book the manager runs a provider that writes into it; without one nothing is ever Programmed."""
+    def __init__(self, folder: Path, apps: AppsConfig, backend: Notebook | None = None) -> None:
+        """If `backend` is given, run the example provider on it. Otherwise nothing becomes Programmed."""
         self.api: ApiServer
         self._data_dir = folder / "data"
         self._apps = apps
-        self._book = book
+        self._backend = backend
         self._stack = AsyncExitStack()
 
     async def __aenter__(self) -> Harness:
-        how = install_all if self._book is None else install_with_notebook
-        self.api = await self._stack.enter_async_context(installed_api(self._data_dir, how))
+        installer = install_all if self._backend is None else install_with_example_provider
+        self.api = await self._stack.enter_async_context(installed_api(self._data_dir, installer))
         self.client = await self._stack.enter_async_context(Client(admin_access(self.api), field_manager="test"))
         converting = ConvertingClient(manager_access_for(self.api), field_manager="manager")
         self.converting = await self._stack.enter_async_context(converting)
         served = [HOSTED, EXTERNAL, ROUTE53, CLOUDFLARE]
-        if self._book is not None:
+        if self._backend is not None:
             for own in KINDS:
                 allow_manager(self.api, own.kind.ref, "get", "list", "watch", "patch")
-            allow_manager(self.api, ConversionApi(NOTEBOOK).conversion.resource, "create")
-            served.append(NOTEBOOK)
+            allow_manager(self.api, ConversionApi(EXAMPLE_CONVERSION).conversion.resource, "create")
+            served.append(EXAMPLE_CONVERSION)
         serve_conversions(self.api, [ConversionApi(each) for each in served])
         await self.start_manager()
         return self
@@ -117,8 +117,8 @@ class Harness:
         await self._stack.aclose()
 
     async def start_manager(self) -> None:
-        book = self._book
-        enabled = [] if book is None else [registration(book).enable(ProviderOptions(SYSTEM_NAMESPACE, BINDING))]
+        backend = self._backend
+        enabled = [] if backend is None else [registration(backend).enable(ProviderOptions(SYSTEM_NAMESPACE, BINDING))]
         config = ManagerConfig("apps", SYSTEM_NAMESPACE, tuple(enabled), apps=self._apps)
         manager = Manager(self.converting, config)
         if not hasattr(self, "_task"):
@@ -219,7 +219,7 @@ class Harness:
         return await self.client.get(ref, name=name, namespace=namespace)
 
     async def records(self) -> set[tuple[str, str, str]]:
-        """Every RecordSet as (name, type, values)."""
+        """Return every RecordSet as (name, type, values)."""
         found = set()
         for each in (await self.client.list(RECORD_SETS)).items:
             spec = each["spec"]
@@ -228,7 +228,7 @@ class Harness:
         return found
 
     async def hostname(self, endpoint: str, hostname: str, namespace: str = NAMESPACE) -> dict[str, Any]:
-        """What the status says of a hostname, nothing while it says nothing."""
+        """Return the hostname's status entry, or an empty dict."""
         found = (await self.get(ENDPOINT_RECORD_SETS, endpoint, namespace)).get("status", {}).get("hostnames", ())
         return next((dict(each) for each in found if each["hostname"] == hostname), {})
 
@@ -237,16 +237,16 @@ class Harness:
         return next((f"{each['status']}/{each['reason']}" for each in conditions), "")
 
     async def until_reason(self, endpoint: str, hostname: str, reason: str, namespace: str = NAMESPACE) -> None:
-        async def holds() -> bool:
+        async def matches() -> bool:
             return await self.reason(endpoint, hostname, namespace) == reason
 
-        await self.until(holds)
+        await self.until(matches)
 
-    async def until_records(self, *wanted: tuple[str, str, str]) -> None:
-        async def holds() -> bool:
-            return await self.records() == set(wanted)
+    async def until_records(self, *expected: tuple[str, str, str]) -> None:
+        async def matches() -> bool:
+            return await self.records() == set(expected)
 
-        await self.until(holds)
+        await self.until(matches)
 
     async def endpoints(self) -> dict[ObjectKey, dict[str, Any]]:
         return {ObjectKey.parse(each): each for each in (await self.client.list(ENDPOINT_RECORD_SETS)).items}
@@ -259,27 +259,26 @@ class Harness:
         return False
 
     async def until(self, condition: Callable[[], Awaitable[bool]]) -> None:
-        """Return once the condition holds."""
         async with asyncio.timeout(WAIT_S):
-            while not await condition():  # noqa: ASYNC110 - only the API knows
+            while not await condition():  # noqa: ASYNC110 - polls the API server
                 await asyncio.sleep(POLL_INTERVAL_S)
 
 
 class WriteBlocker:
-    """Refuses to have anything of a kind written until it is open, as somebody else's webhook or a quota would."""
+    """An admission webhook that denies writes to a resource until `open` is set."""
 
-    def __init__(self, world: Harness, ref: ResourceRef) -> None:
+    def __init__(self, harness: Harness, ref: ResourceRef) -> None:
         self.open = False
-        self.asked = 0
+        self.calls = 0
         operations = ("CREATE", "UPDATE")
-        world.api.register_admission(ref.group, ref.version, ref.plural, None, operations, self._review, name="gate")
+        harness.api.register_admission(ref.group, ref.version, ref.plural, None, operations, self._review, name="gate")
 
     async def was_called(self) -> bool:
-        return self.asked > 0
+        return self.calls > 0
 
     async def _review(self, review: Mapping[str, Any]) -> dict[str, Any]:
-        self.asked += 1
-        status = {"code": 403, "message": "The gate is shut."}
+        self.calls += 1
+        status = {"code": 403, "message": "Writes are blocked."}
         response = {"uid": review["request"]["uid"], "allowed": self.open, **({} if self.open else {"status": status})}
         return {"apiVersion": review["apiVersion"], "kind": review["kind"], "response": response}
 
@@ -290,14 +289,14 @@ def target(value: str) -> dict[str, str]:
 
 
 def grant(namespace: str, pattern: str) -> dict[str, Any]:
-    """A grant of A records to a namespace."""
+    """Build a grant that allows a namespace to create A records."""
     labels = {"kubernetes.io/metadata.name": namespace}
     records = [{"name": {"pattern": pattern}, "types": ["A"]}]
     return {"namespaces": {"selector": {"matchLabels": labels}}, "records": records}
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[Harness]:
+async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
     apps = AppsConfig(sources=frozenset({"gateway", "service"}), conversion_timeout_s=0.3, acceptance_grace_s=3600.0)
     async with Harness(tmp_path, apps) as found:
         yield found

@@ -1,4 +1,4 @@
-"""Definitions of the two kinds of the Gateway API that are read, as small as they can be."""
+"""Minimal Gateway and HTTPRoute CRDs."""
 
 from __future__ import annotations
 

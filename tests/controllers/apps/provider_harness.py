@@ -1,4 +1,4 @@
-"""A world whose provider writes into a notebook: with zone classes whose zones are provided at once, once there is a pen, and never."""
+"""A harness that also runs the example provider, so that RecordSets become Programmed."""
 
 from __future__ import annotations
 
@@ -6,44 +6,48 @@ from typing import Any
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from tests.controllers.apps.conftest import NAMESPACE, NOTEBOOK, Harness
+from tests.controllers.apps.conftest import NAMESPACE, EXAMPLE_CONVERSION, Harness
 from tests.controllers.providers.shared.example_provider import BINDING, PENS
 
-PROVIDER = NOTEBOOK.provider.dump()
+PROVIDER = EXAMPLE_CONVERSION.provider.dump()
 READY, UNREADY, CLOSED = {"name": "ready"}, {"name": "unready"}, {"name": "closed", "namespace": "elsewhere"}
 
 
 class ProviderHarness(Harness):
-    """A world with zone classes whose zones are provided at once, once there is a pen, and never."""
+    """A harness with three ZoneClasses.
+
+    READY works immediately, UNREADY waits for an identity named `later`, and CLOSED rejects Zones from the test
+    namespace.
+    """
 
     async def __aenter__(self) -> ProviderHarness:
         await super().__aenter__()
         await self.namespace("elsewhere")
-        await self.zone_class("ready", pen="pen")
-        await self.zone_class("unready", pen="later")
-        await self.zone_class("closed", pen="pen", namespace="elsewhere")
-        await self.pen("pen")
-        await self.pen("pen", namespace="elsewhere")
+        await self.zone_class("ready", identity="pen")
+        await self.zone_class("unready", identity="later")
+        await self.zone_class("closed", identity="pen", namespace="elsewhere")
+        await self.identity("pen")
+        await self.identity("pen", namespace="elsewhere")
         return self
 
-    async def zone_class(self, name: str, pen: str, namespace: str = NAMESPACE) -> None:
-        spec = {"provider": PROVIDER, "controllerName": BINDING.controller_name, "identityRef": {"name": pen}}
+    async def zone_class(self, name: str, identity: str, namespace: str = NAMESPACE) -> None:
+        spec = {"provider": PROVIDER, "controllerName": BINDING.controller_name, "identityRef": {"name": identity}}
         await self.create(ZONE_CLASSES, name, {**spec, "parameters": {}}, namespace, API_VERSION)
 
-    async def pen(self, name: str, namespace: str = NAMESPACE) -> None:
+    async def identity(self, name: str, namespace: str = NAMESPACE) -> None:
         await self.create(PENS, name, {"colour": "blue"}, namespace)
 
-    async def page(self, name: str, domain: str, zone_class: dict[str, str]) -> None:
+    async def provider_zone(self, name: str, domain: str, zone_class: dict[str, str]) -> None:
         await self.zone(name, domain, provider=PROVIDER, zone_class=zone_class)
 
-    async def until_accepted(self, kind: str, name: str) -> None:
-        """Wait until a Zone has been accepted (True) or refused (False)."""
+    async def until_accepted(self, status: str, name: str) -> None:
+        """Wait for the Zone's Accepted condition to have the given status."""
 
-        async def judged() -> bool:
+        async def has_status() -> bool:
             found = (await self.get(ZONES, name)).get("status", {}).get("conditions", ())
-            return any((each["type"], each["status"]) == ("Accepted", kind) for each in found)
+            return any((each["type"], each["status"]) == ("Accepted", status) for each in found)
 
-        await self.until(judged)
+        await self.until(has_status)
 
     async def until_programmed(self, name: str) -> None:
         async def programmed() -> bool:
@@ -52,7 +56,7 @@ class ProviderHarness(Harness):
         await self.until(programmed)
 
     async def until_conflict(self) -> None:
-        """Wait until one of two RecordSets of a name has been told that the other one has it."""
+        """Wait for any RecordSet to report RecordSetConflict."""
 
         async def conflict() -> bool:
             found = [each for one in await self.generated() for each in one.get("status", {}).get("conditions", ())]

@@ -1,4 +1,4 @@
-"""The conversion APIs on the webhook server: for the API server's front proxy, and nobody else."""
+"""Tests for front-proxy authentication and discovery of the conversion APIs."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from tools.certificates import CertificateAuthority, KeyPairFiles
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
 PATH = f"{GROUP}/v1alpha1/endpointrecordsetconversions"
 USER = {"X-Remote-User": "system:serviceaccount:dns-api-system:dns-api"}
-QUESTION: dict[str, Any] = {
+REQUEST: dict[str, Any] = {
     "apiVersion": "endpoint.hosted.dns.appthrust.io/v1alpha1",
     "kind": "EndpointRecordSetConversion",
     "metadata": {},
@@ -51,7 +51,7 @@ QUESTION: dict[str, Any] = {
 
 
 class Cluster:
-    """An API server that publishes its front proxy's authority, and a webhook server with conversion APIs."""
+    """An API server and a webhook server that hosts conversion APIs."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -80,7 +80,7 @@ class Cluster:
         await self._stack.aclose()
 
     async def publish(self, *names: str) -> None:
-        """Publish the authority as kube-apiserver does."""
+        """Publish the front-proxy CA as kube-apiserver does."""
         quoted = ", ".join(f'"{each}"' for each in names)
         data = {
             "requestheader-client-ca-file": self.proxies.pem.decode(),
@@ -92,11 +92,11 @@ class Cluster:
             CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
         )
         async with asyncio.timeout(60):
-            while not list(self.informer.items()):  # noqa: ASYNC110 - only the cache knows
+            while not list(self.informer.items()):  # noqa: ASYNC110 - polls the informer
                 await asyncio.sleep(0.01)
 
     def identity(self, name: str | None, authority: CertificateAuthority | None = None) -> ssl.SSLContext:
-        """Return what a client connects with: a certificate for `name`, or none."""
+        """Return a TLS context, with a client certificate for `name` unless it is None."""
         context = self.serving.client_context()
         if name is not None:
             pair = KeyPairFiles(self.folder / f"client-{name}")
@@ -105,20 +105,20 @@ class Cluster:
             context.load_cert_chain(pair.certificate, pair.key)
         return context
 
-    async def ask(
+    async def request(
         self,
         context: ssl.SSLContext,
         method: str = "POST",
         path: str = PATH,
-        body: Any = QUESTION,
+        body: Any = REQUEST,
         headers: dict[str, str] = USER,
     ) -> tuple[int, dict[str, Any]]:
         url = f"https://localhost:{self.server.port}{path}"
         connector = aiohttp.TCPConnector(ssl=context)
         async with aiohttp.ClientSession(connector=connector) as session:
             sent = body if method == "POST" else None
-            async with session.request(method, url, json=sent, headers=headers) as answer:
-                return answer.status, await answer.json()
+            async with session.request(method, url, json=sent, headers=headers) as response:
+                return response.status, await response.json()
 
 
 @pytest.fixture
@@ -127,50 +127,50 @@ async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
         yield found
 
 
-async def test_the_front_proxy_is_answered(cluster: Cluster) -> None:
+async def test_conversion_api_serves_front_proxy(cluster: Cluster) -> None:
     await cluster.publish("front-proxy-client")
-    status, answer = await cluster.ask(cluster.identity("front-proxy-client"))
+    status, response = await cluster.request(cluster.identity("front-proxy-client"))
     assert status == 201
-    assert answer["status"]["uid"] == "one"
-    assert [each["type"] for each in answer["status"]["output"]["fragments"]] == ["A"]
+    assert response["status"]["uid"] == "one"
+    assert [each["type"] for each in response["status"]["output"]["fragments"]] == ["A"]
 
 
-async def test_everybody_else_is_nobody(cluster: Cluster) -> None:
-    status, _ = await cluster.ask(cluster.identity(None))
-    assert status == 401, "before the authority is known"
+async def test_conversion_api_rejects_other_clients(cluster: Cluster) -> None:
+    status, _ = await cluster.request(cluster.identity(None))
+    assert status == 401, "CA not loaded yet"
     await cluster.publish("front-proxy-client")
-    assert (await cluster.ask(cluster.identity(None)))[0] == 401, "without a certificate"
-    assert (await cluster.ask(cluster.identity("somebody")))[0] == 401, "a name that is not allowed"
+    assert (await cluster.request(cluster.identity(None)))[0] == 401, "without a certificate"
+    assert (await cluster.request(cluster.identity("other")))[0] == 401, "common name not allowed"
     proxy = cluster.identity("front-proxy-client")
-    assert (await cluster.ask(proxy, headers={}))[0] == 401, "without a user"
-    assert (await cluster.ask(proxy, method="GET", path="/apis", headers={}))[0] == 401
+    assert (await cluster.request(proxy, headers={}))[0] == 401, "without a user"
+    assert (await cluster.request(proxy, method="GET", path="/apis", headers={}))[0] == 401
     with pytest.raises(aiohttp.ClientError):
-        await cluster.ask(cluster.identity("front-proxy-client", CertificateAuthority()))
+        await cluster.request(cluster.identity("front-proxy-client", CertificateAuthority()))
 
 
-async def test_without_allowed_names_every_certificate_of_the_authority_will_do(cluster: Cluster) -> None:
+async def test_any_common_name_is_accepted_when_allowed_names_is_empty(cluster: Cluster) -> None:
     await cluster.publish()
-    assert (await cluster.ask(cluster.identity("any")))[0] == 201
+    assert (await cluster.request(cluster.identity("any")))[0] == 201
 
 
-async def test_admission_needs_no_client_certificate_all_the_same(cluster: Cluster) -> None:
+async def test_admission_does_not_require_client_certificate(cluster: Cluster) -> None:
     await cluster.publish("front-proxy-client")
     path = "/validate/dns.appthrust.io/v1alpha1/recordsets"
     url = f"https://localhost:{cluster.server.port}{path}"
     connector = aiohttp.TCPConnector(ssl=cluster.identity(None))
-    async with aiohttp.ClientSession(connector=connector) as session, session.post(url, json={}) as answer:
-        assert answer.status == 400
+    async with aiohttp.ClientSession(connector=connector) as session, session.post(url, json={}) as response:
+        assert response.status == 400
 
 
-async def test_discovery_tells_the_api_server_what_is_served(cluster: Cluster) -> None:
+async def test_discovery_lists_conversion_resources(cluster: Cluster) -> None:
     await cluster.publish()
     proxy = cluster.identity("any")
-    _, groups = await cluster.ask(proxy, "GET", "/apis")
+    _, groups = await cluster.request(proxy, "GET", "/apis")
     assert [each["name"] for each in groups["groups"]] == [
         "endpoint.hosted.dns.appthrust.io",
         "endpoint.route53.dns.appthrust.io",
     ]
-    _, resources = await cluster.ask(proxy, "GET", f"{GROUP}/v1alpha1")
+    _, resources = await cluster.request(proxy, "GET", f"{GROUP}/v1alpha1")
     (resource,) = resources["resources"]
     assert (resource["name"], resource["verbs"], resource["namespaced"]) == (
         "endpointrecordsetconversions",
@@ -178,30 +178,30 @@ async def test_discovery_tells_the_api_server_what_is_served(cluster: Cluster) -
         False,
     )
     accept = {**USER, "Accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
-    _, aggregated = await cluster.ask(proxy, "GET", "/apis", headers=accept)
+    _, aggregated = await cluster.request(proxy, "GET", "/apis", headers=accept)
     assert aggregated["items"][0]["versions"][0]["resources"][0]["verbs"] == ["create"]
 
 
 @pytest.mark.parametrize(
     ("method", "path"), [("GET", PATH), ("DELETE", PATH), ("GET", f"{PATH}/one"), ("PUT", f"{PATH}/one")]
 )
-async def test_conversions_are_created_only(cluster: Cluster, method: str, path: str) -> None:
+async def test_conversion_api_supports_only_create(cluster: Cluster, method: str, path: str) -> None:
     await cluster.publish()
-    assert (await cluster.ask(cluster.identity("any"), method, path))[0] == 405
+    assert (await cluster.request(cluster.identity("any"), method, path))[0] == 405
 
 
-async def test_a_malformed_question_is_refused_with_its_faults(cluster: Cluster) -> None:
+async def test_malformed_request_is_rejected_with_field_errors(cluster: Cluster) -> None:
     await cluster.publish()
     proxy = cluster.identity("any")
-    spec = {**QUESTION["spec"], "input": {"hostname": "app.example.test", "name": "app", "targets": []}}
-    status, answer = await cluster.ask(proxy, body={**QUESTION, "spec": spec})
+    spec = {**REQUEST["spec"], "input": {"hostname": "app.example.test", "name": "app", "targets": []}}
+    status, response = await cluster.request(proxy, body={**REQUEST, "spec": spec})
     assert status == 422
-    assert {each["field"] for each in answer["details"]["causes"]} == {"spec.input.zone", "spec.input.targets"}
-    assert (await cluster.ask(proxy, body={**QUESTION, "kind": "Other"}))[0] == 422
-    assert (await cluster.ask(proxy, body=[1]))[0] == 400
+    assert {each["field"] for each in response["details"]["causes"]} == {"spec.input.zone", "spec.input.targets"}
+    assert (await cluster.request(proxy, body={**REQUEST, "kind": "Other"}))[0] == 422
+    assert (await cluster.request(proxy, body=[1]))[0] == 400
 
 
-def test_the_api_service_leads_to_the_webhook_service() -> None:
+def test_api_service_points_to_webhook_service() -> None:
     service = build_api_service(HOSTED)
     assert service["metadata"]["name"] == "v1alpha1.endpoint.hosted.dns.appthrust.io"
     assert service["spec"]["service"] == {"namespace": "dns-api-system", "name": "dns-api-webhook-service", "port": 443}

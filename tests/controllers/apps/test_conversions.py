@@ -1,4 +1,4 @@
-"""What each provider makes of endpoints."""
+"""Tests for each provider's endpoint conversion."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 ALL = [HOSTED, EXTERNAL, CLOUDFLARE, ROUTE53]
 
 
-def ask(conversion: EndpointConversion, *values: str, name: str = "app") -> list[dict[str, Any]] | str:
-    """Return the fragments, or the reason why there are none."""
-    found = conversion.convert(question(*values, name=name))
+def convert(conversion: EndpointConversion, *values: str, name: str = "app") -> list[dict[str, Any]] | str:
+    """Return the fragments, or the failure reason."""
+    found = conversion.convert(conversion_input(*values, name=name))
     return found.reason if isinstance(found, Unconvertible) else [each.dump() for each in found]
 
 
-def question(*values: str, name: str = "app") -> ConversionInput:
+def conversion_input(*values: str, name: str = "app") -> ConversionInput:
     targets = [{"type": "IPAddress" if value[0].isdigit() else "Hostname", "value": value} for value in values]
     hostname = "example.test" if name == "@" else f"{name}.example.test"
     given = {"hostname": hostname, "name": name, "zone": {"domainName": "example.test"}, "targets": targets}
@@ -34,8 +34,8 @@ def question(*values: str, name: str = "app") -> ConversionInput:
 
 
 @pytest.mark.parametrize("conversion", ALL, ids=lambda each: each.provider.name)
-def test_addresses_become_records_of_their_families(conversion: EndpointConversion) -> None:
-    found = ask(conversion, "192.0.2.1", "2001:db8::1", "192.0.2.2", "192.0.2.1")
+def test_addresses_convert_to_a_and_aaaa_records(conversion: EndpointConversion) -> None:
+    found = convert(conversion, "192.0.2.1", "2001:db8::1", "192.0.2.2", "192.0.2.1")
     assert found == [
         {"type": "A", "name": "app", "ttl": 300, "a": {"addresses": ["192.0.2.1", "192.0.2.2"]}},
         {"type": "AAAA", "name": "app", "ttl": 300, "aaaa": {"addresses": ["2001:db8::1"]}},
@@ -43,25 +43,27 @@ def test_addresses_become_records_of_their_families(conversion: EndpointConversi
 
 
 @pytest.mark.parametrize("conversion", ALL, ids=lambda each: each.provider.name)
-def test_addresses_and_names_do_not_mix(conversion: EndpointConversion) -> None:
-    assert ask(conversion, "192.0.2.1", "lb.test") == "MixedTargets"
-    assert ask(conversion, "one.lb.test", "two.lb.test") == "SeveralHostnames"
+def test_conversion_rejects_mixed_targets_and_multiple_hostnames(conversion: EndpointConversion) -> None:
+    assert convert(conversion, "192.0.2.1", "lb.test") == "MixedTargets"
+    assert convert(conversion, "one.lb.test", "two.lb.test") == "SeveralHostnames"
 
 
 @pytest.mark.parametrize("conversion", [HOSTED, EXTERNAL, CLOUDFLARE], ids=lambda each: each.provider.name)
-def test_one_name_becomes_a_cname(conversion: EndpointConversion) -> None:
-    assert ask(conversion, "lb.test") == [{"type": "CNAME", "name": "app", "ttl": 300, "cname": {"target": "lb.test"}}]
+def test_hostname_target_converts_to_cname(conversion: EndpointConversion) -> None:
+    assert convert(conversion, "lb.test") == [
+        {"type": "CNAME", "name": "app", "ttl": 300, "cname": {"target": "lb.test"}}
+    ]
 
 
-def test_only_cloudflare_has_a_cname_at_the_apex() -> None:
-    assert ask(HOSTED, "lb.test", name="@") == "ApexHostname"
-    assert ask(EXTERNAL, "lb.test", name="@") == "ApexHostname"
-    assert isinstance(ask(CLOUDFLARE, "lb.test", name="@"), list)
+def test_only_cloudflare_allows_apex_cname() -> None:
+    assert convert(HOSTED, "lb.test", name="@") == "ApexHostname"
+    assert convert(EXTERNAL, "lb.test", name="@") == "ApexHostname"
+    assert isinstance(convert(CLOUDFLARE, "lb.test", name="@"), list)
 
 
 @pytest.mark.parametrize("name", ["@", "app", "*"])
-def test_load_balancers_become_aliases_of_both_families(name: str) -> None:
-    found = ask(ROUTE53, "x-1.us-east-1.elb.amazonaws.com", name=name)
+def test_route53_converts_load_balancer_to_a_and_aaaa_aliases(name: str) -> None:
+    found = convert(ROUTE53, "x-1.us-east-1.elb.amazonaws.com", name=name)
     assert isinstance(found, list)
     assert [(each["type"], each["name"], "ttl" in each) for each in found] == [
         ("A", name, False),
@@ -101,38 +103,37 @@ def test_load_balancers_become_aliases_of_both_families(name: str) -> None:
         ("d1.cloudfront.net", None),
     ],
 )
-def test_the_zone_of_a_load_balancer_follows_from_whole_labels(hostname: str, zone_id: str | None) -> None:
+def test_load_balancer_zone_id_lookup_matches_whole_labels(hostname: str, zone_id: str | None) -> None:
     found = parse_load_balancer(hostname)
     assert (found.zone_id if found is not None else None) == zone_id
 
 
-def test_other_names_fail_in_route_53() -> None:
-    assert ask(ROUTE53, "lb.test") == "UnknownAliasTarget"
+def test_route53_rejects_hostname_that_is_not_a_load_balancer() -> None:
+    assert convert(ROUTE53, "lb.test") == "UnknownAliasTarget"
 
 
 @pytest.mark.parametrize("hostname", ["a.mars-1.elb.amazonaws.com", "a.elb.mars-1.amazonaws.com"])
-def test_a_load_balancer_in_an_unknown_region_fails_and_says_which(hostname: str) -> None:
-    found = ROUTE53.convert(question(hostname))
+def test_route53_reports_unknown_load_balancer_region(hostname: str) -> None:
+    found = ROUTE53.convert(conversion_input(hostname))
     assert isinstance(found, Unconvertible)
     assert found.reason == "UnknownRegion"
     assert "region mars-1" in found.message
 
 
-def test_no_two_regions_share_a_hosted_zone() -> None:
-    """A slip in the table would be an alias to a load balancer of somebody else."""
+def test_elb_hosted_zone_ids_are_unique_and_well_formed() -> None:
     found = [each for pair in ELB_HOSTED_ZONES.values() for each in pair]
     assert len(found) == len(set(found))
     assert all(re.fullmatch(r"Z[0-9A-Z]{11,21}", each) for each in found)
 
 
 @given(st.lists(st.ip_addresses().map(str), min_size=1, max_size=10))
-def test_every_address_is_in_exactly_one_fragment(addresses: list[str]) -> None:
-    found = ask(HOSTED, *[each for each in addresses if each[0].isdigit()] or ["192.0.2.1"])
+def test_conversion_does_not_duplicate_addresses(addresses: list[str]) -> None:
+    found = convert(HOSTED, *[each for each in addresses if each[0].isdigit()] or ["192.0.2.1"])
     assert isinstance(found, list)
-    held = [
+    converted = [
         each for fragment in found for body in ("a", "aaaa") for each in fragment.get(body, {}).get("addresses", ())
     ]
-    assert len(held) == len(set(held))
+    assert len(converted) == len(set(converted))
     assert all(Fragment.model_validate(each) for each in found)
 
 
@@ -154,5 +155,5 @@ def test_every_address_is_in_exactly_one_fragment(addresses: list[str]) -> None:
         (["*.example.test"], "*.elsewhere.test", set()),
     ],
 )
-def test_hostnames_in_common(routes: list[str], listener: str, found: set[str]) -> None:
+def test_route_and_listener_hostname_intersection(routes: list[str], listener: str, found: set[str]) -> None:
     assert intersect_hostnames(routes, listener) == found

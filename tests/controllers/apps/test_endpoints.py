@@ -1,4 +1,4 @@
-"""EndpointRecordSets become RecordSets of the zones that their hostnames lie within."""
+"""Tests for generating RecordSets from EndpointRecordSets."""
 
 from __future__ import annotations
 
@@ -26,212 +26,214 @@ from tests.controllers.apps.conftest import NAMESPACE, PROVIDER, Harness, WriteB
 APP = ("app", "A", "192.0.2.1")
 
 
-async def test_addresses_become_record_sets_of_the_zone(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"], "192.0.2.1", "2001:db8::1")
-    await world.until_records(APP, ("app", "AAAA", "2001:db8::1"))
-    await world.until_reason("one", "app.example.test", "True/Resolved")
-    found = (await world.client.list(RECORD_SETS)).items[0]
+async def test_endpoint_generates_record_sets_in_matching_zone(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"], "192.0.2.1", "2001:db8::1")
+    await harness.until_records(APP, ("app", "AAAA", "2001:db8::1"))
+    await harness.until_reason("one", "app.example.test", "True/Resolved")
+    found = (await harness.client.list(RECORD_SETS)).items[0]
     labels = found["metadata"]["labels"]
     assert labels == {MANAGED_BY_LABEL: "dns-api-endpoint", OWNER_NAMESPACE_LABEL: NAMESPACE, OWNER_NAME_LABEL: "one"}
     assert (found["spec"]["zoneRef"], found["spec"]["provider"]) == ({"namespace": NAMESPACE, "name": "zone"}, PROVIDER)
     assert "adoption" not in found["spec"]
-    told = await world.hostname("one", "app.example.test")
-    assert (told["zone"]["domainName"], [each["type"] for each in told["recordSets"]]) == (
+    status = await harness.hostname("one", "app.example.test")
+    assert (status["zone"]["domainName"], [each["type"] for each in status["recordSets"]]) == (
         "example.test",
         ["A", "AAAA"],
     )
 
 
-async def test_the_longest_zone_is_chosen_by_labels_and_never_by_text(world: Harness) -> None:
+async def test_hostname_uses_zone_with_longest_label_match(harness: Harness) -> None:
     for name, domain in (("short", "example.test"), ("long", "eu.example.test"), ("trap", "p.example.test")):
-        await world.zone(name, domain)
-    await world.endpoint("one", ["app.example.test", "a.eu.example.test", "eu.example.test", "*.eu.example.test"])
-    await world.until_reason("one", "*.eu.example.test", "True/Resolved")
+        await harness.zone(name, domain)
+    await harness.endpoint("one", ["app.example.test", "a.eu.example.test", "eu.example.test", "*.eu.example.test"])
+    await harness.until_reason("one", "*.eu.example.test", "True/Resolved")
     chosen = [
-        (await world.hostname("one", each))["zone"]["ref"]["name"]
+        (await harness.hostname("one", each))["zone"]["ref"]["name"]
         for each in ("app.example.test", "a.eu.example.test", "eu.example.test", "*.eu.example.test")
     ]
     assert chosen == ["short", "long", "long", "long"]
 
 
-async def test_a_change_of_targets_and_hostnames_is_followed(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test", "old.example.test"])
-    await world.until_records(APP, ("old", "A", "192.0.2.1"))
+async def test_record_sets_track_target_and_hostname_changes(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test", "old.example.test"])
+    await harness.until_records(APP, ("old", "A", "192.0.2.1"))
     spec = {"hostnames": ["app.example.test"], "targets": [{"type": "Hostname", "value": "lb.test"}]}
-    await world.client.patch_merge(ENDPOINT_RECORD_SETS, {"spec": spec}, namespace=NAMESPACE, name="one")
-    await world.until_records(("app", "CNAME", "lb.test"))
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
-    await world.until_records()
+    await harness.client.patch_merge(ENDPOINT_RECORD_SETS, {"spec": spec}, namespace=NAMESPACE, name="one")
+    await harness.until_records(("app", "CNAME", "lb.test"))
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.until_records()
 
 
-async def test_a_record_set_that_somebody_edits_or_deletes_comes_back(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    name = (await world.client.list(RECORD_SETS)).items[0]["metadata"]["name"]
+async def test_edited_or_deleted_record_set_is_restored(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    name = (await harness.client.list(RECORD_SETS)).items[0]["metadata"]["name"]
     patch = {"spec": {"a": {"addresses": ["192.0.2.99"]}}}
-    await world.client.patch_merge(RECORD_SETS, patch, namespace=NAMESPACE, name=name)
-    await world.until_records(APP)
-    await world.client.delete(RECORD_SETS, namespace=NAMESPACE, name=name)
-    await world.until_records(APP)
+    await harness.client.patch_merge(RECORD_SETS, patch, namespace=NAMESPACE, name=name)
+    await harness.until_records(APP)
+    await harness.client.delete(RECORD_SETS, namespace=NAMESPACE, name=name)
+    await harness.until_records(APP)
 
 
-async def test_adoption_is_asked_for_where_the_zone_says_so(world: Harness) -> None:
-    await world.zone("zone", "example.test", annotations={ADOPTION_ANNOTATION: "enabled"})
-    await world.zone("aws", "aws.test", provider=ROUTE53.provider.dump(), annotations={ADOPTION_ANNOTATION: "enabled"})
-    await world.endpoint("one", ["app.example.test", "app.aws.test"])
-    await world.until_reason("one", "app.aws.test", "True/Resolved")
-    found = {each["spec"]["zoneRef"]["name"]: each["spec"] for each in (await world.client.list(RECORD_SETS)).items}
+async def test_zone_annotation_enables_adoption(harness: Harness) -> None:
+    await harness.zone("zone", "example.test", annotations={ADOPTION_ANNOTATION: "enabled"})
+    await harness.zone(
+        "aws", "aws.test", provider=ROUTE53.provider.dump(), annotations={ADOPTION_ANNOTATION: "enabled"}
+    )
+    await harness.endpoint("one", ["app.example.test", "app.aws.test"])
+    await harness.until_reason("one", "app.aws.test", "True/Resolved")
+    found = {each["spec"]["zoneRef"]["name"]: each["spec"] for each in (await harness.client.list(RECORD_SETS)).items}
     assert found["aws"]["adoption"] == {"enabled": True}
-    assert "adoption" not in found["zone"], "its provider knows no such adoption"
+    assert "adoption" not in found["zone"], "the hosted provider does not support adoption"
 
 
-async def test_a_load_balancer_of_aws_becomes_aliases_that_admission_takes(world: Harness) -> None:
+async def test_generated_route53_aliases_pass_admission(harness: Harness) -> None:
     annotations = {ADOPTION_ANNOTATION: "enabled"}
-    await world.zone("zone", "example.test", provider=ROUTE53.provider.dump(), annotations=annotations)
-    await world.endpoint("one", ["example.test"], "shop-1.eu-west-1.elb.amazonaws.com")
-    await world.until_reason("one", "example.test", "True/Resolved")
-    found = {each["spec"]["type"]: each["spec"] for each in (await world.client.list(RECORD_SETS)).items}
+    await harness.zone("zone", "example.test", provider=ROUTE53.provider.dump(), annotations=annotations)
+    await harness.endpoint("one", ["example.test"], "shop-1.eu-west-1.elb.amazonaws.com")
+    await harness.until_reason("one", "example.test", "True/Resolved")
+    found = {each["spec"]["type"]: each["spec"] for each in (await harness.client.list(RECORD_SETS)).items}
     assert set(found) == {"A", "AAAA"}
     for spec in found.values():
         assert (spec["name"], spec["adoption"], "ttl" in spec) == ("@", {"enabled": True}, False)
         assert spec["options"]["alias"]["hostedZoneID"] == "Z32O12XQLNTSW2"
-    await world.endpoint("two", ["other.example.test"], "lb.elsewhere.test")
-    await world.until_reason("two", "other.example.test", "False/EndpointRecordSetConversionFailed")
+    await harness.endpoint("two", ["other.example.test"], "lb.elsewhere.test")
+    await harness.until_reason("two", "other.example.test", "False/EndpointRecordSetConversionFailed")
 
 
-async def test_a_name_at_the_apex_of_cloudflare_becomes_a_cname_that_admission_takes(world: Harness) -> None:
-    await world.zone("zone", "example.test", provider=CLOUDFLARE.provider.dump())
-    await world.endpoint("one", ["example.test"], "lb.elsewhere.test")
-    await world.until_records(("@", "CNAME", "lb.elsewhere.test"))
+async def test_generated_cloudflare_apex_cname_passes_admission(harness: Harness) -> None:
+    await harness.zone("zone", "example.test", provider=CLOUDFLARE.provider.dump())
+    await harness.endpoint("one", ["example.test"], "lb.elsewhere.test")
+    await harness.until_records(("@", "CNAME", "lb.elsewhere.test"))
 
 
-async def test_a_hostname_without_a_zone_says_so_and_is_published_once_there_is_one(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test", "app.elsewhere.test"])
-    await world.until_reason("one", "app.elsewhere.test", "False/ZoneNotFound")
-    await world.until_records(APP)
-    summary = (await world.get(ENDPOINT_RECORD_SETS, "one"))["status"]["conditions"][0]
+async def test_hostname_reports_zone_not_found_until_zone_exists(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test", "app.elsewhere.test"])
+    await harness.until_reason("one", "app.elsewhere.test", "False/ZoneNotFound")
+    await harness.until_records(APP)
+    summary = (await harness.get(ENDPOINT_RECORD_SETS, "one"))["status"]["conditions"][0]
     assert (summary["status"], summary["reason"]) == ("False", "ZoneNotFound")
     assert "1 of 2 hostnames" in summary["message"]
-    await world.zone("later", "elsewhere.test")
-    await world.until_reason("one", "app.elsewhere.test", "True/Resolved")
+    await harness.zone("later", "elsewhere.test")
+    await harness.until_reason("one", "app.elsewhere.test", "True/Resolved")
 
 
-async def test_another_namespace_needs_a_grant(world: Harness) -> None:
-    await world.namespace("team", tier="one")
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"], namespace="team")
-    await world.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
-    assert await world.records() == set()
+async def test_endpoint_in_other_namespace_requires_grant(harness: Harness) -> None:
+    await harness.namespace("team", tier="one")
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"], namespace="team")
+    await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
+    assert await harness.records() == set()
     grant = {
         "namespaces": {"selector": {"matchLabels": {"tier": "one"}}},
         "records": [{"name": {"pattern": "app"}, "types": ["A"]}],
     }
-    await world.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": [grant]}}, namespace=NAMESPACE, name="zone")
-    await world.until_reason("one", "app.example.test", "True/Resolved", "team")
-    await world.until_records(APP)
-    await world.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": []}}, namespace=NAMESPACE, name="zone")
-    await world.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
-    assert await world.records() == {APP}, "a grant that is withdrawn deletes nothing"
+    await harness.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": [grant]}}, namespace=NAMESPACE, name="zone")
+    await harness.until_reason("one", "app.example.test", "True/Resolved", "team")
+    await harness.until_records(APP)
+    await harness.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": []}}, namespace=NAMESPACE, name="zone")
+    await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
+    assert await harness.records() == {APP}, "revoking a grant must not delete records"
 
 
-async def test_all_record_sets_go_to_one_namespace_when_told_so(tmp_path: Path) -> None:
-    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
-        await world.namespace("dns")
-        await world.namespace("team")
-        await world.namespace("stranger")
-        await world.zone("zone", "example.test", namespace="dns", allowedRecordSets=[grant("team", "app")])
-        await world.endpoint("one", ["app.example.test", "other.example.test"], namespace="team")
-        await world.endpoint("one", ["app.example.test"], namespace="stranger")
-        await world.until_reason("one", "app.example.test", "False/NotAllowedByZone", "stranger")
-        await world.until_reason("one", "other.example.test", "False/NotAllowedByZone", "team")
-        await world.until_records(APP)
-        found = (await world.client.list(RECORD_SETS)).items[0]["metadata"]
+async def test_record_sets_are_created_in_configured_namespace(tmp_path: Path) -> None:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
+        await harness.namespace("dns")
+        await harness.namespace("team")
+        await harness.namespace("stranger")
+        await harness.zone("zone", "example.test", namespace="dns", allowedRecordSets=[grant("team", "app")])
+        await harness.endpoint("one", ["app.example.test", "other.example.test"], namespace="team")
+        await harness.endpoint("one", ["app.example.test"], namespace="stranger")
+        await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "stranger")
+        await harness.until_reason("one", "other.example.test", "False/NotAllowedByZone", "team")
+        await harness.until_records(APP)
+        found = (await harness.client.list(RECORD_SETS)).items[0]["metadata"]
         assert (found["namespace"], found["labels"][OWNER_NAMESPACE_LABEL]) == ("dns", "team")
-        await world.client.delete(ENDPOINT_RECORD_SETS, namespace="team", name="one")
-        await world.until_records()
+        await harness.client.delete(ENDPOINT_RECORD_SETS, namespace="team", name="one")
+        await harness.until_records()
 
 
-async def test_the_central_namespace_needs_a_grant_as_well(tmp_path: Path) -> None:
-    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as world:
+async def test_configured_record_set_namespace_also_requires_grant(tmp_path: Path) -> None:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace="dns")) as harness:
         for name in ("dns", "team", "zones"):
-            await world.namespace(name)
-        await world.zone("zone", "example.test", namespace="zones", allowedRecordSets=[grant("team", "app")])
-        await world.endpoint("one", ["app.example.test"], namespace="team")
-        await world.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
+            await harness.namespace(name)
+        await harness.zone("zone", "example.test", namespace="zones", allowedRecordSets=[grant("team", "app")])
+        await harness.endpoint("one", ["app.example.test"], namespace="team")
+        await harness.until_reason("one", "app.example.test", "False/NotAllowedByZone", "team")
         grants = [grant("team", "app"), grant("dns", "app")]
-        await world.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": grants}}, namespace="zones", name="zone")
-        await world.until_records(APP)
+        await harness.client.patch_merge(ZONES, {"spec": {"allowedRecordSets": grants}}, namespace="zones", name="zone")
+        await harness.until_records(APP)
 
 
-async def test_what_others_made_is_never_touched(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    made = (await world.client.list(RECORD_SETS)).items[0]
-    name, spec = made["metadata"]["name"], made["spec"]
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
-    await world.until_records()
+async def test_unowned_record_set_is_not_modified_or_deleted(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    generated = (await harness.client.list(RECORD_SETS)).items[0]
+    name, spec = generated["metadata"]["name"], generated["spec"]
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.until_records()
     foreign = {**spec, "a": {"addresses": ["192.0.2.77"]}}
-    await world.create(RECORD_SETS, name, foreign, labels={MANAGED_BY_LABEL: "somebody"})
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_reason("one", "app.example.test", "False/RecordSetNotOwned")
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
-    await world.endpoint("two", ["two.example.test"])
-    await world.until_records(("app", "A", "192.0.2.77"), ("two", "A", "192.0.2.1"))
+    await harness.create(RECORD_SETS, name, foreign, labels={MANAGED_BY_LABEL: "other-controller"})
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_reason("one", "app.example.test", "False/RecordSetNotOwned")
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.endpoint("two", ["two.example.test"])
+    await harness.until_records(("app", "A", "192.0.2.77"), ("two", "A", "192.0.2.1"))
 
 
-async def test_a_zone_that_is_going_is_left_so_that_it_can_go(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    held = {"metadata": {"finalizers": ["test.example/held"]}}
-    await world.client.patch_merge(ZONES, held, namespace=NAMESPACE, name="zone")
-    await world.client.delete(ZONES, namespace=NAMESPACE, name="zone")
+async def test_record_sets_are_deleted_when_zone_is_terminating(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    patch = {"metadata": {"finalizers": ["test.example/held"]}}
+    await harness.client.patch_merge(ZONES, patch, namespace=NAMESPACE, name="zone")
+    await harness.client.delete(ZONES, namespace=NAMESPACE, name="zone")
 
-    async def let_go() -> bool:
-        found = (await world.client.list(RECORD_SETS)).items
+    async def all_terminating() -> bool:
+        found = (await harness.client.list(RECORD_SETS)).items
         return all("deletionTimestamp" in each["metadata"] for each in found)
 
-    await world.until(let_go)
-    await world.until_reason("one", "app.example.test", "False/ZoneDeleting")
+    await harness.until(all_terminating)
+    await harness.until_reason("one", "app.example.test", "False/ZoneDeleting")
 
 
-async def test_a_restart_converges_without_touching_anything(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    await world.until_reason("one", "app.example.test", "True/Resolved")
-    before = (await world.client.list(RECORD_SETS)).items[0]["metadata"]["uid"]
-    await world.stop_manager()
-    await world.endpoint("two", ["two.example.test"])
-    await world.start_manager()
-    await world.until_reason("two", "two.example.test", "True/Resolved")
-    uids = {each["metadata"]["uid"] for each in (await world.client.list(RECORD_SETS)).items}
+async def test_restart_keeps_existing_record_sets(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    await harness.until_reason("one", "app.example.test", "True/Resolved")
+    before = (await harness.client.list(RECORD_SETS)).items[0]["metadata"]["uid"]
+    await harness.stop_manager()
+    await harness.endpoint("two", ["two.example.test"])
+    await harness.start_manager()
+    await harness.until_reason("two", "two.example.test", "True/Resolved")
+    uids = {each["metadata"]["uid"] for each in (await harness.client.list(RECORD_SETS)).items}
     assert before in uids
 
 
-async def test_an_endpoint_that_goes_while_no_manager_runs_is_cleaned_up_after(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    await world.stop_manager()
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
-    await world.start_manager()
-    await world.until_records()
+async def test_restart_deletes_record_sets_of_deleted_endpoint(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    await harness.stop_manager()
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.start_manager()
+    await harness.until_records()
 
 
-async def test_admission_names_every_fault(world: Harness) -> None:
+async def test_admission_reports_every_invalid_field(harness: Harness) -> None:
     spec = {
         "hostnames": ["Upper.example.test", "dot.example.test."],
         "targets": [{"type": "IPAddress", "value": "192.0.2.999"}, {"type": "Hostname", "value": "192.0.2.1"}],
     }
-    with pytest.raises(Invalid) as refused:
-        await world.create(ENDPOINT_RECORD_SETS, "n" * 64, spec)
-    fields = {each.field for each in refused.value.causes}
+    with pytest.raises(Invalid) as raised:
+        await harness.create(ENDPOINT_RECORD_SETS, "n" * 64, spec)
+    fields = {each.field for each in raised.value.causes}
     assert fields == {
         "metadata.name",
         "spec.hostnames[0]",
@@ -241,48 +243,46 @@ async def test_admission_names_every_fault(world: Harness) -> None:
     }
 
 
-async def test_what_is_not_resolved_is_told_in_an_event(world: Harness) -> None:
-    await world.endpoint("one", ["app.example.test"])
+async def test_unresolved_hostname_emits_event(harness: Harness) -> None:
+    await harness.endpoint("one", ["app.example.test"])
 
-    async def told() -> bool:
-        events = (await world.client.list(EVENTS, namespace=NAMESPACE)).items
+    async def has_event() -> bool:
+        events = (await harness.client.list(EVENTS, namespace=NAMESPACE)).items
         return any((each["reason"], each["involvedObject"]["name"]) == ("ZoneNotFound", "one") for each in events)
 
-    await world.until(told)
-    await world.zone("zone", "example.test")
-    await world.until_reason("one", "app.example.test", "True/Resolved")
+    await harness.until(has_event)
+    await harness.zone("zone", "example.test")
+    await harness.until_reason("one", "app.example.test", "True/Resolved")
 
 
-async def test_a_record_set_that_the_api_refused_is_tried_again_by_itself(
-    world: Harness, monkeypatch: pytest.MonkeyPatch
+async def test_rejected_record_set_is_retried(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
+    blocker = WriteBlocker(harness, RECORD_SETS)
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_reason("one", "app.example.test", "False/RecordSetRejected")
+    assert "Writes are blocked." in (await harness.hostname("one", "app.example.test"))["conditions"][0]["message"]
+    blocker.open = True
+    await harness.until_records(APP)
+    await harness.until_reason("one", "app.example.test", "True/Resolved")
+
+
+async def test_record_set_is_created_after_conflicting_one_is_deleted(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
-    gate = WriteBlocker(world, RECORD_SETS)
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_reason("one", "app.example.test", "False/RecordSetRejected")
-    assert "The gate is shut." in (await world.hostname("one", "app.example.test"))["conditions"][0]["message"]
-    gate.open = True
-    await world.until_records(APP)
-    await world.until_reason("one", "app.example.test", "True/Resolved")
-
-
-async def test_a_record_sets_name_that_somebody_else_gives_free_is_taken_by_itself(
-    world: Harness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("controllers.apps.endpoint.controller.REJECTED_RETRY_S", 0.2)
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_records(APP)
-    made = (await world.client.list(RECORD_SETS)).items[0]
-    name = made["metadata"]["name"]
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
-    await world.until_records()
-    await world.create(RECORD_SETS, name, {**made["spec"], "a": {"addresses": ["192.0.2.77"]}})
-    await world.endpoint("one", ["app.example.test"])
-    await world.until_reason("one", "app.example.test", "False/RecordSetNotOwned")
-    await world.client.delete(RECORD_SETS, namespace=NAMESPACE, name=name)
-    await world.until_records(APP)
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_records(APP)
+    generated = (await harness.client.list(RECORD_SETS)).items[0]
+    name = generated["metadata"]["name"]
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.until_records()
+    await harness.create(RECORD_SETS, name, {**generated["spec"], "a": {"addresses": ["192.0.2.77"]}})
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.until_reason("one", "app.example.test", "False/RecordSetNotOwned")
+    await harness.client.delete(RECORD_SETS, namespace=NAMESPACE, name=name)
+    await harness.until_records(APP)
 
 
 GARBAGE = [
@@ -298,26 +298,26 @@ GARBAGE = [
 
 
 @pytest.mark.parametrize("text", GARBAGE)
-async def test_garbage_in_the_list_of_left_out_hostnames_says_nothing(world: Harness, text: str) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
-    await world.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
-    await world.until_reason("one", "app.example.test", "True/Resolved")
-    told = (await world.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
-    assert [each["hostname"] for each in told] == ["app.example.test"]
+async def test_malformed_skipped_hostnames_annotation_is_ignored(harness: Harness, text: str) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    await harness.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
+    await harness.until_reason("one", "app.example.test", "True/Resolved")
+    status = (await harness.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
+    assert [each["hostname"] for each in status] == ["app.example.test"]
 
 
-async def test_left_out_hostnames_are_told_once_and_not_without_end(world: Harness) -> None:
-    """The API refuses a status that tells a hostname twice, and every object that is too large."""
+async def test_skipped_hostnames_are_deduplicated_and_capped_in_status(harness: Harness) -> None:
+    """The API server would reject a status that has duplicate hostnames or is too large."""
     item = {"hostname": "left.example.test", "reason": "InvalidHostname", "message": "m" * 4000}
     own = {**item, "hostname": "app.example.test"}
     some = [{**item, "hostname": f"{number}.example.test", "message": ""} for number in range(300)]
-    await world.zone("zone", "example.test")
-    await world.endpoint("one", ["app.example.test"])
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
     text = json.dumps([own, item, {"hostname": 7}, {**item, "message": "again"}, *some])
-    await world.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
-    await world.until_reason("one", "left.example.test", "False/InvalidHostname")
-    told = (await world.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
-    assert len(told) == 100
-    assert len({each["hostname"] for each in told}) == 100
-    assert await world.reason("one", "app.example.test") == "True/Resolved"
+    await harness.annotate(ENDPOINT_RECORD_SETS, "one", {OMITTED_HOSTNAMES_ANNOTATION: text})
+    await harness.until_reason("one", "left.example.test", "False/InvalidHostname")
+    status = (await harness.get(ENDPOINT_RECORD_SETS, "one"))["status"]["hostnames"]
+    assert len(status) == 100
+    assert len({each["hostname"] for each in status}) == 100
+    assert await harness.reason("one", "app.example.test") == "True/Resolved"

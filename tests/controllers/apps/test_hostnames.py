@@ -1,4 +1,4 @@
-"""Odd lists of hostnames: what is published of them, and what is told of the rest."""
+"""Tests for parsing and validating hostname annotations."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.controllers.providers.shared.example_provider import Notebook
 
 
 @pytest.mark.parametrize(
-    ("text", "published", "told"),
+    ("text", "published", "errors"),
     [
         ("", (), {}),
         (" ,, ,\n", (), {}),
@@ -36,32 +36,32 @@ from tests.controllers.providers.shared.example_provider import Notebook
         ("a." * 130 + "test", (), {("a." * 130)[:253]: "255"}),
     ],
 )
-def test_an_annotation_is_read_to_the_letter(text: str, published: tuple[str, ...], told: dict[str, str]) -> None:
+def test_hostnames_annotation_is_parsed_strictly(text: str, published: tuple[str, ...], errors: dict[str, str]) -> None:
     found = parse_hostnames({HOSTNAMES_ANNOTATION: text})
     assert found.published == published
-    assert {each.hostname for each in found.skipped} == set(told)
+    assert {each.hostname for each in found.skipped} == set(errors)
     for each in found.skipped:
         assert each.reason is EndpointReason.INVALID_HOSTNAME
-        assert told[each.hostname] in each.message
+        assert errors[each.hostname] in each.message
 
 
-def test_the_label_of_a_wildcard_counts() -> None:
+def test_wildcard_label_counts_toward_name_length() -> None:
     longest = ".".join(["a" * 63] * 3 + ["b" * 61])
     assert validate_hostname(longest) is None
     assert validate_hostname(f"*.{longest}") is not None
     assert validate_hostname(f"*.{longest[2:]}") is None
 
 
-async def test_a_wildcard_that_is_too_long_leaves_the_other_hostnames_alone(world: Harness) -> None:
+async def test_overlong_wildcard_does_not_block_other_hostnames(harness: Harness) -> None:
     too_long = "*." + ".".join(["a" * 63] * 3 + ["b" * 56, "test"])
-    await world.zone("zone", "test")
-    await world.service("shop", f"shop.test,{too_long}", "192.0.2.1")
-    await world.until_records(("shop", "A", "192.0.2.1"))
+    await harness.zone("zone", "test")
+    await harness.service("shop", f"shop.test,{too_long}", "192.0.2.1")
+    await harness.until_records(("shop", "A", "192.0.2.1"))
     with pytest.raises(Invalid, match=r"spec\.hostnames"):
-        await world.endpoint("one", ["one.test", too_long])
+        await harness.endpoint("one", ["one.test", too_long])
 
 
-def test_more_hostnames_than_an_endpoint_has_are_told() -> None:
+def test_hostnames_over_limit_are_reported_as_skipped() -> None:
     text = ",".join(f"h{number:03}.test" for number in range(MAX_HOSTNAMES + 2))
     found = parse_hostnames({HOSTNAMES_ANNOTATION: text})
     assert len(found.published) == MAX_HOSTNAMES
@@ -69,16 +69,16 @@ def test_more_hostnames_than_an_endpoint_has_are_told() -> None:
     assert {each.reason for each in found.skipped} == {EndpointReason.TOO_MANY_HOSTNAMES}
 
 
-async def test_of_two_sources_of_a_hostname_the_first_has_it_and_the_other_waits(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"})), Notebook()) as shelf:
-        await shelf.page("zone", "example.test", READY)
-        await shelf.service("shop", "app.example.test", "192.0.2.1")
-        await shelf.until_programmed("app")
-        await shelf.gateway("edge", "192.0.2.2")
-        await shelf.route("one", "edge", "app.example.test")
+async def test_second_source_takes_over_hostname_after_first_is_deleted(tmp_path: Path) -> None:
+    async with ProviderHarness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"})), Notebook()) as harness:
+        await harness.provider_zone("zone", "example.test", READY)
+        await harness.service("shop", "app.example.test", "192.0.2.1")
+        await harness.until_programmed("app")
+        await harness.gateway("edge", "192.0.2.2")
+        await harness.route("one", "edge", "app.example.test")
         first, second = ("app", "A", "192.0.2.1"), ("app", "A", "192.0.2.2")
-        await shelf.until_records(first, second)
-        await shelf.until_conflict()
-        await shelf.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
-        await shelf.until_records(second)
-        await shelf.until_programmed("app")
+        await harness.until_records(first, second)
+        await harness.until_conflict()
+        await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
+        await harness.until_records(second)
+        await harness.until_programmed("app")

@@ -1,7 +1,4 @@
-"""The conversion APIs behind the aggregation layer of a real kube-apiserver, with the rights that the chart gives.
-
-Needs the programs of a control plane: DNS_API_KUBE_PROGRAMS.
-"""
+"""Tests for the conversion APIs behind a real kube-apiserver. Requires DNS_API_KUBE_PROGRAMS."""
 
 from __future__ import annotations
 
@@ -21,7 +18,7 @@ from controllers.registry import REGISTRATIONS
 from kube.tls import client_context
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
-from tests.controllers.apps.test_aggregation import PATH, QUESTION
+from tests.controllers.apps.test_aggregation import PATH, REQUEST
 from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, NAMESPACE
@@ -30,7 +27,7 @@ from tools.polling import poll_until
 
 pytestmark = pytest.mark.skipif(binary_dir() is None, reason="needs a real control plane: DNS_API_KUBE_PROGRAMS")
 
-ALLOWED, STRANGER = "asker", "stranger"
+ALLOWED, DENIED = "allowed", "denied"
 HEADERS = {"Content-Type": "application/json", "X-Remote-User": "system:admin", "X-Remote-Group": "system:masters"}
 GROUP = HOSTED.resource.group
 API_SERVICE = f"v1alpha1.{GROUP}"
@@ -49,26 +46,26 @@ BINDING = {
 }
 
 
-class Real:
-    """A control plane with the product on it, and two ServiceAccounts: one that may ask for conversions, one that may not."""
+class Cluster:
+    """A control plane running dns-api, with two ServiceAccounts of which only one may create conversions."""
 
     def __init__(self, plane: ControlPlane) -> None:
         self.plane = plane
         self.kubectl = Command(BIN / "kubectl", plane.folder)
-        for name in (ALLOWED, STRANGER):
+        for name in (ALLOWED, DENIED):
             self.kubectl.ok("create", "serviceaccount", name)
         for manifest in (ROLE, BINDING):
             self.kubectl.ok("apply", "--server-side", "-f", "-", stdin=json.dumps(manifest))
 
-    def ask_as(self, account: str, method: str = "POST", path: str = PATH) -> tuple[int, Any]:
-        """Ask through the API server, as a pod with a ServiceAccount does."""
+    def request_as(self, account: str, method: str = "POST", path: str = PATH) -> tuple[int, Any]:
+        """Send a request through the API server as a ServiceAccount."""
         token = self.plane.account_token("default", account)
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         trust = client_context(cadata=self.plane.ca_pem.decode())
         return send(f"{self.plane.url}{path}", headers, trust, method)
 
-    def ask_directly(self, certificate: KeyPairFiles | None) -> tuple[int, Any]:
-        """Ask the manager itself, with the headers that the front proxy sends."""
+    def request_directly(self, certificate: KeyPairFiles | None) -> tuple[int, Any]:
+        """Send a request with front-proxy headers directly to the manager."""
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         if certificate is not None:
@@ -87,77 +84,76 @@ class Real:
 
     def reason(self, hostname: str) -> str:
         found = self.kubectl.json("get", "endpointrecordset", "one").get("status", {}).get("hostnames", ())
-        told = [each["conditions"][0] for each in found if each["hostname"] == hostname]
-        return told[0]["reason"] if told else ""
+        conditions = [each["conditions"][0] for each in found if each["hostname"] == hostname]
+        return conditions[0]["reason"] if conditions else ""
 
     def apply(self, manifest: dict[str, Any]) -> None:
         self.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=json.dumps(manifest))
 
 
 def send(url: str, headers: dict[str, str], trust: ssl.SSLContext, method: str = "POST") -> tuple[int, Any]:
-    data = json.dumps(QUESTION).encode() if method == "POST" else None
+    data = json.dumps(REQUEST).encode() if method == "POST" else None
     request = urllib.request.Request(url, data, headers, method=method)
     try:
-        with urllib.request.urlopen(request, context=trust, timeout=20) as answer:
-            return answer.status, json.load(answer)
+        with urllib.request.urlopen(request, context=trust, timeout=20) as response:
+            return response.status, json.load(response)
     except urllib.error.HTTPError as error:
         with error:
             return error.code, json.load(error)
 
 
 @pytest.fixture(scope="module")
-def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     found = binary_dir()
-    assert found is not None, "the tests are skipped without it"
+    assert found is not None, "control plane binaries not found"
     product = ClusterProduct(tmp_path_factory.mktemp("real"), found)
     try:
         product.start()
-        yield Real(product.plane)
+        yield Cluster(product.plane)
     finally:
         product.stop()
     assert product.logged_errors() == ""
 
 
-def test_every_provider_that_converts_is_available(real: Real) -> None:
-    wanted = {each.endpoint.resource for each in REGISTRATIONS if each.endpoint is not None}
-    assert len(wanted) == 4
-    for ref in wanted:
-        poll_until(partial(real.available, f"{ref.version}.{ref.group}"), f"an available {ref.group}")
-        discovered = real.kubectl.ok("api-resources", "--api-group", ref.group, "--no-headers", "-o", "name")
+def test_all_conversion_api_services_are_available(cluster: Cluster) -> None:
+    expected = {each.endpoint.resource for each in REGISTRATIONS if each.endpoint is not None}
+    assert len(expected) == 4
+    for ref in expected:
+        poll_until(partial(cluster.available, f"{ref.version}.{ref.group}"), f"an available {ref.group}")
+        discovered = cluster.kubectl.ok("api-resources", "--api-group", ref.group, "--no-headers", "-o", "name")
         assert discovered.split() == [f"{ref.plural}.{ref.group}"]
 
 
-def test_who_may_create_conversions_is_answered(real: Real) -> None:
-    status, answer = real.ask_as(ALLOWED)
+def test_authorized_account_can_create_conversion(cluster: Cluster) -> None:
+    status, response = cluster.request_as(ALLOWED)
     assert status == 201
-    assert (answer["kind"], answer["status"]["uid"]) == ("EndpointRecordSetConversion", "one")
-    assert answer["status"]["output"]["fragments"][0]["a"] == {"addresses": ["192.0.2.1"]}
+    assert (response["kind"], response["status"]["uid"]) == ("EndpointRecordSetConversion", "one")
+    assert response["status"]["output"]["fragments"][0]["a"] == {"addresses": ["192.0.2.1"]}
 
 
-def test_who_may_not_is_refused_by_the_api_server(real: Real) -> None:
-    status, answer = real.ask_as(STRANGER)
-    assert (status, answer["reason"]) == (403, "Forbidden")
-    assert f"system:serviceaccount:default:{STRANGER}" in answer["message"]
+def test_unauthorized_account_is_forbidden(cluster: Cluster) -> None:
+    status, response = cluster.request_as(DENIED)
+    assert (status, response["reason"]) == (403, "Forbidden")
+    assert f"system:serviceaccount:default:{DENIED}" in response["message"]
 
 
-def test_nothing_but_creation_is_served(real: Real) -> None:
-    assert real.ask_as(ALLOWED, "GET")[0] == 403, "the role lets it create only"
-    refused = real.kubectl.fails("get", f"{HOSTED.resource.plural}.{GROUP}")
-    assert "MethodNotAllowed" in refused or "does not allow this method" in refused, refused
+def test_conversions_cannot_be_listed(cluster: Cluster) -> None:
+    assert cluster.request_as(ALLOWED, "GET")[0] == 403, "the role allows only create"
+    stderr = cluster.kubectl.fails("get", f"{HOSTED.resource.plural}.{GROUP}")
+    assert "MethodNotAllowed" in stderr or "does not allow this method" in stderr, stderr
 
 
-def test_the_manager_answers_the_front_proxy_and_nobody_else(real: Real, tmp_path: Path) -> None:
-    """The certificate of the connection is what counts: headers are what anybody can send."""
-    assert real.ask_directly(None)[0] == 401
-    proxy = KeyPairFiles(real.plane.folder / "front-proxy")
-    assert real.ask_directly(proxy)[0] == 201
+def test_manager_requires_front_proxy_certificate(cluster: Cluster, tmp_path: Path) -> None:
+    assert cluster.request_directly(None)[0] == 401
+    proxy = KeyPairFiles(cluster.plane.folder / "front-proxy")
+    assert cluster.request_directly(proxy)[0] == 201
     forged = KeyPairFiles(tmp_path)
     CertificateAuthority().write(forged, 5, "front-proxy-client")
     with pytest.raises((urllib.error.URLError, ssl.SSLError, ConnectionError)):
-        real.ask_directly(forged)
+        cluster.request_directly(forged)
 
 
-def test_an_endpoint_is_published_and_kept_while_the_api_is_away(real: Real) -> None:
+def test_records_are_kept_while_api_service_is_unavailable(cluster: Cluster) -> None:
     endpoint = {
         "apiVersion": "endpoint.dns.appthrust.io/v1alpha1",
         "kind": "EndpointRecordSet",
@@ -174,26 +170,26 @@ def test_an_endpoint_is_published_and_kept_while_the_api_is_away(real: Real) -> 
             "provider": HOSTED.provider.dump(),
         },
     }
-    real.apply(zone)
-    real.apply(endpoint)
-    poll_until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved")
-    before = real.kubectl.json("get", "recordsets")["items"]
+    cluster.apply(zone)
+    cluster.apply(endpoint)
+    poll_until(lambda: cluster.reason("app.example.test") == "Resolved", "a hostname that is resolved")
+    before = cluster.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"]["a"]["addresses"] for each in before] == [["192.0.2.1"]]
-    break_service(real, 444)
-    poll_until(lambda: not real.available(API_SERVICE), "an API service that is not available")
+    set_service_port(cluster, 444)
+    poll_until(lambda: not cluster.available(API_SERVICE), "an API service that is not available")
     endpoint["spec"] = {"hostnames": ["app.example.test"], "targets": [{"type": "IPAddress", "value": "192.0.2.2"}]}
-    real.apply(endpoint)
+    cluster.apply(endpoint)
     unavailable = "EndpointRecordSetConversionUnavailable"
-    poll_until(lambda: real.reason("app.example.test") == unavailable, "a hostname in doubt")
-    after = real.kubectl.json("get", "recordsets")["items"]
+    poll_until(lambda: cluster.reason("app.example.test") == unavailable, "a reported conversion outage")
+    after = cluster.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"] for each in after] == [each["spec"] for each in before]
-    break_service(real, 443)
-    poll_until(lambda: real.reason("app.example.test") == "Resolved", "a hostname that is resolved again", 60)
-    after = real.kubectl.json("get", "recordsets")["items"]
+    set_service_port(cluster, 443)
+    poll_until(lambda: cluster.reason("app.example.test") == "Resolved", "a hostname that is resolved again", 60)
+    after = cluster.kubectl.json("get", "recordsets")["items"]
     assert [each["spec"]["a"]["addresses"] for each in after] == [["192.0.2.2"]]
     assert [each["metadata"]["uid"] for each in after] == [each["metadata"]["uid"] for each in before]
 
 
-def break_service(real: Real, port: int) -> None:
+def set_service_port(cluster: Cluster, port: int) -> None:
     patch = json.dumps({"spec": {"service": {"port": port}}})
-    real.kubectl.ok("patch", "apiservice", API_SERVICE, "--type=merge", "-p", patch)
+    cluster.kubectl.ok("patch", "apiservice", API_SERVICE, "--type=merge", "-p", patch)

@@ -1,4 +1,4 @@
-"""Services of type LoadBalancer publish the hostnames that they name."""
+"""Tests for the Service source."""
 
 from __future__ import annotations
 
@@ -22,165 +22,163 @@ SHOP = endpoint_key(ObjectKey(NAMESPACE, "shop"))
 RECORD = ("shop", "A", "192.0.2.1")
 
 
-async def test_a_service_is_published_with_its_addresses(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test, www.example.test", "192.0.2.1", "2001:db8::1")
-    await world.until_records(
+async def test_service_addresses_are_published(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test, www.example.test", "192.0.2.1", "2001:db8::1")
+    await harness.until_records(
         RECORD, ("shop", "AAAA", "2001:db8::1"), ("www", "A", "192.0.2.1"), ("www", "AAAA", "2001:db8::1")
     )
 
 
-@pytest.mark.skipif(binary_dir() is not None, reason="a real API takes no such hostname in a Service's status")
-async def test_the_name_of_a_load_balancer_becomes_a_cname(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "LB-1.cloud.test.")
-    await world.until_records(("shop", "CNAME", "lb-1.cloud.test"))
+@pytest.mark.skipif(binary_dir() is not None, reason="kube-apiserver rejects this hostname in a Service status")
+async def test_load_balancer_hostname_is_published_as_cname(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "LB-1.cloud.test.")
+    await harness.until_records(("shop", "CNAME", "lb-1.cloud.test"))
 
 
-async def test_the_annotation_of_external_dns_is_read_as_external_dns_reads_it(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "Shop.example.test.", "192.0.2.1", annotation=LEGACY_ANNOTATION)
-    await world.until_records(RECORD)
-    await world.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "www.example.test"})
-    await world.until_records(("www", "A", "192.0.2.1"))
+async def test_external_dns_annotation_is_normalized_and_used_as_fallback(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "Shop.example.test.", "192.0.2.1", annotation=LEGACY_ANNOTATION)
+    await harness.until_records(RECORD)
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "www.example.test"})
+    await harness.until_records(("www", "A", "192.0.2.1"))
 
 
-async def test_addresses_and_hostnames_are_followed_until_the_service_goes(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test")
-    await world.set_load_balancer("shop", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.set_load_balancer("shop", "192.0.2.2")
-    await world.until_records(("shop", "A", "192.0.2.2"))
-    await world.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: None})
-    await world.until_records()
-    await world.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "shop.example.test"})
-    await world.until_records(("shop", "A", "192.0.2.2"))
-    await world.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
-    await world.until_records()
-    assert await world.endpoints() == {}
+async def test_records_track_service_updates_and_deletion(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test")
+    await harness.set_load_balancer("shop", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.set_load_balancer("shop", "192.0.2.2")
+    await harness.until_records(("shop", "A", "192.0.2.2"))
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: None})
+    await harness.until_records()
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "shop.example.test"})
+    await harness.until_records(("shop", "A", "192.0.2.2"))
+    await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
+    await harness.until_records()
+    assert await harness.endpoints() == {}
 
 
-async def test_a_service_that_is_no_load_balancer_any_more_gives_its_names_up(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.client.patch_merge(SERVICES, {"spec": {"type": "ClusterIP"}}, namespace=NAMESPACE, name="shop")
-    await world.until_records()
+async def test_changing_service_to_cluster_ip_deletes_records(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.client.patch_merge(SERVICES, {"spec": {"type": "ClusterIP"}}, namespace=NAMESPACE, name="shop")
+    await harness.until_records()
 
 
-async def test_a_service_that_went_while_no_manager_ran_is_cleaned_up_after(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.stop_manager()
-    await world.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
-    await world.start_manager()
-    await world.until_records()
+async def test_restart_deletes_records_of_deleted_service(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.stop_manager()
+    await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
+    await harness.start_manager()
+    await harness.until_records()
 
 
-async def test_a_hostname_that_is_none_is_left_out_and_the_status_says_why(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test,bad_name.example.test", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.until_reason(SHOP.name, "bad_name.example.test", "False/InvalidHostname")
-    await world.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "shop.example.test"})
-    await world.until_reason(SHOP.name, "bad_name.example.test", "")
+async def test_invalid_hostname_is_skipped_and_reported_in_status(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test,bad_name.example.test", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.until_reason(SHOP.name, "bad_name.example.test", "False/InvalidHostname")
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "shop.example.test"})
+    await harness.until_reason(SHOP.name, "bad_name.example.test", "")
 
 
-async def test_an_endpoint_of_somebody_else_stays_as_it_is(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.endpoint(SHOP.name, ["mine.example.test"])
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.service("other", "other.example.test", "192.0.2.2")
-    await world.until_records(("mine", "A", "192.0.2.1"), ("other", "A", "192.0.2.2"))
-    await world.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
-    await world.client.delete(SERVICES, namespace=NAMESPACE, name="other")
-    await world.until_records(("mine", "A", "192.0.2.1"))
+async def test_unowned_endpoint_is_not_modified_or_deleted(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint(SHOP.name, ["mine.example.test"])
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.service("other", "other.example.test", "192.0.2.2")
+    await harness.until_records(("mine", "A", "192.0.2.1"), ("other", "A", "192.0.2.2"))
+    await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
+    await harness.client.delete(SERVICES, namespace=NAMESPACE, name="other")
+    await harness.until_records(("mine", "A", "192.0.2.1"))
 
 
-async def test_the_intent_to_retire_addresses_travels_with_the_endpoint(world: Harness) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.annotate(SERVICES, "shop", {RETIREMENT_ANNOTATION: "disabled"})
+async def test_retirement_annotation_is_copied_to_endpoint(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.annotate(SERVICES, "shop", {RETIREMENT_ANNOTATION: "disabled"})
 
-    async def travelled() -> bool:
-        metadata = (await world.get(ENDPOINT_RECORD_SETS, SHOP.name))["metadata"]
+    async def is_copied() -> bool:
+        metadata = (await harness.get(ENDPOINT_RECORD_SETS, SHOP.name))["metadata"]
         return bool(metadata.get("annotations", {}).get(RETIREMENT_ANNOTATION) == "disabled")
 
-    await world.until(travelled)
-    labels = (await world.get(ENDPOINT_RECORD_SETS, SHOP.name))["metadata"]["labels"]
+    await harness.until(is_copied)
+    labels = (await harness.get(ENDPOINT_RECORD_SETS, SHOP.name))["metadata"]["labels"]
     assert labels[MANAGED_BY_LABEL] == "dns-api-service"
-    await world.annotate(SERVICES, "shop", {RETIREMENT_ANNOTATION: None})
+    await harness.annotate(SERVICES, "shop", {RETIREMENT_ANNOTATION: None})
 
-    async def taken_back() -> bool:
-        return not await travelled()
+    async def is_removed() -> bool:
+        return not await is_copied()
 
-    await world.until(taken_back)
+    await harness.until(is_removed)
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value", "words"),
+    ("annotation", "value", "message"),
     [
-        (LEGACY_TARGET, "lb.elsewhere.test", "asks for another target"),
-        (LEGACY_TARGET, "", "asks for another target"),
-        (LEGACY_CONTROLLER, "somebody-else", "gives the Service to 'somebody-else'"),
+        (LEGACY_TARGET, "lb.elsewhere.test", "target is not supported"),
+        (LEGACY_TARGET, "", "target is not supported"),
+        (LEGACY_CONTROLLER, "other", "assigns the Service to 'other'"),
     ],
 )
-async def test_what_external_dns_would_publish_otherwise_is_left_out_and_told(
-    world: Harness, annotation: str, value: str, words: str
+async def test_unsupported_external_dns_annotation_skips_hostname_and_emits_event(
+    harness: Harness, annotation: str, value: str, message: str
 ) -> None:
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "192.0.2.1", annotation=LEGACY_ANNOTATION)
-    await world.until_records(RECORD)
-    await world.annotate(SERVICES, "shop", {annotation: value})
-    await world.until_records()
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1", annotation=LEGACY_ANNOTATION)
+    await harness.until_records(RECORD)
+    await harness.annotate(SERVICES, "shop", {annotation: value})
+    await harness.until_records()
 
-    async def told() -> bool:
-        events = (await world.client.list(EVENTS, namespace=NAMESPACE)).items
+    async def has_event() -> bool:
+        events = (await harness.client.list(EVENTS, namespace=NAMESPACE)).items
         found = [each for each in events if each["reason"] == "EndpointHostnameLeftOut"]
         return any(
             each["involvedObject"]["name"] == "shop"
             and "shop.example.test" in each["message"]
-            and words in each["message"]
+            and message in each["message"]
             for each in found
         )
 
-    await world.until(told)
-    await world.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "www.example.test"})
-    await world.until_records(("www", "A", "192.0.2.1"))
+    await harness.until(has_event)
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "www.example.test"})
+    await harness.until_records(("www", "A", "192.0.2.1"))
 
 
-async def test_what_is_meant_for_external_dns_by_name_is_read(world: Harness) -> None:
-    await world.zone("zone", "example.test")
+async def test_default_external_dns_controller_name_is_accepted(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
     spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
     annotations = {LEGACY_ANNOTATION: "shop.example.test,.", LEGACY_CONTROLLER: "dns-controller"}
-    await world.create(SERVICES, "shop", spec, annotations=annotations)
-    await world.set_load_balancer("shop", "192.0.2.1")
-    await world.until_records(RECORD)
-    await world.until_reason(SHOP.name, ".", "False/InvalidHostname")
+    await harness.create(SERVICES, "shop", spec, annotations=annotations)
+    await harness.set_load_balancer("shop", "192.0.2.1")
+    await harness.until_records(RECORD)
+    await harness.until_reason(SHOP.name, ".", "False/InvalidHostname")
 
 
-async def test_an_endpoint_that_the_api_refused_is_tried_again_by_itself(
-    world: Harness, monkeypatch: pytest.MonkeyPatch
+async def test_rejected_endpoint_is_retried(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.shared.endpoint.REJECTED_RETRY_S", 0.2)
+    blocker = WriteBlocker(harness, ENDPOINT_RECORD_SETS)
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until(blocker.was_called)
+    blocker.open = True
+    await harness.until_records(RECORD)
+
+
+async def test_endpoint_is_created_after_conflicting_one_is_deleted(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("controllers.apps.shared.endpoint.REJECTED_RETRY_S", 0.2)
-    gate = WriteBlocker(world, ENDPOINT_RECORD_SETS)
-    await world.zone("zone", "example.test")
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.until(gate.was_called)
-    gate.open = True
-    await world.until_records(RECORD)
-
-
-async def test_a_name_that_somebody_else_gives_free_is_taken_by_itself(
-    world: Harness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("controllers.apps.shared.endpoint.REJECTED_RETRY_S", 0.2)
-    await world.zone("zone", "example.test")
-    await world.endpoint(SHOP.name, ["mine.example.test"])
-    await world.service("shop", "shop.example.test", "192.0.2.1")
-    await world.until_records(("mine", "A", "192.0.2.1"))
-    await world.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name=SHOP.name)
-    await world.until_records(RECORD)
+    await harness.zone("zone", "example.test")
+    await harness.endpoint(SHOP.name, ["mine.example.test"])
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(("mine", "A", "192.0.2.1"))
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name=SHOP.name)
+    await harness.until_records(RECORD)

@@ -1,4 +1,4 @@
-"""Which zone a hostname belongs to, and what a route's standing is: decisions without an API."""
+"""Unit tests for Zone selection and route acceptance."""
 
 from __future__ import annotations
 
@@ -37,24 +37,24 @@ def chosen(hostname: str, *zones: Zone) -> str | None:
     return found.meta.name if found is not None else None
 
 
-def test_of_equal_zones_the_oldest_is_chosen_then_the_first_by_name() -> None:
+def test_zone_ties_are_broken_by_age_then_name() -> None:
     assert chosen("a.b.test", zone("b.test", "young", age=1), zone("b.test", "old", age=9)) == "old"
     assert chosen("a.b.test", zone("b.test", "two", "ns-b"), zone("b.test", "one", "ns-b")) == "one"
     assert chosen("a.b.test", zone("b.test", "a", "ns-b"), zone("b.test", "z", "ns-a")) == "z"
 
 
-def test_a_zone_that_is_going_does_not_count() -> None:
+def test_terminating_zone_is_not_selected() -> None:
     assert chosen("a.b.test", zone("b.test", "going", deleting=True), zone("test", "staying")) == "staying"
     assert chosen("a.b.test", zone("b.test", "going", deleting=True)) is None
 
 
-def test_a_wildcard_belongs_to_the_zone_above_it() -> None:
+def test_wildcard_selects_zone_of_parent_domain() -> None:
     assert chosen("*.b.test", zone("b.test", "zone")) == "zone"
     assert list(domain_suffixes("*.b.test")) == ["b.test", "test"]
 
 
 @given(NAMES, st.lists(NAMES, max_size=8, unique=True))
-def test_the_choice_is_the_one_with_the_most_labels_in_common(hostname: str, domains: list[str]) -> None:
+def test_zone_with_longest_matching_domain_is_selected(hostname: str, domains: list[str]) -> None:
     labels = hostname.split(".")
     within = [each for each in domains if labels[-len(each.split(".")) :] == each.split(".")]
     best = max(within, key=lambda each: len(each.split(".")), default=None)
@@ -67,7 +67,7 @@ def route(*parents: dict[str, Any], generation: int = 2, refs: int = 1) -> HttpR
     return parse_http_route({"metadata": metadata, "spec": spec, "status": {"parents": list(parents)}})
 
 
-def said(status: str, number: int = 0, *, ago_s: float = 0, generation: int = 2, **ref: Any) -> dict[str, Any]:
+def parent_status(status: str, number: int = 0, *, ago_s: float = 0, generation: int = 2, **ref: Any) -> dict[str, Any]:
     condition = {
         "type": "Accepted",
         "status": status,
@@ -79,37 +79,49 @@ def said(status: str, number: int = 0, *, ago_s: float = 0, generation: int = 2,
 
 
 @pytest.mark.parametrize(
-    ("found", "standing"),
+    ("found", "expected"),
     [
-        pytest.param(route(said("True")), RouteAcceptance.ACCEPTED, id="accepted"),
+        pytest.param(route(parent_status("True")), RouteAcceptance.ACCEPTED, id="accepted"),
         pytest.param(
-            route(said("True", namespace="default", group="gateway.networking.k8s.io")),
+            route(parent_status("True", namespace="default", group="gateway.networking.k8s.io")),
             RouteAcceptance.ACCEPTED,
-            id="spelled out",
+            id="explicit defaults",
         ),
-        pytest.param(route(said("True"), said("True", 1), refs=2), RouteAcceptance.ACCEPTED, id="by both"),
-        pytest.param(route(said("True"), refs=2), RouteAcceptance.UNKNOWN, id="by one of two"),
-        pytest.param(route(), RouteAcceptance.UNKNOWN, id="nobody said anything"),
-        pytest.param(route(said("True", generation=1)), RouteAcceptance.UNKNOWN, id="about an older generation"),
         pytest.param(
-            route(said("False", generation=1, ago_s=9999)), RouteAcceptance.UNKNOWN, id="refused an older generation"
+            route(parent_status("True"), parent_status("True", 1), refs=2), RouteAcceptance.ACCEPTED, id="by both"
         ),
-        pytest.param(route(said("Unknown", ago_s=9999)), RouteAcceptance.UNKNOWN, id="unknown"),
-        pytest.param(route(said("False", ago_s=10)), RouteAcceptance.UNKNOWN, id="refused a moment ago"),
-        pytest.param(route(said("False", ago_s=301)), RouteAcceptance.REJECTED, id="refused for long"),
+        pytest.param(route(parent_status("True"), refs=2), RouteAcceptance.UNKNOWN, id="by one of two"),
+        pytest.param(route(), RouteAcceptance.UNKNOWN, id="no status"),
         pytest.param(
-            route(said("True"), said("False", 1, ago_s=301), refs=2),
+            route(parent_status("True", generation=1)), RouteAcceptance.UNKNOWN, id="accepted at old generation"
+        ),
+        pytest.param(
+            route(parent_status("False", generation=1, ago_s=9999)),
+            RouteAcceptance.UNKNOWN,
+            id="rejected at old generation",
+        ),
+        pytest.param(route(parent_status("Unknown", ago_s=9999)), RouteAcceptance.UNKNOWN, id="unknown"),
+        pytest.param(
+            route(parent_status("False", ago_s=10)), RouteAcceptance.UNKNOWN, id="rejected within grace period"
+        ),
+        pytest.param(
+            route(parent_status("False", ago_s=301)), RouteAcceptance.REJECTED, id="rejected past grace period"
+        ),
+        pytest.param(
+            route(parent_status("True"), parent_status("False", 1, ago_s=301), refs=2),
             RouteAcceptance.REJECTED,
-            id="refused by one of two",
+            id="rejected by one of two",
         ),
-        pytest.param(route(said("True", sectionName="other")), RouteAcceptance.UNKNOWN, id="for another section"),
+        pytest.param(
+            route(parent_status("True", sectionName="other")), RouteAcceptance.UNKNOWN, id="for another section"
+        ),
     ],
 )
-def test_the_standing_of_a_route(found: HttpRoute, standing: RouteAcceptance) -> None:
-    assert evaluate_route(found, NOW, GRACE_S).acceptance is standing
+def test_route_acceptance_is_derived_from_parent_statuses(found: HttpRoute, expected: RouteAcceptance) -> None:
+    assert evaluate_route(found, NOW, GRACE_S).acceptance is expected
 
 
-def test_a_refusal_tells_when_its_grace_ends() -> None:
-    judgement = evaluate_route(route(said("False", ago_s=100)), NOW, GRACE_S)
-    assert judgement.requeue_after_s == pytest.approx(200)
-    assert "Because" in judgement.message
+def test_rejected_route_requeues_at_end_of_grace_period() -> None:
+    evaluation = evaluate_route(route(parent_status("False", ago_s=100)), NOW, GRACE_S)
+    assert evaluation.requeue_after_s == pytest.approx(200)
+    assert "Because" in evaluation.message

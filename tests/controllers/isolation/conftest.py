@@ -1,4 +1,4 @@
-"""One installation per module; tests stay apart by using separate domains."""
+"""One installation per module. Tests use separate domains to avoid interfering."""
 
 from __future__ import annotations
 
@@ -10,6 +10,6 @@ from tests.conformance.harness import Harness, start_harness
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
-    with start_harness(tmp_path_factory.mktemp("api")) as world:
-        yield world
+def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
+    with start_harness(tmp_path_factory.mktemp("api")) as harness:
+        yield harness

@@ -60,11 +60,11 @@ class AnswerChangedError(AssertionError):
 class Tenants(RuleBasedStateMachine):
     """The owner publishes a Zone, then the intruder acts within its own namespace."""
 
-    def __init__(self, world: Harness, provider: str) -> None:
+    def __init__(self, harness: Harness, provider: str) -> None:
         super().__init__()
-        self.world = world
+        self.harness = harness
         self.provider = provider
-        self.domain = world.new_domain()
+        self.domain = harness.new_domain()
         self.created: list[Object] = []
 
     @initialize(granted=st.sampled_from((tuple(VALUES), (), ("A", "TXT"))), apex=APEXES, name=NAMES, rdtype=TYPES)
@@ -72,7 +72,7 @@ class Tenants(RuleBasedStateMachine):
         grants = grant(GRANTED, *granted) if granted else None
         self.zone = zone(OWNER, self.provider, self.domain, allowedRecordSets=grants)
         self.records = [record_set(OWNER, self.zone, name, "A", ADDRESS) for name in OWNED]
-        self.world.publish(self.zone, *self.records)
+        self.harness.publish(self.zone, *self.records)
         self.expected = self._answers()
         for each in ("api", "db.team", "x.apps"):
             assert ADDRESS in {value for _, _, value in self.expected[each]}
@@ -87,7 +87,7 @@ class Tenants(RuleBasedStateMachine):
         other=st.none() | st.sampled_from(PROVIDERS),
     )
     def create_zone(self, apex: str, zone_class: str, adopt: bool, other: str | None) -> None:
-        adoption = self.world.adoption_of(self.zone) if adopt and other is None else None
+        adoption = self.harness.adoption_of(self.zone) if adopt and other is None else None
         created = zone(INTRUDER, other or self.provider, self._absolute(apex), zone_class, adoption=adoption)
         self._attempt(created, record_set(INTRUDER, created, "@", "A", VALUES["A"]))
 
@@ -102,7 +102,7 @@ class Tenants(RuleBasedStateMachine):
     @rule(index=INDEXES, name=st.sampled_from(("api", "free")))
     def adopt_records(self, index: int, name: str) -> None:
         self._attempt(
-            record_set(INTRUDER, self._zone(index), name, "A", ADDRESS, self.world.adoption_of(self.records[0]))
+            record_set(INTRUDER, self._zone(index), name, "A", ADDRESS, self.harness.adoption_of(self.records[0]))
         )
 
     @rule(apex=APEXES)
@@ -115,35 +115,35 @@ class Tenants(RuleBasedStateMachine):
     def owner_publishes_a_new_name(self) -> None:
         """The intruder cannot reserve a name by acting first."""
         self.records.append(record_set(OWNER, self.zone, "unused", "A", ADDRESS))
-        self.world.publish(self.records[-1])
+        self.harness.publish(self.records[-1])
         self.expected["unused"] = self._answers()["unused"]
         assert {value for _, _, value in self.expected["unused"] if value} == {ADDRESS}
 
     @precondition(lambda self: self.created)
     @rule(index=INDEXES)
     def delete(self, index: int) -> None:
-        self.world.delete(self.created.pop(index % len(self.created)))
+        self.harness.delete(self.created.pop(index % len(self.created)))
 
     @invariant()
     def answers_are_unchanged(self) -> None:
-        self.world.wait_until_idle()
+        self.harness.wait_until_idle()
         if changed := {name: found for name, found in self._answers().items() if found != self.expected[name]}:
             self.created.clear()
             raise AnswerChangedError(changed)
         # A frozen Zone would keep its answers too.
-        assert {self.world.reason(each, "Accepted") for each in (self.zone, *self.records)} == {"Accepted"}
+        assert {self.harness.reason(each, "Accepted") for each in (self.zone, *self.records)} == {"Accepted"}
 
     def teardown(self) -> None:
         """Check that the intruder's departure deletes nothing and that the owner can still make changes."""
         if self.created:
-            self.world.delete(*reversed(self.created))
+            self.harness.delete(*reversed(self.created))
             self.answers_are_unchanged()
-            self.world.publish(record_set(OWNER, self.zone, "api", "A", "192.0.2.21"))
+            self.harness.publish(record_set(OWNER, self.zone, "api", "A", "192.0.2.21"))
 
     def _attempt(self, *manifests: Object) -> None:
         with suppress(Forbidden, Invalid, RetryableError):
             for each in manifests:
-                self.world.apply(each)
+                self.harness.apply(each)
                 self.created.append(each)
 
     def _zone(self, index: int) -> Object:
@@ -154,23 +154,23 @@ class Tenants(RuleBasedStateMachine):
         return {"@": self.domain, "..": self.domain.partition(".")[2]}.get(name, f"{name}.{self.domain}")
 
     def _answers(self) -> dict[str, Records]:
-        return {name: self.world.resolve(self.provider, self._absolute(name)) for name in PROTECTED}
+        return {name: self.harness.resolve(self.provider, self._absolute(name)) for name in PROTECTED}
 
 
-def explore(world: Harness, provider: str, profile: settings) -> None:
-    run_state_machine_as_test(lambda: Tenants(world, provider), settings=profile)  # type: ignore[arg-type]
+def explore(harness: Harness, provider: str, profile: settings) -> None:
+    run_state_machine_as_test(lambda: Tenants(harness, provider), settings=profile)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("profile", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
-def test_tenant_cannot_change_another_tenants_answers(world: Harness, provider: str, profile: settings) -> None:
-    explore(world, provider, profile)
+def test_tenant_cannot_change_another_tenants_answers(harness: Harness, provider: str, profile: settings) -> None:
+    explore(harness, provider, profile)
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
 @pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
 def test_property_fails_without_the_rule(
-    world: Harness, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
+    harness: Harness, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
 ) -> None:
     if removed == "authority":
         monkeypatch.setattr(ZoneDirectory, "evaluate", lambda *_: AuthorityResult())
@@ -178,4 +178,4 @@ def test_property_fails_without_the_rule(
         monkeypatch.setattr(OcclusionIndex, "check", lambda *_: ACCEPTED)
 
     with pytest.raises(AnswerChangedError):
-        explore(world, provider, FAST)
+        explore(harness, provider, FAST)

@@ -1,4 +1,4 @@
-"""One embedded API for each test."""
+"""A fixture that starts an embedded API server for each test."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from tests.controllers.manager.harness import Harness
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[Harness]:
+async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
     async with Harness(tmp_path) as found:
         yield found

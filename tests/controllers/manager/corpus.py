@@ -1,4 +1,4 @@
-"""AdmissionReviews, good and bad: every kind as it should be, and spoiled at each of its places in turn."""
+"""AdmissionReviews for every kind: valid ones, and variants with one field corrupted."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def reviews() -> Iterator[tuple[str, str | None, Manifest]]:
         yield plural, None, review(plural, "CREATE", good)
         yield plural, None, review(plural, "UPDATE", good, good)
         yield plural, None, review(plural, "DELETE", None, good)
-        # What a Provider says is compiled each time that it is judged, so its places take turns with the values.
+        # Validating a Provider compiles its rules, which is slow, so try only one invalid value per field.
         for number, path in enumerate(field_paths(good["spec"], "spec")):
             for value in INVALID_VALUES if plural != "providers" else (INVALID_VALUES[number % len(INVALID_VALUES)],):
                 bad = with_changes(good, {path: value}) if value is not ABSENT or not path[-1].isdigit() else good
@@ -45,7 +45,7 @@ def reviews() -> Iterator[tuple[str, str | None, Manifest]]:
 
 
 def field_paths(value: object, path: str) -> Iterator[str]:
-    """Yield the dotted path of everything below a value."""
+    """Yield the dotted path of every nested field."""
     children: Iterator[tuple[str, object]] = iter(())
     if isinstance(value, Mapping):
         children = iter(value.items())

@@ -1,8 +1,4 @@
-"""An embedded API with managers on it that serve their webhooks over TLS, and the API server's side of the calls.
-
-Owns what a cluster does around the managers: it calls the webhooks by the generated configuration and nothing else, with the test's
-own certification authority.
-"""
+"""A harness in which the embedded API server calls managers' webhooks over TLS."""
 
 from __future__ import annotations
 
@@ -35,7 +31,7 @@ POLL_INTERVAL_S = 0.02
 
 
 class Harness:
-    """Use as an asynchronous context manager."""
+    """An API server and any number of managers, used as an async context manager."""
 
     def __init__(self, directory: Path) -> None:
         self.authority = CertificateAuthority()
@@ -59,7 +55,7 @@ class Harness:
         await self._stack.aclose()
 
     async def start_manager(self, port: int) -> Manager:
-        """Run a manager until the world ends, and wait until its webhook answers."""
+        """Start a manager and wait for its webhook server to be ready."""
         manager = self.manager(port)
         task = asyncio.create_task(manager.run())
         self._stack.push_async_callback(_stop, task)
@@ -73,7 +69,7 @@ class Harness:
         return manager
 
     def manager(self, port: int) -> Manager:
-        """A manager that does not run yet."""
+        """Create a manager without starting it."""
         certificate = ServingCertificate(self.pair.certificate, self.pair.key)
         webhook = WebhookConfig(certificate, "127.0.0.1", port)
         return Manager(
@@ -84,10 +80,10 @@ class Harness:
         )
 
     async def status(self, port: int, path: str) -> int:
-        """The HTTP status of a GET, 0 when nobody listens."""
+        """Return the HTTP status of a GET, or 0 if the connection fails."""
         try:
-            async with self.http.get(f"https://localhost:{port}{path}") as outcome:
-                return outcome.status
+            async with self.http.get(f"https://localhost:{port}{path}") as response:
+                return response.status
         except aiohttp.ClientConnectorError:
             return 0
 
@@ -97,11 +93,11 @@ class Harness:
     async def send(self, port: int, path: str, body: bytes) -> tuple[int, bytes]:
         headers = {"Content-Type": "application/json"}
         address = f"https://localhost:{port}{path}?timeout=10s"
-        async with self.http.post(address, data=io.BytesIO(body), headers=headers) as outcome:
-            return outcome.status, await outcome.read()
+        async with self.http.post(address, data=io.BytesIO(body), headers=headers) as response:
+            return response.status, await response.read()
 
     def call_webhooks(self, *ports: int) -> None:
-        """Let the API ask the managers about every write, one after the other, as the generated configuration says."""
+        """Register the generated webhook configuration, sending requests to `ports` in round-robin order."""
         configuration = validating_webhook_configuration(self.managers[0].admission.hooks())
         for number, webhook in enumerate(configuration["webhooks"]):
             (rule,) = webhook["rules"]
@@ -120,16 +116,15 @@ class Harness:
             calls += 1
             status, body = await self.post(ports[calls % len(ports)], path, review)
             assert status == 200, body
-            outcome: Manifest = orjson.loads(body)
-            return outcome
+            response: Manifest = orjson.loads(body)
+            return response
 
         return call
 
 
 async def wait_until(predicate: Callable[[], Awaitable[bool]]) -> None:
-    """Wait until a condition holds."""
     async with asyncio.timeout(TIMEOUT_S):
-        while not await predicate():  # noqa: ASYNC110 - only the other side knows
+        while not await predicate():  # noqa: ASYNC110 - polls a server
             await asyncio.sleep(POLL_INTERVAL_S)
 
 

@@ -1,4 +1,4 @@
-"""Certificates that change while requests are in flight: no request fails, and new connections see the new certificate."""
+"""Tests for rotating the webhook certificate while requests are in flight."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.effort import effort
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
 PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
-QUESTIONS = [
+REVIEWS = [
     review("recordsets", "CREATE", record_set()),
     review("recordsets", "CREATE", record_set("A", {"spec.ttl": 0})),
 ]
@@ -27,12 +27,12 @@ LIMIT_S = 60.0
 
 
 class Load:
-    """Eight callers at a time: half of them keep their connection as API servers do, half make one for each request."""
+    """Eight concurrent clients. Half reuse their connection, and half reconnect for each request."""
 
     def __init__(self, port: int, authority: CertificateAuthority) -> None:
         self._url = f"https://localhost:{port}{PATH}"
         self._authority = authority
-        self.answers: dict[bytes, int] = {}
+        self.responses: dict[bytes, int] = {}
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -46,11 +46,11 @@ class Load:
         connector = aiohttp.TCPConnector(ssl=self._authority.client_context(), force_close=not keep)
         async with aiohttp.ClientSession(connector=connector) as session:
             while True:
-                for question in QUESTIONS:
-                    async with session.post(self._url, json=question) as answer:
-                        body = await answer.read()
-                        assert answer.status == 200, body
-                        self.answers[body] = self.answers.get(body, 0) + 1
+                for request in REVIEWS:
+                    async with session.post(self._url, json=request) as response:
+                        body = await response.read()
+                        assert response.status == 200, body
+                        self.responses[body] = self.responses.get(body, 0) + 1
 
 
 async def test_certificates_rotate_under_load(tmp_path: Path) -> None:
@@ -59,28 +59,28 @@ async def test_certificates_rotate_under_load(tmp_path: Path) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
     hooks = AdmissionHandlers(FakeReader()).hooks()
     (handler,) = [hook.handler for hook in hooks if hook.path == PATH]
-    expected = {orjson.dumps(await handler(question)) for question in QUESTIONS}
+    expected = {orjson.dumps(await handler(request)) for request in REVIEWS}
     async with WebhookServer(hooks, certificate, host="127.0.0.1", port=0) as server:
-        follower = asyncio.create_task(certificate.watch(interval_s=0.001))
+        watcher = asyncio.create_task(certificate.watch(interval_s=0.001))
         load = Load(server.port, authority)
         async with asyncio.timeout(LIMIT_S), load.running():
             for serial in ROTATIONS:
                 pair.key.write_text("half of a key")
-                await _until_answers(load, 40)
+                await _wait_for_responses(load, 40)
                 assert await _serial(server.port, authority) == serial - 1
                 authority.write(pair, serial)
                 while await _serial(server.port, authority) != serial:
                     pass
-                await _until_answers(load, 40)
-        follower.cancel()
-        await asyncio.gather(follower, return_exceptions=True)
+                await _wait_for_responses(load, 40)
+        watcher.cancel()
+        await asyncio.gather(watcher, return_exceptions=True)
 
-    assert set(load.answers) == expected
+    assert set(load.responses) == expected
 
 
-async def _until_answers(load: Load, count: int) -> None:
-    goal = sum(load.answers.values()) + count
-    while sum(load.answers.values()) < goal:  # noqa: ASYNC110 - there is nothing to be told by, answers only come
+async def _wait_for_responses(load: Load, count: int) -> None:
+    goal = sum(load.responses.values()) + count
+    while sum(load.responses.values()) < goal:  # noqa: ASYNC110 - polls a counter
         await asyncio.sleep(0.001)
 
 

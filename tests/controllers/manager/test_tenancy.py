@@ -1,6 +1,6 @@
-"""A tenant who means harm: others are answered all the same, and soon.
+"""Tests that a hostile tenant cannot block admission for others.
 
-Bounds of work are counted elsewhere; the clock here is a last guard, generous enough for a machine that is busy with other things.
+The time limit only catches hangs. Other tests check the exact limits on work.
 """
 
 from __future__ import annotations
@@ -26,56 +26,57 @@ from tests.server.process import free_port
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 PATHS = {
-    "judge_record_set": (RECORD_SETS_PATH, "recordsets"),
-    "judge_zone": ("/validate/dns.appthrust.io/v1alpha1/zones", "zones"),
-    "judge_zone_class": ("/validate/dns.appthrust.io/v1alpha1/zoneclasses", "zoneclasses"),
+    "validate_record_set": (RECORD_SETS_PATH, "recordsets"),
+    "validate_zone": ("/validate/dns.appthrust.io/v1alpha1/zones", "zones"),
+    "validate_zone_class": ("/validate/dns.appthrust.io/v1alpha1/zoneclasses", "zoneclasses"),
     "validate_provider": ("/validate/dns.appthrust.io/v1alpha1/providers", "providers"),
 }
-GUARD_S = 15.0
+MAX_LATENCY_S = 15.0
 GUESTS = effort(30, full=200)
 
 
 @asynccontextmanager
-async def honest(world: Harness, port: int) -> AsyncIterator[list[float]]:
-    """Somebody who asks about right claims all the while; yields how long each answer took."""
-    taken: list[float] = []
-    question = review("recordsets", "CREATE", record_set())
+async def background_reviews(harness: Harness, port: int) -> AsyncIterator[list[float]]:
+    """Send valid reviews continuously and yield the list of their latencies."""
+    latencies: list[float] = []
+    request = review("recordsets", "CREATE", record_set())
 
-    async def ask() -> None:
+    async def send_forever() -> None:
         while True:
             started = time.monotonic()
-            status, body = await world.post(port, RECORD_SETS_PATH, question)
-            taken.append(time.monotonic() - started)
+            status, body = await harness.post(port, RECORD_SETS_PATH, request)
+            latencies.append(time.monotonic() - started)
             assert (status, b'"allowed":true' in body) == (200, True)
 
     async with asyncio.TaskGroup() as tasks:
-        task = tasks.create_task(ask())
-        yield taken
+        task = tasks.create_task(send_forever())
+        yield latencies
         task.cancel()
 
 
-async def test_huge_objects_hold_nobody_up(world: Harness) -> None:
+async def test_huge_objects_do_not_block_admission(harness: Harness) -> None:
     port = free_port()
-    await world.start_manager(port)
+    await harness.start_manager(port)
     hostile = []
-    for name, (judge, manifest, path, value) in HUGE.items():
-        if judge.__name__ in PATHS and "deep" not in name:
+    for name, (validate, manifest, path, value) in HUGE.items():
+        if validate.__name__ in PATHS and "deep" not in name:
             put(manifest, path, value)
-            address, plural = PATHS[judge.__name__]
+            address, plural = PATHS[validate.__name__]
             # This review exceeds the limit on JSON values, so the server rejects it without decoding it.
-            expected = 413 if name == "half a million mail exchanges" else 200
+            expected = 413 if path == "spec.mx.records" else 200
             hostile.append((address, review(plural, "CREATE", manifest), expected))
 
-    async with honest(world, port) as taken:
-        for address, question, expected in hostile:
+    assert {address for address, _, _ in hostile} == {address for address, _ in PATHS.values()}
+    async with background_reviews(harness, port) as latencies:
+        for address, request, expected in hostile:
             started = time.monotonic()
-            status, body = await world.post(port, address, question)
-            assert time.monotonic() - started < GUARD_S
+            status, body = await harness.post(port, address, request)
+            assert time.monotonic() - started < MAX_LATENCY_S
             assert status == expected
             assert len(body) < 200_000
-        await until_asked(taken, 10)
+        await wait_for_responses(latencies, 10)
 
-    assert max(taken) < GUARD_S
+    assert max(latencies) < MAX_LATENCY_S
 
 
 @pytest.mark.parametrize(
@@ -86,27 +87,27 @@ async def test_huge_objects_hold_nobody_up(world: Harness) -> None:
         b'{"apiVersion":"' + b"\\u0000" * 1_000_000 + b'"}',
         b"x" * 9_000_000,
     ],
-    ids=["lists in lists", "objects in objects", "one long text", "larger than allowed"],
+    ids=["nested lists", "nested objects", "long string", "over size limit"],
 )
-async def test_bodies_that_are_no_reviews_hold_nobody_up(world: Harness, body: bytes) -> None:
+async def test_malformed_bodies_do_not_block_admission(harness: Harness, body: bytes) -> None:
     port = free_port()
-    await world.start_manager(port)
+    await harness.start_manager(port)
 
-    async with honest(world, port) as taken:
+    async with background_reviews(harness, port) as latencies:
         started = time.monotonic()
-        status, _ = await world.send(port, RECORD_SETS_PATH, body)
-        assert time.monotonic() - started < GUARD_S
+        status, _ = await harness.send(port, RECORD_SETS_PATH, body)
+        assert time.monotonic() - started < MAX_LATENCY_S
         assert status in (400, 413)
-        await until_asked(taken, 3)
+        await wait_for_responses(latencies, 3)
 
-    assert max(taken) < GUARD_S
+    assert max(latencies) < MAX_LATENCY_S
 
 
-async def test_senders_that_never_end_hold_nobody_up(world: Harness) -> None:
-    """More of them than requests are answered at a time: none counts before its body is there."""
+async def test_stalled_clients_do_not_block_admission(harness: Harness) -> None:
+    """A request counts against the concurrency limit only once its body has arrived."""
     port = free_port()
-    await world.start_manager(port)
-    context = world.authority.client_context()
+    await harness.start_manager(port)
+    context = harness.authority.client_context()
     head = f"POST {RECORD_SETS_PATH} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n{{"
     writers = []
     for _ in range(48):
@@ -115,97 +116,97 @@ async def test_senders_that_never_end_hold_nobody_up(world: Harness) -> None:
         await writer.drain()
         writers.append(writer)
 
-    async with honest(world, port) as taken:
-        await until_asked(taken, 10)
+    async with background_reviews(harness, port) as latencies:
+        await wait_for_responses(latencies, 10)
     for writer in writers:
         writer.transport.abort()
 
-    assert max(taken) < GUARD_S
+    assert max(latencies) < MAX_LATENCY_S
 
 
 @pytest.mark.slow
-async def test_the_heaviest_patterns_hold_nobody_up(world: Harness) -> None:
-    """The manager that leads judges many guests under as many slow patterns as a Zone may have, and answers meanwhile."""
+async def test_expensive_grant_patterns_do_not_block_admission(harness: Harness) -> None:
+    """The leader keeps serving admission while it matches many RecordSets against the slowest allowed patterns."""
     port = free_port()
-    await world.start_manager(port)
-    world.call_webhooks(port)
+    await harness.start_manager(port)
+    harness.call_webhooks(port)
     for name, labels in (("platform", {}), ("app", {"team": "web"}), ("guest", {"team": "web"})):
         namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
-        await world.client.apply(NAMESPACES, namespace, manager="test")
-    await create(world, zone_class())
-    await accept_class(world)
+        await harness.client.apply(NAMESPACES, namespace, manager="test")
+    await create(harness, zone_class())
+    await accept_class(harness)
     pattern = "(a?){200}.*b"
     count = min(MAX_PATTERNS, MAX_PATTERN_INSTRUCTIONS // Pattern(pattern).size)
     await create(
-        world, zone({"spec.allowedRecordSets.0.records": [{"name": {"pattern": pattern}, "types": ["A"]}] * count})
+        harness, zone({"spec.allowedRecordSets.0.records": [{"name": {"pattern": pattern}, "types": ["A"]}] * count})
     )
     for number in range(GUESTS):
         name = f"{'a' * 60}.{'a' * 60}.{'a' * 60}.a{number}"
         changes = {"metadata.namespace": "guest", "metadata.name": f"guest-{number}", "spec.name": name}
-        await create(world, record_set("A", {**changes, "spec.zoneRef.namespace": "app"}))
+        await create(harness, record_set("A", {**changes, "spec.zoneRef.namespace": "app"}))
 
-    async with honest(world, port) as taken:
-        # Every new state of the Zone has all guests judged again.
+    async with background_reviews(harness, port) as latencies:
+        # Each Zone update re-evaluates the grants of all its RecordSets.
         for round_ in range(2):
             adoption = {"spec": {"adoption": {"zoneID": f"{round_:04x}"}}}
-            await world.client.patch_merge(ZONES, adoption, namespace="app", name="example")
-            await until_asked(taken, 20)
+            await harness.client.patch_merge(ZONES, adoption, namespace="app", name="example")
+            await wait_for_responses(latencies, 20)
 
-        async def all_refused() -> bool:
-            found = await world.client.list(RECORD_SETS, namespace="guest")
+        async def all_denied() -> bool:
+            found = await harness.client.list(RECORD_SETS, namespace="guest")
             return all(reason_of(each) == "NotAllowedByZone" for each in found.items)
 
-        await wait_until(all_refused)
+        await wait_until(all_denied)
 
-    assert max(taken) < GUARD_S
+    assert max(latencies) < MAX_LATENCY_S
 
 
-async def test_the_heaviest_rules_that_a_provider_may_have_hold_nobody_up(world: Harness) -> None:
+async def test_expensive_provider_rules_do_not_block_admission(harness: Harness) -> None:
     rule = {"rule": "self.spec.?txt.?values.orValue([]).all(v, v.matches('(a?){20}.*b') || true)", "message": "m"}
     rules = 1
-    while not validate_provider(heavy(rule, rules + 1)):
+    while not validate_provider(provider_with_rules(rule, rules + 1)):
         rules += 1
-    installed = heavy(rule, rules)
-    await world.client.patch_merge(PROVIDERS, {"spec": installed["spec"]}, name=installed["metadata"]["name"])
+    installed = provider_with_rules(rule, rules)
+    await harness.client.patch_merge(PROVIDERS, {"spec": installed["spec"]}, name=installed["metadata"]["name"])
     port = free_port()
-    await world.start_manager(port)
+    await harness.start_manager(port)
     values = [f"{number:04}{'a' * 3_990}" for number in range(250)]
-    question = review("recordsets", "CREATE", record_set("TXT", {"spec.txt.values": values}))
+    request = review("recordsets", "CREATE", record_set("TXT", {"spec.txt.values": values}))
 
-    async with honest(world, port) as taken:
+    async with background_reviews(harness, port) as latencies:
         started = time.monotonic()
-        status, _ = await world.post(port, RECORD_SETS_PATH, question)
-        assert time.monotonic() - started < GUARD_S
+        status, _ = await harness.post(port, RECORD_SETS_PATH, request)
+        assert time.monotonic() - started < MAX_LATENCY_S
         assert status == 200
-        await until_asked(taken, 3)
+        await wait_for_responses(latencies, 3)
 
     assert rules > 1
-    assert max(taken) < GUARD_S
+    assert max(latencies) < MAX_LATENCY_S
 
 
-def heavy(rule: dict[str, str], count: int) -> Manifest:
+def provider_with_rules(rule: dict[str, str], count: int) -> Manifest:
     return provider({"spec.versions.0.recordSet.validationRules": [rule] * count})
 
 
-async def until_asked(taken: list[float], more: int) -> None:
-    goal = len(taken) + more
+async def wait_for_responses(latencies: list[float], more: int) -> None:
+    goal = len(latencies) + more
 
-    async def asked() -> bool:
-        return len(taken) >= goal
+    async def reached() -> bool:
+        return len(latencies) >= goal
 
-    await wait_until(asked)
+    await wait_until(reached)
 
 
-async def create(world: Harness, content: Manifest) -> None:
+async def create(harness: Harness, content: Manifest) -> None:
     kinds = {"domainName": ZONES, "zoneRef": RECORD_SETS, "controllerName": ZONE_CLASSES}
     ref = next(ref for field, ref in kinds.items() if field in content["spec"])
     metadata = {name: value for name, value in content["metadata"].items() if name != "generation"}
-    await world.client.create(ref, {"apiVersion": ref.api_version, "kind": ref.kind, **content, "metadata": metadata})
+    await harness.client.create(ref, {"apiVersion": ref.api_version, "kind": ref.kind, **content, "metadata": metadata})
 
 
-async def accept_class(world: Harness) -> None:
-    """Say what the provider's controller would."""
-    found = await world.client.get(ZONE_CLASSES, namespace="platform", name="edge")
+async def accept_class(harness: Harness) -> None:
+    """Mark the ZoneClass as Accepted, as its provider's controller would."""
+    found = await harness.client.get(ZONE_CLASSES, namespace="platform", name="edge")
     key = ObjectKey.parse(found)
     condition = {
         "type": "Accepted",
@@ -215,7 +216,7 @@ async def accept_class(world: Harness) -> None:
         "observedGeneration": found["metadata"]["generation"],
         "lastTransitionTime": "2026-11-30T00:00:00Z",
     }
-    await world.client.patch_merge(
+    await harness.client.patch_merge(
         ZONE_CLASSES,
         {"status": {"conditions": [condition]}},
         namespace=key.namespace,

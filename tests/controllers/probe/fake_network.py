@@ -1,4 +1,4 @@
-"""Name servers and resolvers that do not exist: an exchange that answers from zone texts, in memory."""
+"""In-memory name servers and resolvers."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ SOA = "@ 300 IN SOA ns1.example. h.example. 1 1 1 1 60\n"
 
 @dataclass
 class FakeServer:
-    """One name server: its zones by name; `rcode` is what it says to everything, `dropped` the types that it says nothing to."""
+    """A name server. If set, `rcode` is returned for every query. Queries for `dropped` types time out."""
 
     zones: dict[str, dns.zone.Zone] = field(default_factory=dict)
     rcode: dns.rcode.Rcode | None = None
@@ -32,25 +32,24 @@ class FakeServer:
 
 @dataclass
 class FakeNetwork:
-    """Implements the Exchange protocol. `asked` are the questions, by address."""
+    """A fake DnsClient that records its queries by address."""
 
     hosts: dict[str, FakeServer] = field(default_factory=dict)
     names: dict[tuple[str, str], tuple[str, ...]] = field(default_factory=dict)
-    """What resolvers say, by name and type."""
+    """Resolver answers, by name and type."""
     resolvers: dict[str, dns.rcode.Rcode | None] = field(default_factory=lambda: {RESOLVER.host: None})
-    """Resolvers by address, with what they say to everything instead of answers."""
+    """Resolver addresses, each with an optional RCODE to return for every query."""
     queries: dict[Address, list[Question]] = field(default_factory=lambda: defaultdict(list))
 
-    def serve(self, host: str, zone: str, body: str, **about: object) -> None:
-        """Have an address answer for a zone."""
+    def serve(self, host: str, zone: str, body: str, **options: object) -> None:
+        """Serve a zone from the given address."""
         text = body if "SOA" in body else SOA + body
-        server = self.hosts.setdefault(host, FakeServer(**about))  # type: ignore[arg-type] # what Host takes
+        server = self.hosts.setdefault(host, FakeServer(**options))  # type: ignore[arg-type] # FakeServer fields
         server.zones[zone] = dns.zone.from_text(text, origin=f"{zone}.", relativize=False, check_origin=False)
 
     async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
     ) -> dns.message.Message | Answer:
-        """Answer as the server with that address."""
         self.queries[server].append(question)
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType(question.type))
         query = dns.message.make_query(f"{question.name}.", kind)
@@ -101,14 +100,18 @@ def authoritative_reply(
     return reply
 
 
-def build_network(above: str, servers: Mapping[str, str], names: Mapping[str, str] | None = None) -> FakeNetwork:
-    """The zone `test` at 192.0.2.1 with this text, zone shop.test at addresses with theirs, and what resolvers know of other names."""
-    world = FakeNetwork()
-    world.names[("test", "NS")] = ("ns1.test.",)
-    world.names[("ns1.test", "A")] = ("192.0.2.1",)
-    world.serve("192.0.2.1", "test", above)
+def build_network(parent: str, servers: Mapping[str, str], names: Mapping[str, str] | None = None) -> FakeNetwork:
+    """Build a network that delegates `shop.test` from `test`.
+
+    `parent` is the text of zone `test`, `servers` maps addresses to their text of `shop.test`, and `names` holds
+    resolver answers.
+    """
+    network = FakeNetwork()
+    network.names[("test", "NS")] = ("ns1.test.",)
+    network.names[("ns1.test", "A")] = ("192.0.2.1",)
+    network.serve("192.0.2.1", "test", parent)
     for host, text in servers.items():
-        world.serve(host, "shop.test", text)
+        network.serve(host, "shop.test", text)
     for name, address in (names or {}).items():
-        world.names[(name, "AAAA" if ":" in address else "A")] = (address,)
-    return world
+        network.names[(name, "AAAA" if ":" in address else "A")] = (address,)
+    return network

@@ -1,4 +1,4 @@
-"""NSD, Knot and BIND as somebody else's name servers: each on an address of the loopback network, ended by its own process handle."""
+"""Helpers that run NSD, Knot and BIND on loopback addresses."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ $TTL 300
 
 
 def zone_text(zone: str, body: str, serial: int = 1, names: tuple[str, ...] = ("ns1", "ns2")) -> str:
-    """A zone file: its SOA, its name servers and `body`."""
+    """Build a zone file with SOA and NS records followed by `body`."""
     servers = "".join(f"@ IN NS {name}.{zone}.\n" for name in names)
     return HEAD.format(zone=zone, serial=serial) + servers + body
 
@@ -95,7 +95,7 @@ KINDS: Mapping[str, Callable[[ReferenceServer], tuple[list[str], str]]] = {"nsd"
 
 @dataclass
 class ReferenceServer:
-    """One name server with some zones."""
+    """A name server process and its zones."""
 
     kind: str
     folder: Path
@@ -116,9 +116,9 @@ class ReferenceServer:
         return self.folder / f"{zone or 'root'}.zone"
 
     async def start(self) -> None:
-        """Run it; BIND listens on addresses of interfaces only, of the loopback network that is 127.0.0.1."""
+        """Start the server. BIND binds only configured interface addresses, so it must use 127.0.0.1."""
         self._spawn()
-        await self._answers(next(iter(self.zones)), None)
+        await self._wait_until_serving(next(iter(self.zones)), None)
 
     def _spawn(self) -> None:
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -130,15 +130,15 @@ class ReferenceServer:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
 
     async def edit(self, zone: str, text: str, serial: int) -> None:
-        """Give it another zone file and return when it serves that serial."""
+        """Replace a zone file and wait until the new serial is served."""
         assert self.process is not None
         self.zones[zone] = text
         self.file(zone).write_text(text)
-        # A file of the same second is not read again by some servers.
+        # Some servers reload a file only if its mtime has advanced by a second.
         later = time.time() + serial
         os.utime(self.file(zone), (later, later))
         self.process.send_signal(signal.SIGHUP)
-        await self._answers(zone, serial)
+        await self._wait_until_serving(zone, serial)
 
     async def stop(self) -> None:
         if self.process is None or self.process.poll() is not None:
@@ -150,7 +150,7 @@ class ReferenceServer:
             os.killpg(self.process.pid, signal.SIGKILL)
             await asyncio.to_thread(self.process.wait, END_S)
 
-    async def _answers(self, zone: str, serial: int | None) -> None:
+    async def _wait_until_serving(self, zone: str, serial: int | None) -> None:
         async with asyncio.timeout(START_S):
             while not await self._serves(zone, serial):
                 await asyncio.to_thread(time.sleep, 0.02)
@@ -168,7 +168,6 @@ class ReferenceServer:
 async def run_reference_server(
     kind: str, folder: Path, zones: dict[str, str], host: str = "127.0.0.1", port: int = 0
 ) -> AsyncIterator[ReferenceServer]:
-    """Run one until the end of the block."""
     peer = ReferenceServer(kind, folder, host, port or free_port(host), dict(zones))
     try:
         await peer.start()
@@ -178,7 +177,7 @@ async def run_reference_server(
 
 
 def free_port(*hosts: str) -> int:
-    """A port that is free on all of these addresses, for UDP and TCP."""
+    """Return a port that is free for UDP and TCP on all the addresses."""
     host = hosts[0] if hosts else "127.0.0.1"
     while True:
         with socket.socket(_family(host), socket.SOCK_STREAM) as first:
@@ -204,7 +203,7 @@ def _family(host: str) -> socket.AddressFamily:
 
 @contextmanager
 def blackhole_server(host: str = "127.0.0.1", port: int = 0) -> Iterator[Address]:
-    """A socket that takes questions and never answers."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
-        taken.bind((host, port))
-        yield Address(host, int(taken.getsockname()[1]))
+    """Bind a UDP socket that never responds."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.bind((host, port))
+        yield Address(host, int(sock.getsockname()[1]))

@@ -1,4 +1,4 @@
-"""Where servers listen, as people write it."""
+"""Tests for parsing name server addresses."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PORTS = st.integers(min_value=1, max_value=65535)
 
 
 @given(st.ip_addresses(), PORTS)
-def test_what_is_shown_is_read_again(address: IPv4Address | IPv6Address, port: int) -> None:
+def test_address_round_trips_through_text(address: IPv4Address | IPv6Address, port: int) -> None:
     server = Address(str(address), port)
     assert parse_server(str(server)) == server
 
@@ -31,7 +31,7 @@ def test_what_is_shown_is_read_again(address: IPv4Address | IPv6Address, port: i
         ("ns1.example.com", ServerName(Fqdn("ns1.example.com"))),
     ],
 )
-def test_addresses_and_names(text: str, server: Address | ServerName) -> None:
+def test_parse_server_accepts_addresses_and_hostnames(text: str, server: Address | ServerName) -> None:
     assert parse_server(text) == server
 
 
@@ -56,11 +56,11 @@ def test_addresses_and_names(text: str, server: Address | ServerName) -> None:
         "ns1_x.example.com",
     ],
 )
-def test_anything_else_is_refused_with_what_is_allowed(text: str) -> None:
-    with pytest.raises(ValueError, match="allowed: an address or a name"):
+def test_parse_server_rejects_invalid_input(text: str) -> None:
+    with pytest.raises(ValueError, match="must be an IP address or hostname"):
         parse_server(text)
 
 
-def test_a_name_keeps_whether_a_port_was_given() -> None:
+def test_server_name_formats_port_only_when_given() -> None:
     assert str(parse_server("ns1.example.com:5300")) == "ns1.example.com:5300"
     assert str(parse_server("ns1.example.com.")) == "ns1.example.com"

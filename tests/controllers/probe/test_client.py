@@ -1,4 +1,4 @@
-"""One question to one server: messages that got lost, that are somebody else's, that are cut, or that know no EDNS."""
+"""Tests for the DNS client and response classification."""
 
 from __future__ import annotations
 
@@ -72,23 +72,23 @@ async def scripted(script: Script) -> AsyncIterator[tuple[Address, _Scripted]]:
         transport.close()
 
 
-async def ask(server: Address, timeout_s: float = 10.0) -> Answer:
+async def lookup(server: Address, timeout_s: float = 10.0) -> Answer:
     reply = await NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))).query(server, QUESTION, timeout_s)
     return parse_answer(reply, QUESTION, "shop.test") if isinstance(reply, dns.message.Message) else reply
 
 
-async def test_messages_that_got_lost_are_sent_again_while_there_is_time() -> None:
+async def test_lost_query_is_retried_until_timeout() -> None:
     async with scripted(lambda query, count: [answer(query, "192.0.2.1").to_wire()] if count == 3 else []) as (
         at,
         server,
     ):
-        assert (await ask(at, 0.4)).values == {"192.0.2.1"}
+        assert (await lookup(at, 0.4)).values == {"192.0.2.1"}
         assert len({query.id for query in server.queries}) == 3
-        assert (await ask(at, 0.04)).outcome is AnswerKind.SILENT
+        assert (await lookup(at, 0.04)).outcome is AnswerKind.SILENT
     assert len(server.queries) == 6
 
 
-async def test_messages_that_do_not_belong_to_the_question_are_passed_over() -> None:
+async def test_mismatched_udp_responses_are_ignored() -> None:
     def script(query: dns.message.Message, _: int) -> list[bytes]:
         forged = answer(query, "203.0.113.66")
         forged.id = query.id ^ 1
@@ -104,10 +104,10 @@ async def test_messages_that_do_not_belong_to_the_question_are_passed_over() -> 
         ]
 
     async with scripted(script) as (at, _):
-        assert (await ask(at)).values == {"192.0.2.1"}
+        assert (await lookup(at)).values == {"192.0.2.1"}
 
 
-async def test_a_server_that_knows_no_edns_is_asked_without_it() -> None:
+async def test_query_is_retried_without_edns_after_formerr() -> None:
     def script(query: dns.message.Message, _: int) -> list[bytes]:
         if query.edns == -1:
             return [answer(query, "192.0.2.1").to_wire()]
@@ -118,18 +118,18 @@ async def test_a_server_that_knows_no_edns_is_asked_without_it() -> None:
         return [reply.to_wire()]
 
     async with scripted(script) as (at, server):
-        assert (await ask(at)).values == {"192.0.2.1"}
+        assert (await lookup(at)).values == {"192.0.2.1"}
     assert [query.edns for query in server.queries] == [0, -1]
 
 
-async def test_an_answer_that_is_cut_and_cannot_be_had_over_tcp_is_no_answer() -> None:
+async def test_truncated_response_times_out_when_tcp_is_unavailable() -> None:
     async with scripted(lambda query, _: [answer(query, flags=dns.flags.AA | dns.flags.TC).to_wire()]) as (at, _):
-        assert (await ask(at, 0.6)).outcome is AnswerKind.SILENT
+        assert (await lookup(at, 0.6)).outcome is AnswerKind.SILENT
 
 
 @asynccontextmanager
 async def over_tcp(reply_of: Callable[[dns.message.Message], bytes]) -> AsyncIterator[Address]:
-    """A server that cuts its answers over UDP, and has this over TCP."""
+    """Run a server that truncates UDP responses and uses `reply_of` for TCP."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         query = dns.message.from_wire(await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big")))
@@ -138,13 +138,13 @@ async def over_tcp(reply_of: Callable[[dns.message.Message], bytes]) -> AsyncIte
         await writer.drain()
         writer.close()
 
-    def cut(query: dns.message.Message, _: int) -> list[bytes]:
+    def truncate(query: dns.message.Message, _: int) -> list[bytes]:
         return [answer(query, flags=dns.flags.AA | dns.flags.TC).to_wire()]
 
     async with AsyncExitStack() as stack:
         server = None
-        while server is None:  # a port that is free for UDP may be somebody's for TCP
-            at, _ = await stack.enter_async_context(scripted(cut))
+        while server is None:  # A free UDP port may be in use for TCP.
+            at, _ = await stack.enter_async_context(scripted(truncate))
             with suppress(OSError):
                 server = await asyncio.start_server(serve, at.host, at.port)
         stack.callback(server.close)
@@ -159,36 +159,36 @@ def long_answer(query: dns.message.Message) -> dns.message.Message:
     return reply
 
 
-async def test_an_answer_that_is_cut_is_had_over_tcp_however_long_it_is() -> None:
+async def test_truncated_response_falls_back_to_tcp() -> None:
     async with over_tcp(lambda query: answer(query, "192.0.2.1").to_wire()) as at:
-        assert (await ask(at)).values == {"192.0.2.1"}
+        assert (await lookup(at)).values == {"192.0.2.1"}
     async with over_tcp(lambda query: long_answer(query).to_wire(max_size=65535)) as at:
-        assert (await ask(at)).values == {"192.0.2.1"}
+        assert (await lookup(at)).values == {"192.0.2.1"}
 
 
-async def test_over_tcp_only_the_answer_to_the_question_is_one() -> None:
+async def test_mismatched_tcp_response_is_malformed() -> None:
     def other(query: dns.message.Message) -> bytes:
         reply = answer(query, "203.0.113.66")
         reply.id = query.id ^ 1
         return reply.to_wire()
 
     async with over_tcp(other) as at:
-        assert (await ask(at)).rcode == "MALFORMED"
+        assert (await lookup(at)).rcode == "MALFORMED"
     async with over_tcp(lambda _: b"\x00" * 5) as at:
-        assert (await ask(at)).rcode == "MALFORMED"
+        assert (await lookup(at)).rcode == "MALFORMED"
 
 
-async def test_datagrams_that_are_much_longer_than_was_asked_for_are_passed_over() -> None:
+async def test_oversized_udp_response_is_ignored() -> None:
     def script(query: dns.message.Message, _: int) -> list[bytes]:
         forged = long_answer(query)
         forged.answer = answer(query, "203.0.113.66").answer
         return [forged.to_wire(max_size=65535), answer(query, "192.0.2.1").to_wire()]
 
     async with scripted(script) as (at, _):
-        assert (await ask(at)).values == {"192.0.2.1"}
+        assert (await lookup(at)).values == {"192.0.2.1"}
 
 
-async def test_servers_that_fail_refuse_or_do_not_speak_for_the_zone_are_told_apart() -> None:
+async def test_responses_are_classified_and_counted_by_rcode() -> None:
     expected = {
         dns.rcode.SERVFAIL: AnswerKind.FAILED,
         dns.rcode.REFUSED: AnswerKind.LAME,
@@ -207,14 +207,14 @@ async def test_servers_that_fail_refuse_or_do_not_speak_for_the_zone_are_told_ap
         labels = {"provider": "external", "code": counted}
         before = REGISTRY.get_sample_value("dns_api_provider_calls_total", labels) or 0.0
         async with scripted(script) as (at, _):
-            assert (await ask(at)).outcome is outcome
+            assert (await lookup(at)).outcome is outcome
         assert REGISTRY.get_sample_value("dns_api_provider_calls_total", labels) == before + 1
     no_authority = dns.flags.Flag(0)
     async with scripted(lambda query, _: [answer(query, "192.0.2.1", flags=no_authority).to_wire()]) as (at, _):
-        assert (await ask(at)).outcome is AnswerKind.LAME
+        assert (await lookup(at)).outcome is AnswerKind.LAME
 
 
-async def test_an_address_without_a_way_to_it_is_not_taken_for_silent(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unroutable_address_is_not_reported_as_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     nowhere = Address("2001:db8::1")
 
     def script(query: dns.message.Message, _: int) -> list[bytes]:
@@ -232,14 +232,14 @@ async def test_an_address_without_a_way_to_it_is_not_taken_for_silent(monkeypatc
             connect(self, address)
 
         monkeypatch.setattr(socket.socket, "connect", without_ipv6)
-        assert (await ask(nowhere)).outcome is AnswerKind.UNROUTABLE
+        assert (await lookup(nowhere)).outcome is AnswerKind.UNROUTABLE
         servers = [Server("ns1", (at, nowhere)), Server("ns2", (nowhere,))]
         answers = await probe(
             "shop.test", servers, [QUESTION], NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))), 2.0
         )
-    told = ProbeRound("shop.test", tuple(servers), answers).answers_for(QUESTION)
-    # A server with another address is asked there; one without any is known to be out of reach.
-    assert [(name, each.outcome) for name, each in told] == [
+    results = ProbeRound("shop.test", tuple(servers), answers).answers_for(QUESTION)
+    # A server is reported as unroutable only if none of its addresses is routable.
+    assert [(name, each.outcome) for name, each in results] == [
         (f"ns1 ({at})", AnswerKind.DATA),
         ("ns2", AnswerKind.UNROUTABLE),
     ]
@@ -249,13 +249,13 @@ async def test_an_address_without_a_way_to_it_is_not_taken_for_silent(monkeypatc
     ("kind", "data"),
     [("AAAA", "::ffff:c000:201"), ("AAAA", "::1:1"), ("AAAA", "2001:db8::1"), ("A", "192.0.2.1")],
 )
-def test_addresses_are_told_as_claims_write_them(kind: str, data: str) -> None:
+def test_addresses_are_formatted_canonically(kind: str, data: str) -> None:
     rdata = dns.rdata.from_text("IN", kind, data)
     assert format_rdata(dns.rdata.from_wire("IN", kind, rdata.to_wire() or b"", 0, len(rdata.to_wire() or b""))) == data
 
 
 @pytest.mark.parametrize("name", [f"{'a.' * 130}shop.test", f"{'a' * 64}.shop.test", "a..shop.test", "."])
-async def test_a_name_that_cannot_be_asked_for_is_a_broken_answer_and_ends_nothing(name: str) -> None:
+async def test_invalid_query_name_returns_malformed_without_sending(name: str) -> None:
     async with scripted(lambda query, _: []) as (at, server):
         reply = await NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))).query(
             at, Question(name, dns.rdatatype.A), 0.2
@@ -265,64 +265,68 @@ async def test_a_name_that_cannot_be_asked_for_is_a_broken_answer_and_ends_nothi
     assert server.queries == []
 
 
-async def test_so_many_sockets_are_open_at_a_time_and_waiting_for_one_is_no_silence(
+async def test_queries_over_socket_limit_wait_instead_of_failing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    limit = 24  # a socket's buffer does not hold as many questions as the real one lets out
+    limit = 24  # The real limit would overflow the server's receive buffer.
     assert MAX_SOCKETS <= 256
-    monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", limit + 8)  # which are kept for others
-    held: list[tuple[bytes, tuple[str, int]]] = []
+    monkeypatch.setattr(
+        "controllers.probe.client.MAX_SOCKETS", limit + 8
+    )  # Eight sockets are reserved for other rounds.
+    pending: list[tuple[bytes, tuple[str, int]]] = []
     freed = False
     full, marked = asyncio.Event(), asyncio.Event()
 
-    class Holding(_Scripted):
+    class DelayingServer(_Scripted):
         def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
             if data == b"mark":
                 marked.set()
             elif freed:
                 self.reply(data, addr)
             else:
-                held.append((data, addr))
-                if len(held) == limit:
+                pending.append((data, addr))
+                if len(pending) == limit:
                     full.set()
 
         def reply(self, data: bytes, addr: tuple[str, int]) -> None:
             self._transport.sendto(answer(dns.message.from_wire(data), "192.0.2.1").to_wire(), addr)
 
     loop = asyncio.get_running_loop()
-    transport, server = await loop.create_datagram_endpoint(lambda: Holding(lambda *_: []), local_addr=("127.0.0.1", 0))
+    transport, server = await loop.create_datagram_endpoint(
+        lambda: DelayingServer(lambda *_: []), local_addr=("127.0.0.1", 0)
+    )
     host, port = transport.get_extra_info("sockname")[:2]
-    # Two exchanges, as two providers have: the bound is one for the process.
-    exchanges = [
+    # The limit is process-wide, so it applies across both clients.
+    clients = [
         NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1e9))),
         NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1e9))),
     ]
     try:
         async with asyncio.TaskGroup() as tasks:
-            asked = [
-                tasks.create_task(exchanges[number % 2].query(Address(host, port), QUESTION, 60.0))
+            queries = [
+                tasks.create_task(clients[number % 2].query(Address(host, port), QUESTION, 60.0))
                 for number in range(limit + 30)
             ]
             async with asyncio.timeout(30):
                 await full.wait()
                 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as late:
                     late.sendto(b"mark", (host, port))
-                    await marked.wait()  # and with it everything that was sent before
-            assert not any(each.done() for each in asked)
-            assert len({addr for _, addr in held}) == limit
+                    await marked.wait()  # All earlier datagrams have now arrived.
+            assert not any(each.done() for each in queries)
+            assert len({addr for _, addr in pending}) == limit
             freed = True
-            for data, addr in held:
+            for data, addr in pending:
                 server.reply(data, addr)
     finally:
         transport.close()
-    assert all(isinstance(each.result(), dns.message.Message) for each in asked)
+    assert all(isinstance(each.result(), dns.message.Message) for each in queries)
 
 
 @pytest.mark.parametrize(
     ("count", "outcome", "rcode"),
     [(MAX_RECORDS, AnswerKind.DATA, "NOERROR"), (MAX_RECORDS + 1, AnswerKind.FAILED, "TOOMANY")],
 )
-def test_very_many_records_are_not_judged_by_a_part_of_them(count: int, outcome: AnswerKind, rcode: str) -> None:
+def test_oversized_rrset_fails_instead_of_being_truncated(count: int, outcome: AnswerKind, rcode: str) -> None:
     query = dns.message.make_query("www.shop.test.", "A")
     reply = answer(query, *(f"10.0.{number // 250}.{number % 250}" for number in range(count)))
     found = parse_answer(dns.message.from_wire(reply.to_wire()), QUESTION, "shop.test")
@@ -333,14 +337,14 @@ def test_very_many_records_are_not_judged_by_a_part_of_them(count: int, outcome:
 @pytest.mark.parametrize(
     ("count", "outcome"), [(MAX_NAME_SERVERS, AnswerKind.DATA), (MAX_NAME_SERVERS + 1, AnswerKind.FAILED)]
 )
-def test_very_many_name_servers_of_a_zone_are_not_judged_by_a_part_of_them(count: int, outcome: AnswerKind) -> None:
+def test_oversized_apex_ns_rrset_fails(count: int, outcome: AnswerKind) -> None:
     query = dns.message.make_query("shop.test.", "NS")
     reply = answer(query)
     names = [f"ns{number}.example." for number in range(count)]
     reply.answer = [dns.rrset.from_text("shop.test.", 300, "IN", "NS", *names)]
     question = Question("shop.test", dns.rdatatype.NS)
     assert parse_answer(reply, question, "shop.test").outcome is outcome
-    # Of a zone below it is data like any other.
+    # The lower limit applies only at the apex.
     assert parse_answer(reply, question, "test").outcome is AnswerKind.DATA
 
 
@@ -356,13 +360,13 @@ def test_very_many_name_servers_of_a_zone_are_not_judged_by_a_part_of_them(count
         ("test", False),
     ],
 )
-def test_a_dot_within_a_label_is_no_border_between_zones(name: str, inside: bool) -> None:
+def test_is_within_respects_escaped_dots(name: str, inside: bool) -> None:
     assert is_within(name, "shop.test") is inside
     parsed = dns.name.from_text(f"{name}.")
     assert parsed.is_subdomain(dns.name.from_text("shop.test.")) is inside
 
 
-def test_the_ttl_of_an_alias_counts_with_that_of_the_address() -> None:
+def test_cname_answer_uses_largest_ttl_in_chain() -> None:
     for alias_s, address_s in ((3000, 60), (60, 3000)):
         reply = answer(dns.message.make_query("www.shop.test", "A"))
         reply.answer.append(dns.rrset.from_text("www.shop.test.", alias_s, "IN", "CNAME", "app.shop.test."))
@@ -374,9 +378,7 @@ def test_the_ttl_of_an_alias_counts_with_that_of_the_address() -> None:
 @pytest.mark.parametrize(
     ("owner", "outcome"), [("www.shop.test.", AnswerKind.REFERRAL), ("shop.test.", AnswerKind.LAME)]
 )
-def test_a_referral_to_the_zone_itself_comes_from_a_server_that_does_not_have_it(
-    owner: str, outcome: AnswerKind
-) -> None:
+def test_referral_to_zone_apex_is_lame(owner: str, outcome: AnswerKind) -> None:
     reply = dns.message.make_response(dns.message.make_query("www.shop.test", "A"))
     reply.authority.append(dns.rrset.from_text(owner, 60, "IN", "NS", "ns.example."))
     assert parse_answer(reply, QUESTION, "shop.test").outcome is outcome

@@ -1,4 +1,4 @@
-"""Servers that mean harm, on the loopback network: slow ones, and those that refer to ever more names. They cost their own zone only."""
+"""Tests that slow or malicious name servers affect only their own zone."""
 
 from __future__ import annotations
 
@@ -27,22 +27,22 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 A, TXT = int(dns.rdatatype.A), int(dns.rdatatype.TXT)
-Say = Callable[[str, str, dns.message.Message], None]
+Responder = Callable[[str, str, dns.message.Message], None]
 
 
-class Hostile(asyncio.DatagramProtocol):
-    """Answers SOA and NS of any name at once, and everything else as `say` has it, after `delay_s`."""
+class HostileServer(asyncio.DatagramProtocol):
+    """A server that answers SOA and NS queries immediately, and others through `respond` after `delay_s`."""
 
-    def __init__(self, say: Say, delay_s: float) -> None:
-        self.asked = 0
-        self._say = say
+    def __init__(self, respond: Responder, delay_s: float) -> None:
+        self.query_count = 0
+        self._respond = respond
         self._delay_s = delay_s
 
     def connection_made(self, transport: Any) -> None:
         self._transport = transport
 
     def datagram_received(self, data: bytes, peer: Any) -> None:
-        self.asked += 1
+        self.query_count += 1
         query = dns.message.from_wire(data)
         question = query.question[0]
         reply = dns.message.make_response(query)
@@ -53,7 +53,7 @@ class Hostile(asyncio.DatagramProtocol):
         elif kind == "NS":
             reply.answer.append(dns.rrset.from_text(name, 60, "IN", kind, "ns.example."))
         else:
-            self._say(name, kind, reply)
+            self._respond(name, kind, reply)
         wire = reply.to_wire(max_size=4000)
         delay_s = 0.0 if kind in ("SOA", "NS") else self._delay_s
         asyncio.get_running_loop().call_later(delay_s, self._answer, wire, peer)
@@ -64,9 +64,9 @@ class Hostile(asyncio.DatagramProtocol):
 
 
 @asynccontextmanager
-async def hostile(say: Say, delay_s: float = 0.0) -> AsyncIterator[tuple[Address, Hostile]]:
+async def hostile(respond: Responder, delay_s: float = 0.0) -> AsyncIterator[tuple[Address, HostileServer]]:
     loop = asyncio.get_running_loop()
-    transport, server = await loop.create_datagram_endpoint(lambda: Hostile(say, delay_s), ("127.0.0.1", 0))
+    transport, server = await loop.create_datagram_endpoint(lambda: HostileServer(respond, delay_s), ("127.0.0.1", 0))
     try:
         yield Address(*transport.get_extra_info("sockname")), server
     finally:
@@ -77,162 +77,166 @@ def prober() -> Prober:
     return Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(100_000.0))), 53)
 
 
-def say_address(name: str, kind: str, reply: dns.message.Message) -> None:
+def respond_with_address(name: str, kind: str, reply: dns.message.Message) -> None:
     reply.answer.append(dns.rrset.from_text(name, 60, "IN", kind, "192.0.2.1"))
 
 
-async def test_what_a_slow_server_has_not_said_by_the_end_of_the_round_is_not_known(
+async def test_queries_past_round_deadline_are_reported_as_unavailable(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("controllers.probe.prober.MAX_TIMEOUTS_PER_ROUND", 1)
     monkeypatch.setattr("controllers.probe.prober.BUDGET_PER_QUESTION_S", 0.0)
-    subjects = tuple(ProbeRecord(f"n{number}", A) for number in range(800))
-    async with hostile(say_address, delay_s=0.3) as (address, _):
-        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(address,), timeout_s=3.0)
+    records = tuple(ProbeRecord(f"n{number}", A) for number in range(800))
+    async with hostile(respond_with_address, delay_s=0.3) as (address, _):
+        plan = ProbePlan(Fqdn("shop.test"), records, name_servers=(address,), timeout_s=3.0)
         async with asyncio.timeout(30.0):
             found = await prober().probe(plan)
-    assert (
-        found.ended_s - found.started_s < 6.0
-    )  # 800 answers, 32 at a time, would take 7.5 s, were they all waited for
-    assert found.errors == ("the look was ended after 3 s, before every server had answered",)
-    words = [found.answers_for(Question(f"n{number}.shop.test", A))[0][1] for number in range(800)]
-    assert {each.outcome for each in words} == {AnswerKind.DATA, AnswerKind.SILENT}
-    assert {each.code for each in words if each.outcome is AnswerKind.SILENT} == {"OVERDUE"}
-    wanted = DesiredRecordSet(Fqdn("n799.shop.test"), RecordType.A, frozenset({"192.0.2.1"}), 60, ())
-    late = compare_records(wanted, found.answers_for(Question("n799.shop.test", A)), require_all=True)
+    # Waiting for all 800 answers, 32 at a time, would take 7.5 s.
+    assert found.ended_s - found.started_s < 6.0
+    assert found.errors == ("the probe timed out after 3 s, before all servers had answered",)
+    answers = [found.answers_for(Question(f"n{number}.shop.test", A))[0][1] for number in range(800)]
+    assert {each.outcome for each in answers} == {AnswerKind.DATA, AnswerKind.SILENT}
+    assert {each.code for each in answers if each.outcome is AnswerKind.SILENT} == {"OVERDUE"}
+    desired = DesiredRecordSet(Fqdn("n799.shop.test"), RecordType.A, frozenset({"192.0.2.1"}), 60, ())
+    late = compare_records(desired, found.answers_for(Question("n799.shop.test", A)), require_all=True)
     assert late.programmed.reason is Reason.PROVIDER_UNAVAILABLE
     assert not late.missing
-    assert "the look was ended after 3 s" in evaluate_zone_authority(found).message
+    assert "the probe timed out after 3 s" in evaluate_zone_authority(found).message
 
 
-async def test_a_way_to_the_zone_that_takes_too_long_says_nothing_of_the_zone(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_discovery_timeout_reports_provider_unavailable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.probe.prober.MAX_TIMEOUTS_PER_ROUND", 2)
     number = count()
 
-    def refer(name: str, kind: str, reply: dns.message.Message) -> None:
-        """Everything lies a zone further down, and is an address after some time."""
-        say_address(name, "A" if kind == "AAAA" else kind, reply)
+    def respond(name: str, kind: str, reply: dns.message.Message) -> None:
+        respond_with_address(name, "A" if kind == "AAAA" else kind, reply)
 
-    async with hostile(refer, delay_s=0.2) as (address, _):
+    async with hostile(respond, delay_s=0.2) as (address, _):
         plan = ProbePlan(
             Fqdn(f"z{next(number)}.a.b.c.test"), (), resolvers=(Address("127.0.0.1", 9), address), timeout_s=0.2
         )
         found = await Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(100_000.0))), address.port).probe(plan)
-    verdict = evaluate_zone_authority(found)
-    assert verdict.reason is Reason.PROVIDER_UNAVAILABLE
-    assert verdict.status is ConditionStatus.FALSE
+    result = evaluate_zone_authority(found)
+    assert result.reason is Reason.PROVIDER_UNAVAILABLE
+    assert result.status is ConditionStatus.FALSE
 
 
-async def test_aliases_to_ever_new_names_are_followed_at_the_server_that_told_them_only() -> None:
+async def test_endless_cname_chain_is_bounded_per_server() -> None:
     number = count()
 
-    def refer(name: str, kind: str, reply: dns.message.Message) -> None:
+    def respond(name: str, kind: str, reply: dns.message.Message) -> None:
         reply.answer.append(dns.rrset.from_text(name, 60, "IN", "CNAME", f"x{next(number)}.shop.test."))
 
-    subjects = tuple(ProbeRecord(f"n{each}", A, proof=True) for each in range(10))
-    async with hostile(refer) as (one, first), hostile(refer) as (two, second):
-        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
+    records = tuple(ProbeRecord(f"n{each}", A, proof=True) for each in range(10))
+    async with hostile(respond) as (one, first), hostile(respond) as (two, second):
+        plan = ProbePlan(Fqdn("shop.test"), records, name_servers=(one, two), timeout_s=30.0)
         found = await prober().probe(plan)
-    most = 2 + len(subjects) + MAX_CNAME_HOPS * (len(subjects) + 1)
-    assert (first.asked, second.asked) == (most, most)
-    assert sum(len(each) for each in found.answers.values()) <= 2 * most
+    max_queries = 2 + len(records) + MAX_CNAME_HOPS * (len(records) + 1)
+    assert (first.query_count, second.query_count) == (max_queries, max_queries)
+    assert sum(len(each) for each in found.answers.values()) <= 2 * max_queries
 
 
 @pytest.mark.slow
-async def test_what_is_kept_of_one_zone_has_a_bound_and_what_is_beyond_it_is_not_known() -> None:
+async def test_answers_over_memory_limit_are_reported_as_too_many() -> None:
     number = count()
 
-    def talk(name: str, kind: str, reply: dns.message.Message) -> None:
+    def respond_with_txt(name: str, kind: str, reply: dns.message.Message) -> None:
         texts = [f'"{next(number):08}{"x" * 200}"' for _ in range(15)]
         reply.answer.append(dns.rrset.from_text(name, 60, "IN", kind, *texts))
 
-    subjects = tuple(ProbeRecord(f"n{each}", TXT) for each in range(100))
-    async with hostile(talk) as (one, _), hostile(talk) as (two, _), hostile(talk) as (three, _):
-        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two, three), timeout_s=30.0)
+    records = tuple(ProbeRecord(f"n{each}", TXT) for each in range(100))
+    async with (
+        hostile(respond_with_txt) as (one, _),
+        hostile(respond_with_txt) as (two, _),
+        hostile(respond_with_txt) as (three, _),
+    ):
+        plan = ProbePlan(Fqdn("shop.test"), records, name_servers=(one, two, three), timeout_s=30.0)
         found = await prober().probe(plan)
     answers = [answer for each in found.answers.values() for answer in each.values()]
     kept_chars = sum(len(value) + VALUE_OVERHEAD_CHARS for answer in answers for value in answer.values)
-    assert kept_chars <= CACHE_BASE_CHARS + len(subjects) * CACHE_CHARS_PER_QUESTION + 4 * 500
+    assert kept_chars <= CACHE_BASE_CHARS + len(records) * CACHE_CHARS_PER_QUESTION + 4 * 500
     assert {each.code for each in answers} == {"NOERROR", "TOOMANY"}
 
 
-async def test_what_many_servers_say_alike_is_kept_once() -> None:
-    def talk(name: str, kind: str, reply: dns.message.Message) -> None:
+async def test_identical_answers_are_stored_once() -> None:
+    def respond_with_txt(name: str, kind: str, reply: dns.message.Message) -> None:
         reply.answer.append(
             dns.rrset.from_text(name, 60, "IN", kind, *(f'"{each:03}{"x" * 200}"' for each in range(15)))
         )
 
-    subjects = tuple(ProbeRecord(f"n{each}", TXT) for each in range(50))
-    async with hostile(talk) as (one, _), hostile(talk) as (two, _):
-        plan = ProbePlan(Fqdn("shop.test"), subjects, name_servers=(one, two), timeout_s=30.0)
+    records = tuple(ProbeRecord(f"n{each}", TXT) for each in range(50))
+    async with hostile(respond_with_txt) as (one, _), hostile(respond_with_txt) as (two, _):
+        plan = ProbePlan(Fqdn("shop.test"), records, name_servers=(one, two), timeout_s=30.0)
         found = await prober().probe(plan)
     assert {answer.code for each in found.answers.values() for answer in each.values()} == {"NOERROR"}
 
 
 @pytest.mark.slow
-async def test_slow_zones_take_neither_workers_nor_sockets_from_others(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_slow_zones_do_not_starve_other_zones(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.probe.prober.FAST_DEADLINE_S", 2.0)
     monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", 64)
     names = tuple(ProbeRecord(f"n{number}", A) for number in range(1500))
-    done, news = list[ObjectKey](), asyncio.Event()
+    done, changed = list[ObjectKey](), asyncio.Event()
 
-    def note(zone: ObjectKey) -> None:
+    def on_done(zone: ObjectKey) -> None:
         done.append(zone)
-        news.set()
+        changed.set()
 
-    async with hostile(say_address, delay_s=0.1) as (slow, _), hostile(say_address) as (quick, _):
-        asks: Prober = prober()
+    async with hostile(respond_with_address, delay_s=0.1) as (slow, _), hostile(respond_with_address) as (quick, _):
+        shared_prober: Prober = prober()
 
         async def probe(plan: ProbePlan) -> ProbeRound:
-            return await asks.probe(plan)
+            return await shared_prober.probe(plan)
 
-        desk = ProbeScheduler("test", probe, note, asyncio.get_running_loop().time)
+        scheduler = ProbeScheduler("test", probe, on_done, asyncio.get_running_loop().time)
         evil = {ObjectKey("evil", f"z{number}"): Fqdn(f"z{number}.test") for number in range(20)}
         for zone, domain in evil.items():
-            desk.request(zone, ProbePlan(domain, names, name_servers=(slow,), timeout_s=4.0))
-        workers = [asyncio.create_task(each.run()) for each in desk.controllers]
+            scheduler.request(zone, ProbePlan(domain, names, name_servers=(slow,), timeout_s=4.0))
+        workers = [asyncio.create_task(each.run()) for each in scheduler.controllers]
         try:
             good = ObjectKey("team", "shop")
             for request in range(3):
                 plan = ProbePlan(Fqdn("shop.test"), names[:8], name_servers=(quick,), timeout_s=4.0, stamp=request)
-                desk.request(good, plan)
+                scheduler.request(good, plan)
                 async with asyncio.timeout(30.0):
                     while done.count(good) <= request:
-                        news.clear()
-                        await news.wait()
-                found = desk.request(good, plan)
+                        changed.clear()
+                        await changed.wait()
+                found = scheduler.request(good, plan)
                 assert found is not None
                 assert found.round.answers_for(Question("n7.shop.test", A))[0][1].outcome is AnswerKind.DATA
             assert not set(done) & evil.keys()
         finally:
             for each in evil:
-                desk.forget(each)
+                scheduler.forget(each)
             for task in workers:
                 task.cancel()
             await asyncio.gather(*workers, return_exceptions=True)
 
 
-async def test_a_round_does_not_wait_for_those_whose_servers_hold_all_sockets(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_new_round_uses_reserved_sockets(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.probe.client.MAX_SOCKETS", 16)
     names = tuple(ProbeRecord(f"n{number}", A) for number in range(8))
     held, full = count(1), asyncio.Event()
 
     def hold(name: str, kind: str, reply: dns.message.Message) -> None:
-        if next(held) == 12:  # the last four are kept
+        if next(held) == 12:  # The other four sockets are reserved.
             full.set()
 
-    async with hostile(hold, delay_s=60.0) as (slow, _), hostile(say_address) as (quick, _):
-        asks = prober()
+    async with hostile(hold, delay_s=60.0) as (slow, _), hostile(respond_with_address) as (quick, _):
+        shared_prober = prober()
         evil = [
             asyncio.create_task(
-                asks.probe(ProbePlan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=30.0))
+                shared_prober.probe(ProbePlan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=30.0))
             )
             for number in range(4)
         ]
         try:
-            async with asyncio.timeout(4.0):  # a message to the slow one is waited for 7.5 s
+            async with asyncio.timeout(4.0):  # The slow rounds hold their sockets for 7.5 s.
                 await full.wait()
-                found = await asks.probe(ProbePlan(Fqdn("shop.test"), names, name_servers=(quick,), timeout_s=30.0))
+                found = await shared_prober.probe(
+                    ProbePlan(Fqdn("shop.test"), names, name_servers=(quick,), timeout_s=30.0)
+                )
         finally:
             for each in evil:
                 each.cancel()

@@ -1,4 +1,4 @@
-"""Questions to NSD, Knot and BIND: what comes back as data, as "no", as a delegation, as lame and as silence."""
+"""Tests that probe real NSD, Knot and BIND servers."""
 
 from __future__ import annotations
 
@@ -39,49 +39,49 @@ caa IN CAA 0 issue "ca.test"
 TIMEOUT_S = 10.0
 
 
-async def ask(server: Address, name: str, kind: str) -> Answer:
+async def query_server(server: Address, name: str, kind: str) -> Answer:
     question = Question(name, dns.rdatatype.from_text(kind))
     reply = await NetworkDnsClient().query(server, question, TIMEOUT_S)
     return parse_answer(reply, question, ZONE) if isinstance(reply, dns.message.Message) else reply
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_answers_are_told_apart(kind: str, tmp_path: Path) -> None:
+async def test_real_server_responses_are_classified(kind: str, tmp_path: Path) -> None:
     async with run_reference_server(kind, tmp_path / kind, {ZONE: zone_text(ZONE, BODY)}) as peer:
 
-        async def told(name: str, rtype: str) -> Answer:
-            return await ask(peer.address, name, rtype)
+        async def lookup(name: str, rtype: str) -> Answer:
+            return await query_server(peer.address, name, rtype)
 
-        www = await told("www.shop.test", "A")
+        www = await lookup("www.shop.test", "A")
         assert www == Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1", "192.0.2.2"}), 300)
-        assert (await told("www.shop.test", "AAAA")).outcome is AnswerKind.NO_DATA
-        assert (await told("nothing.shop.test", "A")).outcome is AnswerKind.NO_NAME
-        alias = await told("alias.shop.test", "A")
+        assert (await lookup("www.shop.test", "AAAA")).outcome is AnswerKind.NO_DATA
+        assert (await lookup("nothing.shop.test", "A")).outcome is AnswerKind.NO_NAME
+        alias = await lookup("alias.shop.test", "A")
         assert (alias.outcome, alias.chain) == (AnswerKind.ALIAS, ("www.shop.test",))
         assert alias.values == {"192.0.2.1", "192.0.2.2"}
-        out = await told("out.shop.test", "A")
+        out = await lookup("out.shop.test", "A")
         assert (out.outcome, out.chain, out.values) == (AnswerKind.ALIAS, ("www.elsewhere.test",), frozenset())
-        assert (await told("alias.shop.test", "CNAME")).values == {"www.shop.test"}
-        assert (await told("qwertyuiop.app.shop.test", "A")).values == {"192.0.2.7"}
-        child = await told("child.shop.test", "NS")
+        assert (await lookup("alias.shop.test", "CNAME")).values == {"www.shop.test"}
+        assert (await lookup("qwertyuiop.app.shop.test", "A")).values == {"192.0.2.7"}
+        child = await lookup("child.shop.test", "NS")
         assert child.outcome is AnswerKind.DATA
         assert child.values == {"ns.child.shop.test"}
-        below = await told("host.child.shop.test", "A")
+        below = await lookup("host.child.shop.test", "A")
         assert (below.outcome, below.cut) == (AnswerKind.REFERRAL, "child.shop.test")
-        assert (await told("mail.shop.test", "MX")).values == {"10 mx1.shop.test"}
-        assert (await told("caa.shop.test", "CAA")).values == {'0 issue "ca.test"'}
-        foreign = await told("www.elsewhere.test", "A")
+        assert (await lookup("mail.shop.test", "MX")).values == {"10 mx1.shop.test"}
+        assert (await lookup("caa.shop.test", "CAA")).values == {'0 issue "ca.test"'}
+        foreign = await lookup("www.elsewhere.test", "A")
         assert foreign.outcome is AnswerKind.LAME
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_an_answer_that_udp_cuts_comes_over_tcp(kind: str, tmp_path: Path) -> None:
+async def test_truncated_response_falls_back_to_tcp(kind: str, tmp_path: Path) -> None:
     async with run_reference_server(kind, tmp_path / kind, {ZONE: zone_text(ZONE, BODY)}) as peer:
-        big = await ask(peer.address, "big.shop.test", "TXT")
+        big = await query_server(peer.address, "big.shop.test", "TXT")
         assert big.values == {"".join(letter * 200 for letter in "abcdefghi")}
 
 
-async def test_a_silent_server_is_spared_the_rest_of_the_round(tmp_path: Path) -> None:
+async def test_unresponsive_server_does_not_affect_other_servers(tmp_path: Path) -> None:
     async with run_reference_server("nsd", tmp_path / "nsd", {ZONE: zone_text(ZONE, BODY)}) as peer:
         with blackhole_server() as silent:
             servers = [Server("here", (peer.address,)), Server("gone", (silent,))]
@@ -92,28 +92,30 @@ async def test_a_silent_server_is_spared_the_rest_of_the_round(tmp_path: Path) -
     assert {found[peer.address][each].outcome for each in questions} == {AnswerKind.NO_NAME}
 
 
-async def test_the_walk_follows_the_delegation_and_reads_what_the_apex_names(tmp_path: Path) -> None:
+async def test_discovery_combines_delegation_and_apex_ns_records(tmp_path: Path) -> None:
     hosts = ["127.0.1.1", "127.0.1.2", "127.0.1.3"]
     port = free_port(*hosts)
-    # ns3 is named at the apex only: the zone above does not know it yet.
+    # ns3 is in the apex NS records but not in the delegation.
     body = "ns1 IN A 127.0.1.2\nns3 IN A 127.0.1.3\n"
     own = zone_text(ZONE, body, names=("ns1", "ns3"))
-    above = zone_text(
+    parent_zone = zone_text(
         "test", f"ns1 IN A {hosts[0]}\nns2 IN A {hosts[0]}\nshop IN NS ns1.shop\nns1.shop IN A 127.0.1.2\n"
     )
     async with (
-        run_reference_server("nsd", tmp_path / "above", {"test": above}, hosts[0], port) as parent,
+        run_reference_server("nsd", tmp_path / "above", {"test": parent_zone}, hosts[0], port) as parent,
         run_reference_server("nsd", tmp_path / "one", {ZONE: own}, hosts[1], port),
         run_reference_server("knot", tmp_path / "two", {ZONE: own}, hosts[2], port),
     ):
-        walk = DelegationResolver(NetworkDnsClient(), (parent.address,), TIMEOUT_S, port)
-        found = await walk.discover(ZONE)
+        resolver = DelegationResolver(NetworkDnsClient(), (parent.address,), TIMEOUT_S, port)
+        found = await resolver.discover(ZONE)
         assert [(each.name, [str(a) for a in each.addresses]) for each in found.servers] == [
             ("ns1.shop.test", [f"127.0.1.2:{port}"]),
             ("ns3.shop.test", [f"127.0.1.3:{port}"]),
         ]
-        assert found.errors == ("the apex names ns3.shop.test, which the zone above does not delegate to",)
-        missing = await walk.discover("nowhere.test")
+        assert found.errors == (
+            "the apex NS records include ns3.shop.test, which the parent zone does not delegate to",
+        )
+        missing = await resolver.discover("nowhere.test")
         assert missing.servers == ()
         assert missing.errors == ("no name server of test delegates nowhere.test",)
         answers = await probe(ZONE, found.servers, [], NetworkDnsClient(), TIMEOUT_S)

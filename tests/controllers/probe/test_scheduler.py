@@ -1,4 +1,4 @@
-"""When zones are probed: at once, after their interval, again when their plan changes, and never twice at a time."""
+"""Tests for probe scheduling."""
 
 from __future__ import annotations
 
@@ -27,172 +27,172 @@ ZONE = ObjectKey("team", "shop")
 PLAN = ProbePlan(Fqdn("shop.test"), interval_s=60.0)
 
 
-class Bench:
-    """A desk with a clock in the test's hand; `run` does what its controller does."""
+class Harness:
+    """A ProbeScheduler with a fake clock and a fake prober."""
 
-    def __init__(self, took_s: float = 1.0) -> None:
+    def __init__(self, duration_s: float = 1.0) -> None:
         self.now = 1000.0
-        self.took_s = took_s
-        self.silent = False
+        self.duration_s = duration_s
+        self.times_out = False
         self.rounds: list[ProbePlan] = []
-        self.told: list[ObjectKey] = []
-        self.desk = ProbeScheduler("test", self._probe, self.told.append, lambda: self.now)
+        self.completed: list[ObjectKey] = []
+        self.scheduler = ProbeScheduler("test", self._probe, self.completed.append, lambda: self.now)
 
     async def _probe(self, plan: ProbePlan) -> ProbeRound:
         self.rounds.append(plan)
-        self.now += self.took_s
-        word = TIMED_OUT if self.silent else Answer(AnswerKind.DATA, "NOERROR")
+        self.now += self.duration_s
+        answer = TIMED_OUT if self.times_out else Answer(AnswerKind.DATA, "NOERROR")
         at = Address("192.0.2.1")
-        return ProbeRound(plan.domain, (Server("ns1", (at,)),), {at: {Question(plan.domain, 6): word}})
+        return ProbeRound(plan.domain, (Server("ns1", (at,)),), {at: {Question(plan.domain, 6): answer}})
 
     async def run(self, after_s: float = 0.0) -> float | None:
-        """Run the desk's controller once; returns in how many seconds it wants to run again."""
+        """Advance the clock, run the fast pool once, and return the requeue delay in seconds."""
         self.now += after_s
-        again = await self.desk.controllers[0]._reconcile(ZONE)
-        assert again is None or isinstance(again, Requeue)
-        return again.after_s if again is not None else None
+        requeue = await self.scheduler.controllers[0]._reconcile(ZONE)
+        assert requeue is None or isinstance(requeue, Requeue)
+        return requeue.after_s if requeue is not None else None
 
 
-async def test_a_zone_is_probed_at_once_and_then_after_its_interval() -> None:
-    bench = Bench()
-    assert bench.desk.request(ZONE, PLAN) is None
-    assert await bench.run() == 60.0
-    assert bench.told == [ZONE]
-    probed = bench.desk.request(ZONE, PLAN)
+async def test_zone_is_probed_immediately_then_periodically() -> None:
+    harness = Harness()
+    assert harness.scheduler.request(ZONE, PLAN) is None
+    assert await harness.run() == 60.0
+    assert harness.completed == [ZONE]
+    probed = harness.scheduler.request(ZONE, PLAN)
     assert probed is not None
     assert probed.plan == PLAN
-    assert await bench.run(after_s=59.0) == 1.0
-    assert len(bench.rounds) == 1
-    await bench.run(after_s=1.0)
-    assert len(bench.rounds) == 2
+    assert await harness.run(after_s=59.0) == 1.0
+    assert len(harness.rounds) == 1
+    await harness.run(after_s=1.0)
+    assert len(harness.rounds) == 2
 
 
-async def test_another_plan_is_carried_out_soon_and_the_former_round_stays_until_then() -> None:
-    bench = Bench()
-    bench.desk.request(ZONE, PLAN)
-    await bench.run()
+async def test_changed_plan_is_probed_after_minimum_interval() -> None:
+    harness = Harness()
+    harness.scheduler.request(ZONE, PLAN)
+    await harness.run()
     other = replace(PLAN, stamp="changed")
-    probed = bench.desk.request(ZONE, other)
+    probed = harness.scheduler.request(ZONE, other)
     assert probed is not None
     assert probed.plan == PLAN
-    assert await bench.run() == MIN_INTERVAL_S
-    await bench.run(after_s=MIN_INTERVAL_S)
-    assert bench.rounds == [PLAN, other]
+    assert await harness.run() == MIN_INTERVAL_S
+    await harness.run(after_s=MIN_INTERVAL_S)
+    assert harness.rounds == [PLAN, other]
 
 
-async def test_a_zone_that_takes_long_rests_as_long() -> None:
-    bench = Bench(took_s=20.0)
+async def test_pause_is_at_least_as_long_as_last_round() -> None:
+    harness = Harness(duration_s=20.0)
     plan = replace(PLAN, interval_s=10.0)
-    bench.desk.request(ZONE, plan)
-    assert await bench.run() == 20.0
+    harness.scheduler.request(ZONE, plan)
+    assert await harness.run() == 20.0
 
 
-async def test_a_server_that_was_not_heard_is_asked_again_soon_and_not_so_soon_when_it_stays_silent() -> None:
-    bench = Bench()
-    bench.desk.request(ZONE, PLAN)
-    assert await bench.run() == 60.0
-    bench.silent = True
-    assert [await bench.run(60.0) for _ in range(6)] == [INITIAL_RETRY_S, 10.0, 20.0, 40.0, 60.0, 60.0]
-    assert {await bench.run(60.0) for _ in range(1100)} == {60.0}, "it stays so for ever"
-    bench.took_s = 30.0
-    bench.silent = False
-    assert await bench.run(60.0) == 60.0
-    bench.silent = True
-    assert await bench.run(60.0) == 30.0, "it rests as long as it took"
+async def test_incomplete_round_is_retried_with_backoff() -> None:
+    harness = Harness()
+    harness.scheduler.request(ZONE, PLAN)
+    assert await harness.run() == 60.0
+    harness.times_out = True
+    assert [await harness.run(60.0) for _ in range(6)] == [INITIAL_RETRY_S, 10.0, 20.0, 40.0, 60.0, 60.0]
+    assert {await harness.run(60.0) for _ in range(1100)} == {60.0}, "the backoff must stay capped"
+    harness.duration_s = 30.0
+    harness.times_out = False
+    assert await harness.run(60.0) == 60.0
+    harness.times_out = True
+    assert await harness.run(60.0) == 30.0, "the pause must be at least the round's duration"
 
 
-async def test_a_zone_that_is_forgotten_is_probed_no_more() -> None:
-    bench = Bench()
-    bench.desk.request(ZONE, PLAN)
-    bench.desk.forget(ZONE)
-    assert await bench.run() is None
-    assert bench.rounds == []
+async def test_removed_zone_is_not_probed() -> None:
+    harness = Harness()
+    harness.scheduler.request(ZONE, PLAN)
+    harness.scheduler.forget(ZONE)
+    assert await harness.run() is None
+    assert harness.rounds == []
 
 
-async def test_a_round_of_a_zone_that_was_forgotten_meanwhile_tells_nobody() -> None:
-    bench = Bench()
+async def test_callback_is_skipped_when_zone_is_removed_mid_round() -> None:
+    harness = Harness()
 
     async def forget(plan: ProbePlan) -> ProbeRound:
-        bench.desk.forget(ZONE)
+        harness.scheduler.forget(ZONE)
         return ProbeRound(plan.domain, (), {})
 
-    bench.desk = ProbeScheduler("test", forget, bench.told.append, lambda: bench.now)
-    bench.desk.request(ZONE, PLAN)
-    assert await bench.run() is None
-    assert bench.told == []
+    harness.scheduler = ProbeScheduler("test", forget, harness.completed.append, lambda: harness.now)
+    harness.scheduler.request(ZONE, PLAN)
+    assert await harness.run() is None
+    assert harness.completed == []
 
 
 class Flood:
-    """A desk at work on many zones of one namespace, whose servers say nothing until there is `enough`; all others answer at once."""
+    """A running scheduler with 64 zones in one namespace whose probes block until `release` is set."""
 
     def __init__(self) -> None:
         self.hostile = {
             ObjectKey("evil", f"zone-{number}"): ProbePlan(Fqdn(f"z{number}.test"), stamp="hostile")
             for number in range(64)
         }
-        self.enough, self.waiting, self.done = asyncio.Event(), set[str](), list[ObjectKey]()
-        self._news = asyncio.Event()
-        self.desk = ProbeScheduler("test", self._probe, self._note, asyncio.get_running_loop().time)
+        self.release, self.waiting, self.done = asyncio.Event(), set[str](), list[ObjectKey]()
+        self._changed = asyncio.Event()
+        self.scheduler = ProbeScheduler("test", self._probe, self._on_done, asyncio.get_running_loop().time)
 
     async def _probe(self, plan: ProbePlan) -> ProbeRound:
         if plan.stamp == "hostile":
             self.waiting.add(plan.domain)
-            self._news.set()
-            await self.enough.wait()
+            self._changed.set()
+            await self.release.wait()
         return ProbeRound(plan.domain, (), {})
 
-    def _note(self, zone: ObjectKey) -> None:
+    def _on_done(self, zone: ObjectKey) -> None:
         self.done.append(zone)
-        self._news.set()
+        self._changed.set()
 
     async def until(self, reached: Callable[[], bool]) -> None:
         async with asyncio.timeout(20.0):
             while not reached():
-                self._news.clear()
-                await self._news.wait()
+                self._changed.clear()
+                await self._changed.wait()
 
-    async def look_at_others(self) -> None:
-        """Return when zones of somebody else have been looked at, one after the other."""
+    async def probe_other_namespace(self) -> None:
+        """Probe three zones of another namespace and wait for each to finish."""
         for number in range(3):
             zone = ObjectKey("team", f"zone-{number}")
-            self.desk.request(zone, PLAN)
-            await self.until(lambda zone=zone: zone in self.done)  # type: ignore[misc] # bound at once
+            self.scheduler.request(zone, PLAN)
+            await self.until(lambda zone=zone: zone in self.done)  # type: ignore[misc] # lambda with a default argument
 
     async def __aenter__(self) -> Flood:
         for zone, plan in self.hostile.items():
-            self.desk.request(zone, plan)
-        self._workers = [asyncio.create_task(each.run()) for each in self.desk.controllers]
+            self.scheduler.request(zone, plan)
+        self._workers = [asyncio.create_task(each.run()) for each in self.scheduler.controllers]
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self.enough.set()
+        self.release.set()
         for each in self._workers:
             each.cancel()
         await asyncio.gather(*self._workers, return_exceptions=True)
 
 
-async def test_a_zone_whose_servers_keep_us_waiting_leaves_the_workers_of_all_others(
+async def test_slow_zones_do_not_occupy_fast_workers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("controllers.probe.prober.FAST_DEADLINE_S", 0.05)
     async with Flood() as flood:
         await flood.until(lambda: len(flood.waiting) == len(flood.hostile))
-        await flood.look_at_others()
+        await flood.probe_other_namespace()
         assert not set(flood.done) & flood.hostile.keys()
-        flood.enough.set()
+        flood.release.set()
         await flood.until(lambda: flood.hostile.keys() <= set(flood.done))
 
 
-async def test_before_it_is_known_that_zones_are_slow_their_namespace_leaves_workers_to_others() -> None:
+async def test_one_namespace_cannot_use_reserved_workers() -> None:
     async with Flood() as flood:
         await flood.until(lambda: len(flood.waiting) == WORKERS - RESERVED_WORKERS)
-        await flood.look_at_others()
+        await flood.probe_other_namespace()
         assert len(flood.waiting) == WORKERS - RESERVED_WORKERS
-        flood.enough.set()
+        flood.release.set()
         await flood.until(lambda: flood.hostile.keys() <= set(flood.done))
 
 
-async def test_the_next_round_is_of_the_namespace_with_the_fewest() -> None:
+async def test_free_worker_goes_to_namespace_with_fewest_rounds() -> None:
     async with Flood() as flood:
         await flood.until(lambda: len(flood.waiting) == WORKERS - RESERVED_WORKERS)
         others = {
@@ -200,74 +200,74 @@ async def test_the_next_round_is_of_the_namespace_with_the_fewest() -> None:
             for number in range(9)
         }
         for zone, plan in others.items():
-            flood.desk.request(zone, plan)
-        for _ in range(100):  # until all of them have tried
+            flood.scheduler.request(zone, plan)
+        for _ in range(100):  # Let the scheduler dequeue every zone.
             await asyncio.sleep(0)
         assert len(flood.waiting) == WORKERS - RESERVED_WORKERS + 1
         for zone in [zone for zone, plan in flood.hostile.items() if plan.domain in flood.waiting][:4]:
-            flood.desk.forget(zone)
-        # The first of the places that they leave was one too many for a namespace that had one.
+            flood.scheduler.forget(zone)
+        # The first freed worker returns to the reserve.
         await flood.until(lambda: len(flood.waiting) == WORKERS - RESERVED_WORKERS + 4)
         assert len({plan.domain for plan in others.values()} & flood.waiting) == 4
 
 
-async def test_a_zone_is_quick_again_when_its_rounds_have_been_so_for_a_while() -> None:
-    bench = Bench(took_s=100.0)
-    bench.desk.request(ZONE, PLAN)
-    quick, slow = bench.desk.controllers
-    assert await bench.run() is None  # the others have it
-    bench.took_s = 1.0
+async def test_zone_returns_to_fast_pool_after_fast_rounds() -> None:
+    harness = Harness(duration_s=100.0)
+    harness.scheduler.request(ZONE, PLAN)
+    quick, slow = harness.scheduler.controllers
+    assert await harness.run() is None  # The zone moves to the slow pool.
+    harness.duration_s = 1.0
     for _ in range(2):
-        bench.now += 200.0
+        harness.now += 200.0
         await slow._reconcile(ZONE)
-    bench.now += 200.0
+    harness.now += 200.0
     assert await slow._reconcile(ZONE) is None
-    assert len(bench.rounds) == 3
+    assert len(harness.rounds) == 3
     await quick._reconcile(ZONE)
-    assert len(bench.rounds) == 4
+    assert len(harness.rounds) == 4
 
 
-async def test_a_round_is_broken_off_when_its_zone_is_forgotten() -> None:
-    began, told = asyncio.Event(), list[ObjectKey]()
+async def test_removing_zone_cancels_running_round() -> None:
+    began, completed = asyncio.Event(), list[ObjectKey]()
 
     async def probe(plan: ProbePlan) -> ProbeRound:
         began.set()
         await asyncio.Event().wait()
-        raise AssertionError("nobody ends it")
+        raise AssertionError("unreachable")
 
-    desk = ProbeScheduler("test", probe, told.append, lambda: 0.0)
-    desk.request(ZONE, PLAN)
-    run = asyncio.ensure_future(desk.controllers[1]._reconcile(ZONE))
+    scheduler = ProbeScheduler("test", probe, completed.append, lambda: 0.0)
+    scheduler.request(ZONE, PLAN)
+    run = asyncio.ensure_future(scheduler.controllers[1]._reconcile(ZONE))
     assert await run is None
-    run = asyncio.ensure_future(desk.controllers[0]._reconcile(ZONE))
+    run = asyncio.ensure_future(scheduler.controllers[0]._reconcile(ZONE))
     await began.wait()
-    desk.forget(ZONE)
+    scheduler.forget(ZONE)
     async with asyncio.timeout(30.0):
         assert await run is None
-    assert told == []
+    assert completed == []
 
 
-async def test_a_time_limit_of_somebody_else_is_a_failure_like_any_other() -> None:
+async def test_unrelated_timeout_error_propagates() -> None:
     async def probe(plan: ProbePlan) -> ProbeRound:
         raise TimeoutError
 
-    desk = ProbeScheduler("test", probe, lambda _: None, lambda: 0.0)
-    desk.request(ZONE, PLAN)
+    scheduler = ProbeScheduler("test", probe, lambda _: None, lambda: 0.0)
+    scheduler.request(ZONE, PLAN)
     with pytest.raises(TimeoutError):
-        await desk.controllers[0]._reconcile(ZONE)
+        await scheduler.controllers[0]._reconcile(ZONE)
 
 
-async def test_a_zone_that_is_forgotten_just_as_its_time_is_up_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_zone_can_be_removed_as_deadline_expires(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.probe.prober.FAST_DEADLINE_S", 0.01)
 
     async def probe(plan: ProbePlan) -> ProbeRound:
         try:
             await asyncio.Event().wait()
         finally:
-            desk.forget(ZONE)
-        raise AssertionError("nobody ends it")
+            scheduler.forget(ZONE)
+        raise AssertionError("unreachable")
 
-    desk = ProbeScheduler("test", probe, lambda _: None, lambda: 0.0)
-    desk.request(ZONE, PLAN)
-    assert await desk.controllers[0]._reconcile(ZONE) is None
-    assert await desk.controllers[1]._reconcile(ZONE) is None
+    scheduler = ProbeScheduler("test", probe, lambda _: None, lambda: 0.0)
+    scheduler.request(ZONE, PLAN)
+    assert await scheduler.controllers[0]._reconcile(ZONE) is None
+    assert await scheduler.controllers[1]._reconcile(ZONE) is None

@@ -1,4 +1,4 @@
-"""Places that are shared fairly: who has the fewest is next, and none is lost when whoever waits for one gives up."""
+"""Tests for FairSemaphore."""
 
 from __future__ import annotations
 
@@ -10,27 +10,27 @@ import pytest
 from controllers.probe.client import FairSemaphore
 
 
-async def settled() -> None:
+async def run_pending_tasks() -> None:
     for _ in range(10):
         await asyncio.sleep(0)
 
 
-async def test_whoever_has_the_fewest_places_gets_the_next_one() -> None:
-    slots, got, go = FairSemaphore(4), list[str](), asyncio.Semaphore(0)
+async def test_next_permit_goes_to_key_with_fewest() -> None:
+    semaphore, got, go = FairSemaphore(4), list[str](), asyncio.Semaphore(0)
 
-    async def hold(party: str) -> None:
-        async with slots.acquire(party):
-            got.append(party)
+    async def hold(key: str) -> None:
+        async with semaphore.acquire(key):
+            got.append(key)
             await go.acquire()
 
     crowd = [asyncio.create_task(hold("crowd")) for _ in range(40)]
-    await settled()
+    await run_pending_tasks()
     others = [asyncio.create_task(hold(each)) for each in ("one", "two")]
-    await settled()
+    await run_pending_tasks()
     assert got == ["crowd"] * 4
     for _ in range(2):
         go.release()
-    await settled()
+    await run_pending_tasks()
     assert got[4:] == ["one", "two"]
     for _ in range(60):
         go.release()
@@ -38,19 +38,19 @@ async def test_whoever_has_the_fewest_places_gets_the_next_one() -> None:
     assert len(got) == 42
 
 
-async def test_who_has_no_place_does_not_wait_for_those_who_have_many_and_keep_them() -> None:
-    slots, got, go = FairSemaphore(8, reserved=3), list[str](), asyncio.Semaphore(0)
+async def test_reserved_permits_go_to_keys_with_none() -> None:
+    semaphore, got, go = FairSemaphore(8, reserved=3), list[str](), asyncio.Semaphore(0)
 
-    async def hold(party: str) -> None:
-        async with slots.acquire(party):
-            got.append(party)
+    async def hold(key: str) -> None:
+        async with semaphore.acquire(key):
+            got.append(key)
             await go.acquire()
 
     crowds = [asyncio.create_task(hold(each)) for each in ("this crowd", "that crowd") * 20]
-    await settled()
+    await run_pending_tasks()
     assert len(got) == 5
     others = [asyncio.create_task(hold(each)) for each in ("one", "two", "three", "one")]
-    await settled()
+    await run_pending_tasks()
     assert got[5:] == ["one", "two", "three"]
     for _ in range(60):
         go.release()
@@ -59,28 +59,28 @@ async def test_who_has_no_place_does_not_wait_for_those_who_have_many_and_keep_t
 
 
 @pytest.mark.parametrize("seed", range(20))
-async def test_no_place_is_lost_or_given_twice_whenever_somebody_gives_up(seed: int) -> None:
-    chance, slots, held, most = random.Random(seed), FairSemaphore(3, reserved=seed % 2), 0, 0
+async def test_cancellation_neither_leaks_nor_duplicates_permits(seed: int) -> None:
+    rng, semaphore, held, peak = random.Random(seed), FairSemaphore(3, reserved=seed % 2), 0, 0
 
-    async def hold(party: int) -> None:
-        nonlocal held, most
-        async with slots.acquire(party):
+    async def hold(key: int) -> None:
+        nonlocal held, peak
+        async with semaphore.acquire(key):
             held += 1
-            most = max(most, held)
+            peak = max(peak, held)
             try:
-                for _ in range(chance.randrange(4)):
+                for _ in range(rng.randrange(4)):
                     await asyncio.sleep(0)
             finally:
                 held -= 1
 
     tasks = [asyncio.create_task(hold(number % 5)) for number in range(60)]
     while not all(each.done() for each in tasks):
-        chance.choice(tasks).cancel()
+        rng.choice(tasks).cancel()
         await asyncio.sleep(0)
     await asyncio.gather(*tasks, return_exceptions=True)
-    assert (held, most) == (0, 3)
-    async with slots.acquire("a"), slots.acquire("b"), slots.acquire("c"):
+    assert (held, peak) == (0, 3)
+    async with semaphore.acquire("a"), semaphore.acquire("b"), semaphore.acquire("c"):
         late = asyncio.create_task(hold(0))
-        await settled()
+        await run_pending_tasks()
         assert not late.done()
     await late

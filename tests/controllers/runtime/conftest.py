@@ -1,4 +1,4 @@
-"""A clock that need not be waited for, and the fake API where a test needs one."""
+"""Virtual-time event loop and fake API fixtures."""
 
 from __future__ import annotations
 

@@ -27,24 +27,24 @@ from tests.kube.virtual_loop import eventually
 Reconcile = Callable[[str], Awaitable[Requeue | None]]
 
 
-class Work:
-    """A reconcile function that notes when it runs and does what it is told."""
+class FakeReconciler:
+    """A reconcile function that records its calls and returns or raises scripted outcomes."""
 
-    def __init__(self, *, takes_s: float = 0.0) -> None:
-        self.takes_s = takes_s
+    def __init__(self, *, duration_s: float = 0.0) -> None:
+        self.duration_s = duration_s
         self.outcomes: list[Exception | Requeue | None] = []
         self.started: list[tuple[str, float]] = []
         self.finished: list[str] = []
         self.running: Counter[str] = Counter()
-        self.most_at_once = 0
+        self.peak_concurrency = 0
 
     async def __call__(self, key: str) -> Requeue | None:
         self.started.append((key, asyncio.get_running_loop().time()))
         self.running[key] += 1
-        assert self.running[key] == 1, "one key, one worker"
-        self.most_at_once = max(self.most_at_once, self.running.total())
+        assert self.running[key] == 1, "a key must not be reconciled concurrently"
+        self.peak_concurrency = max(self.peak_concurrency, self.running.total())
         try:
-            await asyncio.sleep(self.takes_s)
+            await asyncio.sleep(self.duration_s)
         finally:
             self.running[key] -= 1
         self.finished.append(key)
@@ -71,19 +71,19 @@ async def running(reconcile: Reconcile, **options: Any) -> AsyncIterator[Control
             await task
 
 
-async def test_keys_are_reconciled_side_by_side_up_to_the_number_of_workers() -> None:
-    work = Work(takes_s=10)
+async def test_keys_are_reconciled_concurrently_up_to_worker_limit() -> None:
+    work = FakeReconciler(duration_s=10)
     async with running(work, workers=3) as controller:
         for key in "abcdefg":
             controller.enqueue(key)
             controller.enqueue(key)
         await eventually(lambda: len(work.finished) == 7)
         assert sorted(work.finished) == list("abcdefg")
-        assert work.most_at_once == 3
+        assert work.peak_concurrency == 3
 
 
-async def test_events_during_a_run_cause_one_more_run() -> None:
-    work = Work(takes_s=10)
+async def test_events_during_reconcile_are_coalesced() -> None:
+    work = FakeReconciler(duration_s=10)
     async with running(work) as controller:
         controller.enqueue("a")
         await eventually(lambda: work.started)
@@ -94,8 +94,8 @@ async def test_events_during_a_run_cause_one_more_run() -> None:
         assert work.finished == ["a", "a"]
 
 
-async def test_requeue_runs_again_later() -> None:
-    work = Work()
+async def test_requeue_reconciles_after_delay() -> None:
+    work = FakeReconciler()
     work.outcomes = [Requeue(after_s=30)]
     async with running(work) as controller:
         controller.enqueue("a")
@@ -104,8 +104,8 @@ async def test_requeue_runs_again_later() -> None:
         assert 30 <= work.gaps()[0] < 30.1
 
 
-async def test_conflicts_are_retried_quickly_and_quietly() -> None:
-    work = Work()
+async def test_conflicts_are_retried_quickly_and_logged_at_debug() -> None:
+    work = FakeReconciler()
     work.outcomes = [Conflict("stale") for _ in range(6)]
     with capture_logs() as logs:
         async with running(work) as controller:
@@ -118,8 +118,8 @@ async def test_conflicts_are_retried_quickly_and_quietly() -> None:
     assert not any("exc_info" in entry for entry in logs)
 
 
-async def test_an_unreachable_api_is_backed_off_from_without_stack_traces() -> None:
-    work = Work()
+async def test_unavailable_api_backs_off_without_stack_traces() -> None:
+    work = FakeReconciler()
     work.outcomes = [Unavailable("refused") for _ in range(6)]
     with capture_logs() as logs:
         async with running(work) as controller:
@@ -133,8 +133,8 @@ async def test_an_unreachable_api_is_backed_off_from_without_stack_traces() -> N
     assert not any("exc_info" in entry for entry in logs)
 
 
-async def test_throttling_is_obeyed() -> None:
-    work = Work()
+async def test_retry_after_is_respected() -> None:
+    work = FakeReconciler()
     work.outcomes = [TooManyRequests("slow down", retry_after_s=42)]
     async with running(work) as controller:
         controller.enqueue("a")
@@ -143,8 +143,8 @@ async def test_throttling_is_obeyed() -> None:
 
 
 @pytest.mark.parametrize("kind", [Forbidden, ResourceNotServed, Unauthorized])
-async def test_a_refusal_is_told_in_a_line_and_retried(kind: type[KubeError]) -> None:
-    work = Work()
+async def test_transient_rejection_is_logged_and_retried(kind: type[KubeError]) -> None:
+    work = FakeReconciler()
     work.outcomes = [kind("no role is known yet")]
     before = errors(kind.__name__)
     with capture_logs() as logs:
@@ -157,8 +157,8 @@ async def test_a_refusal_is_told_in_a_line_and_retried(kind: type[KubeError]) ->
     assert errors(kind.__name__) == before + 1
 
 
-async def test_a_terminal_error_waits_for_the_next_event() -> None:
-    work = Work()
+async def test_terminal_error_is_not_retried_until_next_event() -> None:
+    work = FakeReconciler()
     work.outcomes = [TerminalError("spec.x: cannot work")]
     with capture_logs() as logs:
         async with running(work) as controller:
@@ -171,8 +171,8 @@ async def test_a_terminal_error_waits_for_the_next_event() -> None:
 
 
 @pytest.mark.parametrize("error", [RuntimeError("a bug"), Invalid("refused")])
-async def test_unexpected_errors_are_logged_and_retried_while_other_keys_go_on(error: Exception) -> None:
-    work = Work()
+async def test_unexpected_error_is_logged_and_retried_without_blocking_other_keys(error: Exception) -> None:
+    work = FakeReconciler()
     work.outcomes = [error]
     before = errors(type(error).__name__ if isinstance(error, Invalid) else "Unexpected")
     with capture_logs() as logs:
@@ -186,7 +186,7 @@ async def test_unexpected_errors_are_logged_and_retried_while_other_keys_go_on(e
     assert errors(type(error).__name__ if isinstance(error, Invalid) else "Unexpected") == before + 1
 
 
-async def test_a_run_whose_own_wait_is_cancelled_is_retried() -> None:
+async def test_reconcile_is_retried_when_awaited_future_is_cancelled() -> None:
     async def waits_for_something_cancelled(key: str) -> None:
         runs.append(key)
         if len(runs) == 1:
@@ -204,8 +204,8 @@ def errors(kind: str) -> float:
     return REGISTRY.get_sample_value("dns_api_reconcile_errors_total", {"controller": "tested", "kind": kind}) or 0.0
 
 
-async def test_depth_and_durations_are_measured() -> None:
-    work = Work(takes_s=10)
+async def test_metrics_report_queue_depth_and_reconcile_duration() -> None:
+    work = FakeReconciler(duration_s=10)
     before = REGISTRY.get_sample_value("dns_api_reconcile_time_seconds_count", {"controller": "tested"}) or 0.0
     async with running(work, workers=1) as controller:
         for key in "abc":
@@ -218,11 +218,11 @@ async def test_depth_and_durations_are_measured() -> None:
         assert after == before + 3
 
 
-# settling
+# Cooldown
 
 
-async def test_the_first_event_of_an_idle_key_starts_at_once() -> None:
-    work = Work(takes_s=1)
+async def test_idle_key_is_reconciled_immediately() -> None:
+    work = FakeReconciler(duration_s=1)
     async with running(work, max_cooldown_s=5.0) as controller:
         for _ in range(3):
             moment = asyncio.get_running_loop().time()
@@ -232,8 +232,8 @@ async def test_the_first_event_of_an_idle_key_starts_at_once() -> None:
             await asyncio.sleep(10)
 
 
-async def test_a_burst_costs_at_most_half_of_the_time() -> None:
-    """The cost of a run grows with what it has to compose, as it does while a zone is being filled."""
+async def test_cooldown_limits_worker_to_half_utilization_during_burst() -> None:
+    """Each reconcile is slower than the last, as when a zone is being populated."""
     items = 0
     busy_s = 0.0
     runs = 0
@@ -257,8 +257,8 @@ async def test_a_burst_costs_at_most_half_of_the_time() -> None:
     assert runs < 200
 
 
-async def test_other_keys_do_not_wait_for_a_resting_one() -> None:
-    work = Work(takes_s=10)
+async def test_cooldown_does_not_delay_other_keys() -> None:
+    work = FakeReconciler(duration_s=10)
     async with running(work, workers=1, max_cooldown_s=60.0) as controller:
         controller.enqueue("a")
         await eventually(lambda: work.finished)
@@ -268,8 +268,8 @@ async def test_other_keys_do_not_wait_for_a_resting_one() -> None:
         assert [key for key, _ in work.started] == ["a", "b", "a"]
 
 
-async def test_rest_is_bounded_by_settle() -> None:
-    work = Work(takes_s=10)
+async def test_cooldown_is_capped() -> None:
+    work = FakeReconciler(duration_s=10)
     async with running(work, max_cooldown_s=2.0) as controller:
         controller.enqueue("a")
         await eventually(lambda: work.started)
@@ -278,7 +278,7 @@ async def test_rest_is_bounded_by_settle() -> None:
         assert 12 <= work.gaps()[0] < 12.1
 
 
-async def test_nobody_rests_from_what_was_done_once_and_for_all() -> None:
+async def test_excluded_time_shortens_cooldown() -> None:
     started: list[float] = []
 
     async def work(key: str) -> None:
@@ -299,11 +299,11 @@ async def test_nobody_rests_from_what_was_done_once_and_for_all() -> None:
         assert 20 <= started[2] - started[1] < 20.1
 
 
-# stopping
+# Shutdown
 
 
-async def test_a_stop_lets_running_work_end_and_starts_none() -> None:
-    work = Work(takes_s=2)
+async def test_shutdown_finishes_running_reconciles_and_starts_none() -> None:
+    work = FakeReconciler(duration_s=2)
     controller: Controller[str] = Controller("tested", work, workers=1, stop_grace_s=3)
     task = asyncio.create_task(controller.run())
     controller.enqueue("a")
@@ -316,8 +316,8 @@ async def test_a_stop_lets_running_work_end_and_starts_none() -> None:
     assert [key for key, _ in work.started] == ["a"]
 
 
-async def test_work_that_outlasts_the_grace_is_cut_off() -> None:
-    work = Work(takes_s=1000)
+async def test_shutdown_cancels_reconciles_after_grace_period() -> None:
+    work = FakeReconciler(duration_s=1000)
     controller: Controller[str] = Controller("tested", work, stop_grace_s=3)
     task = asyncio.create_task(controller.run())
     controller.enqueue("a")
@@ -330,6 +330,6 @@ async def test_work_that_outlasts_the_grace_is_cut_off() -> None:
     assert (work.finished, work.running.total()) == ([], 0)
 
 
-def test_no_workers_are_refused() -> None:
-    with pytest.raises(ValueError, match="workers: found 0"):
-        Controller("tested", Work(), workers=0)
+def test_zero_workers_is_rejected() -> None:
+    with pytest.raises(ValueError, match="workers must be at least 1, got 0"):
+        Controller("tested", FakeReconciler(), workers=0)

@@ -1,4 +1,4 @@
-"""What the manager counts, and how it is shown."""
+"""Tests for the manager's metrics and health endpoints."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def calls(code: str) -> float:
     return REGISTRY.get_sample_value("dns_api_provider_calls_total", {"provider": "tested", "code": code}) or 0.0
 
 
-def test_calls_are_counted_by_what_came_of_them() -> None:
+def test_provider_calls_are_counted_by_result() -> None:
     with metrics.provider_call("tested"):
         pass
     with pytest.raises(LookupError), metrics.provider_call("tested"):
@@ -22,24 +22,24 @@ def test_calls_are_counted_by_what_came_of_them() -> None:
     assert (calls("ok"), calls("LookupError")) == (1, 1)
 
 
-def test_a_state_is_counted_when_it_begins_and_shown_while_it_lasts() -> None:
-    def shown() -> tuple[float | None, float | None]:
+def test_state_gauge_tracks_transitions_and_active_keys() -> None:
+    def samples() -> tuple[float | None, float | None]:
         value = REGISTRY.get_sample_value
         return value("dns_api_change_guard_holds_total"), value("dns_api_change_guard_held_zones")
 
-    before = shown()[0] or 0.0
-    tally = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
+    before = samples()[0] or 0.0
+    gauge = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
     for _ in range(3):
-        tally.update("a", active=True)
-    tally.update("b", active=True)
-    assert shown() == (before + 2, 2)
-    tally.update("a", active=False)
-    assert shown() == (before + 2, 1)
-    tally.close()
-    assert shown() == (before + 2, 0)
+        gauge.update("a", active=True)
+    gauge.update("b", active=True)
+    assert samples() == (before + 2, 2)
+    gauge.update("a", active=False)
+    assert samples() == (before + 2, 1)
+    gauge.close()
+    assert samples() == (before + 2, 0)
 
 
-async def test_health_is_told_beside_them_and_readiness_once_it_is_so() -> None:
+async def test_readyz_reflects_readiness_and_healthz_always_succeeds() -> None:
     ready = False
     async with MetricsServer("127.0.0.1", 0, lambda: ready) as server, aiohttp.ClientSession() as session:
 
@@ -52,7 +52,7 @@ async def test_health_is_told_beside_them_and_readiness_once_it_is_so() -> None:
         assert (await status("/healthz"), await status("/readyz")) == (200, 200)
 
 
-async def test_series_are_served_and_nothing_else() -> None:
+async def test_metrics_server_serves_metrics_and_reports_port_conflict() -> None:
     async with MetricsServer("127.0.0.1", 0, lambda: True) as server, aiohttp.ClientSession() as session:
         async with session.get(f"http://127.0.0.1:{server.port}/metrics") as reply:
             text = await reply.text()

@@ -1,4 +1,4 @@
-"""Writes side by side: bounded, all of them, and none left over."""
+"""Tests for run_concurrently."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import inspect
 from controllers.runtime.writes import MAX_CONCURRENT_WRITES, run_concurrently
 
 
-async def test_writes_whose_turn_does_not_come_are_closed() -> None:
+async def test_cancellation_closes_unstarted_writes() -> None:
     begun = 0
     busy = asyncio.Event()
 

@@ -44,7 +44,7 @@ def dropped(cause: str) -> float:
     return REGISTRY.get_sample_value("dns_api_events_dropped_total", {"cause": cause}) or 0.0
 
 
-async def test_an_event_says_what_happened_to_what(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_event_is_written_with_all_fields(api: FakeApi, recorder: EventRecorder) -> None:
     recorder.event(ZONE, EventType.WARNING, "ProviderConflict", "two zones have this name", related=CLASS)
     await eventually(lambda: events(api))
     (event,) = events(api)
@@ -80,9 +80,7 @@ async def test_an_event_says_what_happened_to_what(api: FakeApi, recorder: Event
     assert event["firstTimestamp"].startswith("2024-05-01T00:00:0")
 
 
-async def test_events_of_cluster_scoped_objects_go_to_the_default_namespace(
-    api: FakeApi, recorder: EventRecorder
-) -> None:
+async def test_cluster_scoped_event_uses_default_namespace(api: FakeApi, recorder: EventRecorder) -> None:
     recorder.event(PROVIDER, "Normal", "Accepted", "accepted")
     await eventually(lambda: events(api))
     (event,) = events(api)
@@ -90,7 +88,7 @@ async def test_events_of_cluster_scoped_objects_go_to_the_default_namespace(
     assert event["involvedObject"] == {"apiVersion": "x.io/v1", "kind": "Provider", "name": "hosted"}
 
 
-async def test_repeats_count_on_one_event(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_repeats_increment_event_count(api: FakeApi, recorder: EventRecorder) -> None:
     for _ in range(3):
         recorder.event(ZONE, EventType.NORMAL, "Programmed", "served")
     await eventually(lambda: events(api))
@@ -105,7 +103,7 @@ async def test_repeats_count_on_one_event(api: FakeApi, recorder: EventRecorder)
     await eventually(lambda: len(events(api)) == 2)
 
 
-async def test_a_repeat_after_a_long_time_is_a_new_event(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_repeat_after_aggregation_window_creates_new_event(api: FakeApi, recorder: EventRecorder) -> None:
     recorder.event(ZONE, EventType.NORMAL, "Programmed", "served")
     await eventually(lambda: len(events(api)) == 1)
     await asyncio.sleep(700)
@@ -113,7 +111,7 @@ async def test_a_repeat_after_a_long_time_is_a_new_event(api: FakeApi, recorder:
     await eventually(lambda: len(events(api)) == 2)
 
 
-async def test_a_repeat_of_an_expired_event_is_a_new_event(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_repeat_of_expired_event_creates_new_event(api: FakeApi, recorder: EventRecorder) -> None:
     recorder.event(ZONE, EventType.NORMAL, "Programmed", "served")
     await eventually(lambda: events(api))
     metadata = events(api)[0]["metadata"]
@@ -123,7 +121,7 @@ async def test_a_repeat_of_an_expired_event_is_a_new_event(api: FakeApi, recorde
     assert events(api)[0]["count"] == 1
 
 
-async def test_long_names_and_messages_are_cut_to_what_the_api_takes(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_long_name_and_message_are_truncated(api: FakeApi, recorder: EventRecorder) -> None:
     name = "a" * 235 + "." + "b" * 17
     recorder.event(ObjectReference("x.io/v1", "Zone", "ns", name), "Normal", "Accepted", "m" * 5000)
     await eventually(lambda: events(api))
@@ -134,7 +132,7 @@ async def test_long_names_and_messages_are_cut_to_what_the_api_takes(api: FakeAp
     assert len(event["message"]) == 1024
 
 
-async def test_one_noisy_object_does_not_drown_the_others(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_events_are_rate_limited_per_object(api: FakeApi, recorder: EventRecorder) -> None:
     before = dropped("too many about one object")
     for number in range(100):
         recorder.event(ZONE, EventType.NORMAL, "Changed", f"value {number}")
@@ -145,7 +143,7 @@ async def test_one_noisy_object_does_not_drown_the_others(api: FakeApi, recorder
     assert dropped("too many about one object") == before + 75
 
 
-async def test_events_that_cannot_be_kept_up_with_are_dropped(api: FakeApi, client: Client) -> None:
+async def test_events_are_dropped_when_queue_is_full(api: FakeApi, client: Client) -> None:
     policy = EventPolicy(max_pending=10, rate_per_s=1.0, burst=1)
     recorder = EventRecorder(client, "composer", policy=policy)
     before = dropped("queue full")
@@ -161,7 +159,7 @@ async def test_events_that_cannot_be_kept_up_with_are_dropped(api: FakeApi, clie
         await task
 
 
-async def test_a_refusal_drops_the_event_and_nothing_else(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_rejected_event_does_not_block_later_events(api: FakeApi, recorder: EventRecorder) -> None:
     before = dropped("refused")
     api.fail_next(lambda: error_response(403, "Forbidden", "namespace is being terminated"))
     recorder.event(ZONE, EventType.NORMAL, "Accepted", "accepted")
@@ -171,7 +169,9 @@ async def test_a_refusal_drops_the_event_and_nothing_else(api: FakeApi, recorder
     assert dropped("refused") == before + 1
 
 
-async def test_a_short_outage_loses_no_event_and_a_long_one_is_bounded(api: FakeApi, recorder: EventRecorder) -> None:
+async def test_event_survives_short_outage_and_is_dropped_after_long_outage(
+    api: FakeApi, recorder: EventRecorder
+) -> None:
     heal = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     recorder.event(ZONE, EventType.NORMAL, "Accepted", "accepted")
     await asyncio.sleep(2)
@@ -183,7 +183,7 @@ async def test_a_short_outage_loses_no_event_and_a_long_one_is_bounded(api: Fake
     await eventually(lambda: dropped("api unavailable") == before + 1)
 
 
-async def test_many_objects_are_remembered_up_to_a_bound(client: Client) -> None:
+async def test_event_queue_is_bounded(client: Client) -> None:
     recorder = EventRecorder(client, "composer", policy=EventPolicy(max_pending=10))
     for number in range(20_000):
         recorder.event(ObjectReference("x.io/v1", "Zone", "ns", f"z{number}"), "Normal", "Accepted", "accepted")

@@ -1,4 +1,4 @@
-"""Spans: one for each reconcile, request to a provider and question of admission, below one another, and none when nobody wants them."""
+"""Tests for OpenTelemetry tracing."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ from tools.certificates import CertificateAuthority, KeyPairFiles
 ROOT = Path(__file__).parents[3]
 
 
-class Collected:
-    """Spans that were sent, once tracing has ended."""
+class Collector:
+    """An in-memory span collector. `end` stops tracing and returns the spans."""
 
     def __init__(self) -> None:
         self.exporter = InMemorySpanExporter()
@@ -41,14 +41,14 @@ class Collected:
 
 
 @pytest.fixture
-def collected() -> Iterator[Collected]:
-    found = Collected()
+def collector() -> Iterator[Collector]:
+    found = Collector()
     yield found
     found.end()
 
 
-async def reconciled(collected: Collected, fails: BaseException | None = None) -> list[ReadableSpan]:
-    """Run one reconcile, which asks a provider twice, from another thread and after a pause; the second answer may be an error."""
+async def trace_reconcile(collector: Collector, error: BaseException | None = None) -> list[ReadableSpan]:
+    """Run a reconcile with two provider calls and return its spans. The second call raises `error`, if given."""
     done = asyncio.Event()
 
     async def reconcile(key: str) -> None:
@@ -57,8 +57,8 @@ async def reconciled(collected: Collected, fails: BaseException | None = None) -
                 await asyncio.to_thread(lambda: None)
             with provider_call("route53", "change_resource_record_sets"):
                 await asyncio.sleep(0)
-                if fails is not None:
-                    raise fails
+                if error is not None:
+                    raise error
         finally:
             done.set()
 
@@ -68,58 +68,58 @@ async def reconciled(collected: Collected, fails: BaseException | None = None) -
     await done.wait()
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
-    return collected.end()
+    return collector.end()
 
 
-async def test_a_reconcile_is_a_span_with_its_requests_below_it(collected: Collected) -> None:
-    first, second, around = await reconciled(collected)
-    assert (around.name, dict(around.attributes or {})) == ("reconcile", {"controller": "zones", "key": "default/shop"})
-    assert around.parent is None
+async def test_provider_calls_are_children_of_reconcile_span(collector: Collector) -> None:
+    first, second, root = await trace_reconcile(collector)
+    assert (root.name, dict(root.attributes or {})) == ("reconcile", {"controller": "zones", "key": "default/shop"})
+    assert root.parent is None
     for each, operation in ((first, "list_hosted_zones"), (second, "change_resource_record_sets")):
         assert (each.name, dict(each.attributes or {})) == (
             "provider call",
             {"provider": "route53", "operation": operation},
         )
         assert each.parent is not None
-        assert around.context is not None
-        assert each.parent.span_id == around.context.span_id
-    assert {each.resource.attributes["service.name"] for each in (first, second, around)} == {"dns-api-manager"}
+        assert root.context is not None
+        assert each.parent.span_id == root.context.span_id
+    assert {each.resource.attributes["service.name"] for each in (first, second, root)} == {"dns-api-manager"}
 
 
-async def test_a_failure_is_told_by_its_class_and_never_by_its_text(collected: Collected) -> None:
-    _, failed, around = await reconciled(collected, TerminalError("secret of the provider"))
-    assert {(each.status.status_code, each.status.description) for each in (failed, around)} == {
+async def test_span_records_exception_class_but_not_message(collector: Collector) -> None:
+    _, failed, root = await trace_reconcile(collector, TerminalError("secret of the provider"))
+    assert {(each.status.status_code, each.status.description) for each in (failed, root)} == {
         (StatusCode.ERROR, "TerminalError")
     }
-    assert "secret" not in failed.to_json() + around.to_json()
+    assert "secret" not in failed.to_json() + root.to_json()
 
 
-async def test_a_question_of_admission_is_a_span(collected: Collected, tmp_path: Path) -> None:
+async def test_admission_request_creates_span(collector: Collector, tmp_path: Path) -> None:
     authority = CertificateAuthority()
     authority.write(KeyPairFiles(tmp_path), 1)
     certificate = ServingCertificate(tmp_path / "tls.crt", tmp_path / "tls.key")
     path = "/validate/dns.appthrust.io/v1alpha1/zones"
-    question = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
+    request = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
     async with (
         WebhookServer(AdmissionHandlers(NullReader()).hooks(), certificate, host="127.0.0.1", port=0) as server,
         aiohttp.ClientSession() as session,
-        session.post(f"https://localhost:{server.port}{path}", json=question, ssl=authority.client_context()) as reply,
+        session.post(f"https://localhost:{server.port}{path}", json=request, ssl=authority.client_context()) as reply,
     ):
         assert reply.status == 200
-    (found,) = collected.end()
+    (found,) = collector.end()
     assert (found.name, dict(found.attributes or {})) == ("admission", {"path": path})
 
 
-async def test_spans_reach_a_collector_by_otlp(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_spans_are_exported_over_otlp(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OTEL_SERVICE_NAME", "our-manager")
     bodies: list[bytes] = []
 
-    async def take(request: web.Request) -> web.Response:
+    async def receive(request: web.Request) -> web.Response:
         bodies.append(await request.read())
         return web.Response()
 
     application = web.Application()
-    application.router.add_post("/v1/traces", take)
+    application.router.add_post("/v1/traces", receive)
     runner = web.AppRunner(application, access_log=None)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
@@ -135,8 +135,8 @@ async def test_spans_reach_a_collector_by_otlp(monkeypatch: pytest.MonkeyPatch) 
     assert [each.name for each in resource.scope_spans[0].spans] == ["reconcile"]
 
 
-def test_without_anybody_to_send_them_to_there_are_none_and_the_library_is_not_even_imported() -> None:
-    assert tracing.span("reconcile") is tracing.span("admission"), "one context that does nothing serves all"
+def test_disabled_tracing_is_noop_and_does_not_import_sdk() -> None:
+    assert tracing.span("reconcile") is tracing.span("admission"), "disabled tracing must reuse one no-op span"
     program = (
         "import sys, controllers.runtime.controller, controllers.runtime.metrics, controllers.core.webhook.server\n"
         "sys.exit(any(name.startswith('opentelemetry') for name in sys.modules))"
