@@ -154,8 +154,8 @@ def test_a_port_alone_means_all_addresses_of_both_versions_of_ip(
 def test_metrics_are_served_on_a_listener_of_their_own(up: Up, home: Path) -> None:
     environment = {"HOME": str(home), "METRICS_LISTEN": "127.0.0.1:0", "POD_NAME": "measured"}
     with spawn("manager", "--kubeconfig", str(up.kubeconfig), environment=environment) as process:
-        port = json.loads(process.stderr.read_until("metrics are served"))["port"]
-        process.stderr.read_until("caches are complete")
+        port = json.loads(process.stderr.read_until("metrics server started"))["port"]
+        process.stderr.read_until("caches synced")
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=30) as answer:
             assert answer.read() == b"ok\n", "a manager that serves no admission has its probes here"
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as answer:
@@ -169,7 +169,7 @@ def test_metrics_are_served_on_a_listener_of_their_own(up: Up, home: Path) -> No
 def test_a_collector_that_is_not_there_keeps_nothing_from_working_or_ending(up: Up, home: Path) -> None:
     words = ["--metrics-listen", "127.0.0.1:0", "--traces-endpoint", f"http://127.0.0.1:{free_port()}/v1/traces"]
     with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
-        process.stderr.read_until("caches are complete")
+        process.stderr.read_until("caches synced")
         process.send_signal(15)
         assert process.wait() == 0
 

@@ -70,7 +70,7 @@ def test_a_server_without_a_known_address_is_told_beside_the_others(cli: Cli, up
         words = ["--server", "ns1.nowhere.test", "--resolver", str(resolver), "--timeout", "1"]
         result = cli.run("verify", "zone", "-s", address(up), *words)
     assert result.code == 1
-    assert result.stderr == "warning: no resolver tells all addresses of name server ns1.nowhere.test\n"
+    assert result.stderr == "warning: could not resolve all addresses of name server ns1.nowhere.test\n"
     lines = rows(result.stdout)
     assert lines[1][:4] == [address(up), f"www.{served_zone}", "A", "ok"]
     assert lines[2] == ["ns1.nowhere.test", f"www.{served_zone}", "A", "no", "answer", "192.0.2.7", "UNRESOLVED"]
@@ -78,7 +78,7 @@ def test_a_server_without_a_known_address_is_told_beside_the_others(cli: Cli, up
 
 def test_what_cannot_be_asked_is_told(cli: Cli, up: Up, served_zone: str) -> None:
     assert "does not exist" in cli.fails("verify", "nothing", "-s", address(up))
-    assert "found 'a b', allowed: an address or a name" in cli.fails("verify", "zone", "-s", "a b", code=2)
+    assert "must be an IP address or hostname" in cli.fails("verify", "zone", "-s", "a b", code=2)
     assert "allowed: an address" in cli.fails("verify", "zone", "--resolver", "dns.example", code=2)
     complaint = cli.fails("verify", "zone", "--resolver", address(up), "--timeout", "1")
     assert f"found no server of {served_zone}; name one with --server\n  " in complaint

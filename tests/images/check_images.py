@@ -120,5 +120,5 @@ def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path)
         port = free_port()
         providers = [f"--{name}-controller-enabled=true" for name in ("hosted", "external", "route53", "cloudflare")]
         with image.run("--kubeconfig=/mnt/kubeconfig", f"--metrics-listen=127.0.0.1:{port}", *providers) as manager:
-            manager.stderr.read_until("caches are complete")
+            manager.stderr.read_until("caches synced")
             assert get(port, "/readyz")

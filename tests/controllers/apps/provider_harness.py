@@ -6,7 +6,7 @@ from typing import Any
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from tests.controllers.apps.conftest import NAMESPACE, EXAMPLE_CONVERSION, Harness
+from tests.controllers.apps.conftest import EXAMPLE_CONVERSION, NAMESPACE, Harness
 from tests.controllers.providers.shared.example_provider import BINDING, PENS
 
 PROVIDER = EXAMPLE_CONVERSION.provider.dump()

@@ -14,7 +14,7 @@ from controllers.apps.registry import AppsConfig
 from kube.client import Client
 from kube.errors import Forbidden
 from kube.objects import ResourceRef
-from tests.controllers.apps.conftest import NAMESPACE, EXAMPLE_CONVERSION
+from tests.controllers.apps.conftest import EXAMPLE_CONVERSION, NAMESPACE
 from tests.controllers.apps.provider_harness import CLOSED, READY, UNREADY, ProviderHarness, is_programmed
 from tests.controllers.providers.shared.example_provider import Notebook
 

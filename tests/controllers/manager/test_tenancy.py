@@ -25,11 +25,12 @@ from tests.effort import effort
 from tests.server.process import free_port
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
+# Keyed by a spec field that identifies the kind.
 PATHS = {
-    "validate_record_set": (RECORD_SETS_PATH, "recordsets"),
-    "validate_zone": ("/validate/dns.appthrust.io/v1alpha1/zones", "zones"),
-    "validate_zone_class": ("/validate/dns.appthrust.io/v1alpha1/zoneclasses", "zoneclasses"),
-    "validate_provider": ("/validate/dns.appthrust.io/v1alpha1/providers", "providers"),
+    "zoneRef": (RECORD_SETS_PATH, "recordsets"),
+    "domainName": ("/validate/dns.appthrust.io/v1alpha1/zones", "zones"),
+    "controllerName": ("/validate/dns.appthrust.io/v1alpha1/zoneclasses", "zoneclasses"),
+    "versions": ("/validate/dns.appthrust.io/v1alpha1/providers", "providers"),
 }
 MAX_LATENCY_S = 15.0
 GUESTS = effort(30, full=200)
@@ -58,10 +59,10 @@ async def test_huge_objects_do_not_block_admission(harness: Harness) -> None:
     port = free_port()
     await harness.start_manager(port)
     hostile = []
-    for name, (validate, manifest, path, value) in HUGE.items():
-        if validate.__name__ in PATHS and "deep" not in name:
+    for name, (_, manifest, path, value) in HUGE.items():
+        if not path.startswith("status.") and "deep" not in name:
             put(manifest, path, value)
-            address, plural = PATHS[validate.__name__]
+            address, plural = next(hook for field, hook in PATHS.items() if field in manifest["spec"])
             # This review exceeds the limit on JSON values, so the server rejects it without decoding it.
             expected = 413 if path == "spec.mx.records" else 200
             hostile.append((address, review(plural, "CREATE", manifest), expected))

@@ -52,7 +52,7 @@ async def test_servers_are_found_anew_in_each_round(tmp_path: Path) -> None:
         assert message == f"Want 192.0.2.1; not there on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
         await world.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers speak for the zone.")
         reported = (await world.condition(ZONES, "shop"))["message"]
-        assert f"the apex names ns2.{DOMAIN}, which the zone above does not delegate to" in reported
+        assert f"the apex NS records include ns2.{DOMAIN}, which the parent zone does not delegate to" in reported
         await parent.edit("test", zone_text("test", above("ns1", "ns2"), 3), 3)
         await second.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
         await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
