@@ -22,7 +22,7 @@ import orjson
 import structlog
 from aiohttp import web
 
-from controllers.core.webhook.handler import AdmissionHook, ReviewError
+from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, ReviewError, forbid, parse_request
 from controllers.runtime.tracing import span
 from kube.http_server import HttpLimits, HttpListener
 
@@ -120,6 +120,9 @@ MAX_BODY_BYTES: Final = 8 * 1024 * 1024
 
 _MAX_JSON_VALUES: Final = 750_000
 """A decoded JSON value takes about 100 bytes, however short its text is."""
+MAX_OBJECT_VALUES: Final = 350_000
+"""Less than half of the review limit, because an UPDATE carries both the old and the new object."""
+_SCAN_CHUNK_BYTES: Final = 64 * 1024
 _LARGE_JSON_VALUES: Final = 20_000
 """Only one review with more values than this is held in decoded form at a time."""
 _HTTP_LIMITS: Final = HttpLimits(connections=256, buffered_bytes=64 * 1024 * 1024, shutdown_s=5.0)
@@ -246,11 +249,13 @@ class WebhookServer:
 
     async def _handle_review(self, hook: AdmissionHook, request: web.Request) -> web.Response:
         body = await self._read(request)
-        values = len(body) - len(body.translate(None, b"{[,"))
+        values = _count_encoded_values(body)
         if values > _MAX_JSON_VALUES:
             return _text_response(413, f"The review has more than {_MAX_JSON_VALUES} JSON values. Split the object.")
         async with self._large_review if values > _LARGE_JSON_VALUES else nullcontext(), self._semaphore:
-            return _json_response(await hook.handler(_parse_review(body)))
+            review = _parse_review(body)
+            denial = _check_object_size(parse_request(review)) if values > MAX_OBJECT_VALUES else None
+            return _json_response(denial or await hook.handler(review))
 
     async def _read(self, request: web.Request) -> bytes:
         if request.content_type != "application/json":
@@ -259,6 +264,42 @@ class WebhookServer:
             )
         async with asyncio.timeout(self._limits.read_timeout_s):
             return await request.read()
+
+
+def _count_encoded_values(body: bytes) -> int:
+    """Estimate the number of JSON values without decoding them, by counting `{`, `[` and `,` outside strings."""
+    unescaped = body.replace(b"\\\\", b"").replace(b'\\"', b"")
+    values = quotes = 0
+    # Splitting the whole body at once could use as much memory as decoding it.
+    for start in range(0, len(unescaped), _SCAN_CHUNK_BYTES):
+        parts = unescaped[start : start + _SCAN_CHUNK_BYTES].split(b'"')
+        outside = b"".join(parts[quotes % 2 :: 2])
+        values += len(outside) - len(outside.translate(None, b"{[,"))
+        quotes += len(parts) - 1
+    return values
+
+
+def _count_decoded_values(root: object) -> int:
+    """Return the count that `_count_encoded_values` gives for the JSON encoding of `root`."""
+    values, stack = 0, [root]
+    while stack:
+        item = stack.pop()
+        if isinstance(item, (dict, list)):
+            values += max(len(item), 1)
+            stack.extend(item.values() if isinstance(item, dict) else item)
+    return values
+
+
+def _check_object_size(request: AdmissionRequest) -> dict[str, Any] | None:
+    """Return a denial if the write would leave an object too large to update.
+
+    A write that does not grow the object is never denied, so its finalizers can still be removed.
+    """
+    values = _count_decoded_values(request.new)
+    if values <= MAX_OBJECT_VALUES or values <= _count_decoded_values(request.old):
+        return None
+    problem = f"{request.kind} {request.name} must have at most {MAX_OBJECT_VALUES} JSON values, got {values}"
+    return forbid(request, f"{problem}. Split it into smaller objects.")
 
 
 async def _handle_healthz(request: web.Request) -> web.Response:

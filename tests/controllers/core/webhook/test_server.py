@@ -10,11 +10,18 @@ from pathlib import Path
 from typing import Any
 
 import aiohttp
+import orjson
 import pytest
 
 from controllers.api.group import ZONES
 from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, Operation, allow
-from controllers.core.webhook.server import CertificateError, ServerLimits, ServingCertificate, WebhookServer
+from controllers.core.webhook.server import (
+    MAX_OBJECT_VALUES,
+    CertificateError,
+    ServerLimits,
+    ServingCertificate,
+    WebhookServer,
+)
 from tests.controllers.core.webhook.build import FakeReader, Manifest, zone
 from tests.controllers.core.webhook.test_handler import review
 from tools.certificates import CertificateAuthority, KeyPairFiles
@@ -280,3 +287,40 @@ async def _serial(port: int, authority: CertificateAuthority, *, named: bool = T
     writer.close()
     await writer.wait_closed()
     return int(found, 16)
+
+
+@pytest.mark.parametrize("text", ["{[,", '",,,', '\\",,,\\'], ids=["punctuation", "quotes", "backslashes"])
+@pytest.mark.parametrize(("items", "status"), [(1, 200), (400_000, 413)])
+async def test_json_value_limit_counts_only_values_outside_strings(
+    pair: KeyPairFiles, client: aiohttp.ClientSession, text: str, items: int, status: int
+) -> None:
+    obj = {**zone(), "text": text * 130_000, "items": [0] * items}
+    body = io.BytesIO(orjson.dumps(review("zones", "UPDATE", obj, obj)))
+    async with server(pair) as listening:
+        response = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
+
+        assert response.status == status
+
+
+@pytest.mark.parametrize(
+    ("old_excess", "new_excess", "allowed"),
+    [
+        pytest.param(None, -100, True, id="create under limit"),
+        pytest.param(-100, -100, True, id="update under limit"),
+        pytest.param(None, 1, False, id="create over limit"),
+        pytest.param(-100, 1, False, id="grow past limit"),
+        pytest.param(2, 1, True, id="shrink while over limit"),
+    ],
+)
+async def test_object_value_limit_keeps_admitted_objects_updatable(
+    pair: KeyPairFiles, client: aiohttp.ClientSession, old_excess: int | None, new_excess: int, allowed: bool
+) -> None:
+    old, new = (
+        None if excess is None else {**zone(), "items": [0] * (MAX_OBJECT_VALUES + excess)}
+        for excess in (old_excess, new_excess)
+    )
+    body = io.BytesIO(orjson.dumps(review("zones", "UPDATE" if old else "CREATE", new, old)))
+    async with server(pair) as listening:
+        response = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
+
+        assert (await response.json())["response"]["allowed"] is allowed
