@@ -1,4 +1,4 @@
-"""Another client of the API under test, for what the commands do not do themselves."""
+"""A synchronous API client for test setup that the CLI cannot do."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ EVENTS = ResourceRef("", "v1", "events", "Event")
 
 @dataclass(frozen=True, slots=True)
 class ApiClient:
-    """One API server, one request at a time."""
 
     kubeconfig: Path
 

@@ -1,4 +1,4 @@
-"""Runs `dns-api` as a person would: in this process when only the result counts, as a process of its own otherwise."""
+"""Helpers that run `dns-api` in the test process or as a subprocess."""
 
 from __future__ import annotations
 
@@ -26,7 +26,6 @@ TIMEOUT_S = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """How a command ended and what it said."""
 
     code: int
     stdout: str
@@ -35,7 +34,7 @@ class Result:
 
 @dataclass(frozen=True, slots=True)
 class Cli:
-    """The command with its environment; `namespace` is what `-n` is given, if anything."""
+    """A CLI runner with a fixed environment. `namespace`, if set, is passed as `-n`."""
 
     environment: Mapping[str, str]
     namespace: str | None = None
@@ -52,25 +51,24 @@ class Cli:
         return Result(result.exit_code, result.stdout, result.stderr)
 
     def ok(self, *words: str, stdin: str | None = None) -> str:
-        """Return what a command prints that ends well."""
+        """Assert that the command succeeds and return its stdout."""
         result = self.run(*words, stdin=stdin)
         assert result.code == 0, f"{words}: {result}"
         return result.stdout
 
     def fails(self, *words: str, stdin: str | None = None, code: int = 1) -> str:
-        """Return what a command complains that fails."""
+        """Assert that the command fails without a traceback and return its stderr."""
         result = self.run(*words, stdin=stdin)
         assert result.code == code, f"{words}: {result}"
         assert "Traceback" not in result.stderr
         return result.stderr
 
     def object(self, *words: str) -> Any:
-        """Return what `get … -o yaml` prints, as a value."""
+        """Return the parsed output of `get … -o yaml`."""
         return yaml.safe_load(self.ok("get", *words, "-o", "yaml"))
 
     @contextmanager
     def spawn(self, *words: str) -> Iterator[Process]:
-        """Run a command as a process of its own."""
         with spawn(*self._arguments(words), environment=self.environment) as process:
             yield process
 
@@ -79,7 +77,7 @@ class Cli:
 
 
 class Process:
-    """A running command; its lines are read one at a time and never lost."""
+    """A CLI subprocess with buffered stdout and stderr."""
 
     def __init__(self, process: ForkedCommand | subprocess.Popen[str]) -> None:
         self._process = process
@@ -98,14 +96,13 @@ class Process:
         self._process.send_signal(number)
 
     def wait(self) -> int:
-        """Wait for the end and return the exit code."""
         code = self._process.wait(TIMEOUT_S)
         self.stdout.close()
         self.stderr.close()
         return code
 
     def stop(self) -> None:
-        """End it whatever it does."""
+        """Terminate the process, killing it if it does not exit in time."""
         if self.running:
             self._process.terminate()
             try:
@@ -116,7 +113,7 @@ class Process:
 
 
 class LineReader:
-    """The lines of a pipe."""
+    """A reader that drains a pipe in a background thread."""
 
     def __init__(self, pipe: IO[str] | None) -> None:
         assert pipe is not None
@@ -127,21 +124,21 @@ class LineReader:
         self._reader.start()
 
     def read_until(self, text: str) -> str:
-        """Return the next line that holds `text`; fails when none comes."""
+        """Return the next line that contains `text`. Fails on timeout or EOF."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:
             try:
                 line = self._lines.get(timeout=max(0.0, deadline - time.monotonic()))
             except queue.Empty:
-                raise AssertionError(f"no line with {text!r} after {self.seen}") from None
+                raise AssertionError(f"timed out waiting for {text!r}; output: {self.seen}") from None
             if line is None:
-                raise AssertionError(f"the output ends without {text!r} after {self.seen}")
+                raise AssertionError(f"EOF before {text!r}; output: {self.seen}")
             self.seen.append(line)
             if text in line:
                 return line
 
     def read_all(self) -> str:
-        """Return everything that was printed, once the process has ended."""
+        """Return the full output of a process that has exited."""
         self.close()
         while not self._lines.empty():
             line = self._lines.get()
@@ -160,13 +157,13 @@ class LineReader:
 
 @contextmanager
 def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
-    """Run a command as a process of its own, which ends with the context."""
-    own = {name: value for name, value in os.environ.items() if name not in ("KUBECONFIG", "HOME")}
+    """Start a CLI subprocess and stop it when the context exits."""
+    inherited = {name: value for name, value in os.environ.items() if name not in ("KUBECONFIG", "HOME")}
     process = Process(
         ForkedCommand(
             [sys.executable, "-m", "cli.main", *words],
             cwd=folder,
-            env={**own, "PYTHONPATH": str(ROOT), **environment},
+            env={**inherited, "PYTHONPATH": str(ROOT), **environment},
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
         )
@@ -178,7 +175,7 @@ def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> I
 
 
 def run_process(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Result:
-    """Run a command as a process of its own to its end."""
+    """Run a CLI subprocess to completion."""
     with spawn(*words, environment=environment, folder=folder) as process:
         code = process.wait()
         return Result(code, process.stdout.read_all(), process.stderr.read_all())

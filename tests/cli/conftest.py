@@ -1,4 +1,4 @@
-"""One `dns-api up` for all tests of the daily commands; each test has a namespace and a domain of its own."""
+"""Fixtures that share one `dns-api up` process and give each test its own namespace and domain."""
 
 from __future__ import annotations
 
@@ -45,19 +45,17 @@ def up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
 
 @pytest.fixture
 def api(up: Up) -> ApiClient:
-    """The running API, for what only another client can do."""
     return ApiClient(up.kubeconfig)
 
 
 @pytest.fixture
 def everywhere(up: Up, home: Path) -> Cli:
-    """The command on the running API, without `-n`."""
+    """A CLI runner that does not pass `-n`."""
     return Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(home)})
 
 
 @pytest.fixture
 def namespace(everywhere: Cli) -> str:
-    """A fresh namespace."""
     name = f"test-{secrets.token_hex(4)}"
     everywhere.ok(
         "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
@@ -67,7 +65,7 @@ def namespace(everywhere: Cli) -> str:
 
 @pytest.fixture
 def cli(everywhere: Cli, namespace: str) -> Cli:
-    """The command in the fresh namespace."""
+    """A CLI runner for the test's namespace."""
     return everywhere.in_namespace(namespace)
 
 
@@ -79,7 +77,7 @@ def domain(namespace: str) -> str:
 
 @pytest.fixture
 def served_zone(cli: Cli, domain: str) -> str:
-    """The domain, with its ZoneClass `class` and Zone `zone` Programmed."""
+    """Create ZoneClass `class` and Zone `zone`, wait for Programmed, and return the domain."""
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class(), zone(domain)))
     cli.ok("wait", "zone/zone")
     return domain

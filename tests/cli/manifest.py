@@ -1,4 +1,4 @@
-"""Manifests that tests apply, as YAML."""
+"""Manifest builders for the CLI tests."""
 
 from __future__ import annotations
 

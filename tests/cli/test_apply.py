@@ -1,4 +1,4 @@
-"""`dns-api apply` against a running product."""
+"""Tests for `dns-api apply`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.cli.command import Cli
 from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 
 
-def test_results_tell_created_configured_and_unchanged(cli: Cli, served_zone: str) -> None:
+def test_apply_reports_created_configured_and_unchanged(cli: Cli, served_zone: str) -> None:
     name = "recordset.dns.appthrust.io/www"
     assert cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www"))) == f"{name} created\n"
     assert cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www"))) == f"{name} unchanged\n"
@@ -20,7 +20,7 @@ def test_results_tell_created_configured_and_unchanged(cli: Cli, served_zone: st
     assert cli.object("rrset/www")["spec"]["a"]["addresses"] == ["192.0.2.9"]
 
 
-def test_what_others_need_is_applied_first(cli: Cli, everywhere: Cli, namespace: str, domain: str) -> None:
+def test_apply_creates_dependencies_first(cli: Cli, everywhere: Cli, namespace: str, domain: str) -> None:
     other = f"{namespace}-other"
     manifests = [record_set("www"), zone(domain), zone_class()]
     for each in manifests:
@@ -35,7 +35,7 @@ def test_what_others_need_is_applied_first(cli: Cli, everywhere: Cli, namespace:
     ]
 
 
-def test_a_dry_run_judges_and_stores_nothing(cli: Cli, served_zone: str) -> None:
+def test_dry_run_validates_without_saving(cli: Cli, served_zone: str) -> None:
     created = cli.ok("apply", "--dry-run", "-f", "-", stdin=to_yaml(record_set("www")))
     assert created == "recordset.dns.appthrust.io/www created (dry run)\n"
     assert cli.fails("get", "rrset/www") == 'error: recordsets.dns.appthrust.io "www" not found\n'
@@ -46,7 +46,7 @@ def test_a_dry_run_judges_and_stores_nothing(cli: Cli, served_zone: str) -> None
     assert "spec.ttl: found 0" in cli.fails("apply", "--dry-run", "-f", "-", stdin=to_yaml(record_set("www", ttl=0)))
 
 
-def test_a_wrong_manifest_gets_one_refusal_with_every_fault(cli: Cli, served_zone: str, tmp_path: Path) -> None:
+def test_apply_reports_all_errors_of_an_invalid_manifest(cli: Cli, served_zone: str, tmp_path: Path) -> None:
     path = tmp_path / "zone.yaml"
     wrong = record_set("bad", "1.2.3", "::1", owner="WWW", ttl=0)
     path.write_text(to_yaml(record_set("good"), wrong, record_set("fine")), encoding="utf-8")
@@ -60,7 +60,7 @@ def test_a_wrong_manifest_gets_one_refusal_with_every_fault(cli: Cli, served_zon
     assert end == "1 of 3 manifests refused"
 
 
-def test_fields_that_do_not_exist_hide_no_other_fault(cli: Cli, served_zone: str) -> None:
+def test_unknown_fields_do_not_hide_value_errors(cli: Cli, served_zone: str) -> None:
     wrong = record_set("bad", ttl=0)
     wrong["spec"] |= {"tll": 5, "nmae": "x"}
     complaint = cli.fails("apply", "-f", "-", stdin=to_yaml(wrong))
@@ -69,7 +69,7 @@ def test_fields_that_do_not_exist_hide_no_other_fault(cli: Cli, served_zone: str
     assert complaint.count("refused: ") == 1
 
 
-def test_a_duplicate_record_is_taken_and_told_by_its_condition(cli: Cli, served_zone: str) -> None:
+def test_duplicate_record_is_admitted_with_a_conflict_condition(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("first", owner="www")))
     cli.ok("wait", "rrset/first")
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("second", owner="www")))
@@ -78,7 +78,7 @@ def test_a_duplicate_record_is_taken_and_told_by_its_condition(cli: Cli, served_
     assert "error: recordset.dns.appthrust.io/second is not Programmed" in complaint
 
 
-def test_broken_documents_keep_no_other_one_back(cli: Cli, tmp_path: Path) -> None:
+def test_apply_continues_after_malformed_documents(cli: Cli, tmp_path: Path) -> None:
     path = tmp_path / "many.yaml"
     documents = [
         "a: b: c\n",
@@ -103,7 +103,7 @@ def test_broken_documents_keep_no_other_one_back(cli: Cli, tmp_path: Path) -> No
     assert "5 of 7 manifests refused" in result.stderr
 
 
-def test_a_folder_and_json_and_lists_are_read(cli: Cli, tmp_path: Path) -> None:
+def test_apply_reads_directories_json_and_lists(cli: Cli, tmp_path: Path) -> None:
     (tmp_path / "b.yaml").write_text(to_yaml(config_map("b")), encoding="utf-8")
     items = {"apiVersion": "v1", "kind": "List", "items": [config_map("a1"), config_map("a2")]}
     (tmp_path / "a.json").write_text(json.dumps(items), encoding="utf-8")
@@ -112,7 +112,7 @@ def test_a_folder_and_json_and_lists_are_read(cli: Cli, tmp_path: Path) -> None:
     assert printed == "configmap/a1 created\nconfigmap/a2 created\nconfigmap/b created\n"
 
 
-def test_fields_of_another_manager_are_kept_unless_forced(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_field_manager_conflict_requires_force(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.apply(CONFIG_MAPS, config_map("shared", {"key": "theirs"}, namespace=namespace), manager="gitops")
     mine = to_yaml(config_map("shared", {"key": "mine"}))
     complaint = cli.fails("apply", "-f", "-", stdin=mine)
@@ -133,25 +133,25 @@ def test_fields_of_another_manager_are_kept_unless_forced(cli: Cli, api: ApiClie
         ({"metadata": {"name": "a/b?c"}}, "metadata.name: "),
     ],
 )
-def test_what_the_api_cannot_take_is_refused(cli: Cli, change: dict[str, object], fault: str) -> None:
+def test_apply_rejects_invalid_kind_or_metadata(cli: Cli, change: dict[str, object], fault: str) -> None:
     complaint = cli.fails("apply", "-f", "-", stdin=to_yaml({**config_map("x"), **change}))
     assert complaint.startswith("refused: standard input (document 1)")
     assert fault in complaint
 
 
-def test_two_manifests_of_one_object_are_a_fault(cli: Cli) -> None:
+def test_apply_rejects_duplicate_manifests(cli: Cli) -> None:
     result = cli.run("apply", "-f", "-", stdin=to_yaml(config_map("x", {"a": "1"}), config_map("x", {"a": "2"})))
     assert (result.code, result.stdout) == (1, "configmap/x created\n")
     assert "describes the same object as standard input (document 1)" in result.stderr
 
 
-def test_a_missing_namespace_is_told_and_how_to_make_it(everywhere: Cli) -> None:
+def test_missing_namespace_error_suggests_creating_it(everywhere: Cli) -> None:
     complaint = everywhere.in_namespace("nowhere").fails("apply", "-f", "-", stdin=to_yaml(config_map("x")))
     assert 'namespaces "nowhere" not found' in complaint
     assert "kubectl create namespace nowhere" in complaint
 
 
-def test_what_get_prints_can_be_applied_again_after_a_loss(cli: Cli, served_zone: str) -> None:
+def test_get_output_can_recreate_a_deleted_object(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     saved = cli.ok("get", "rrset", "-o", "yaml")
@@ -162,7 +162,7 @@ def test_what_get_prints_can_be_applied_again_after_a_loss(cli: Cli, served_zone
     assert cli.ok("apply", "-f", "-", stdin=saved) == "recordset.dns.appthrust.io/www unchanged\n"
 
 
-def test_a_kind_can_be_used_right_after_its_definition(cli: Cli, everywhere: Cli, namespace: str) -> None:
+def test_apply_creates_a_crd_and_its_object_in_one_run(cli: Cli, everywhere: Cli, namespace: str) -> None:
     group = f"{namespace}.example.com"
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -183,6 +183,6 @@ def test_a_kind_can_be_used_right_after_its_definition(cli: Cli, everywhere: Cli
     everywhere.ok("delete", f"crd/gadgets.{group}")
 
 
-def test_nothing_to_apply_is_a_wrong_call(cli: Cli) -> None:
+def test_apply_fails_without_manifests(cli: Cli) -> None:
     assert "--filename" in cli.fails("apply", code=2)
     assert "holds no manifests" in cli.fails("apply", "-f", "-", stdin="# nothing\n")

@@ -1,4 +1,4 @@
-"""Switches of the manager take values as flags of Kubernetes' own programs do."""
+"""Tests for the manager's `--flag=true` and `--flag=false` syntax."""
 
 from __future__ import annotations
 
@@ -12,23 +12,22 @@ from cli.main import build_app
 
 def manager() -> TyperCommand:
     command = typer.main.get_command(build_app("manager"))
-    found = command.commands["manager"]  # type: ignore[attr-defined] # the group of typer that has commands is not public
+    found = command.commands["manager"]    # type: ignore[attr-defined]  # Typer's group type is private.
     assert isinstance(found, TyperCommand)
     return found
 
 
-SWITCHES = [
+BOOL_FLAGS = [
     each for each in manager().params if isinstance(each, TyperOption) and each.is_bool_flag and each.secondary_opts
 ]
 
 
-def given(*words: str) -> dict[str, object]:
-    """Return what the manager is told by a command line."""
+def parse_args(*words: str) -> dict[str, object]:
     return manager().make_context("manager", list(words)).params
 
 
-def test_every_provider_and_source_has_a_switch() -> None:
-    assert {each.opts[0] for each in SWITCHES} >= {
+def test_every_provider_and_source_has_an_enable_flag() -> None:
+    assert {each.opts[0] for each in BOOL_FLAGS} >= {
         "--route53-controller-enabled",
         "--cloudflare-controller-enabled",
         "--route53-endpoint-conversion-enabled",
@@ -39,24 +38,24 @@ def test_every_provider_and_source_has_a_switch() -> None:
     }
 
 
-@pytest.mark.parametrize("switch", SWITCHES, ids=lambda each: each.opts[0])
+@pytest.mark.parametrize("switch", BOOL_FLAGS, ids=lambda each: each.opts[0])
 @pytest.mark.parametrize(("value", "meant"), [("true", True), ("false", False), ("1", True), ("F", False)])
-def test_a_value_is_what_a_switch_means(switch: TyperOption, value: str, meant: bool) -> None:
-    assert given(f"{switch.opts[0]}={value}")[switch.name] is meant
+def test_boolean_flag_accepts_an_explicit_value(flag: TyperOption, value: str, expected: bool) -> None:
+    assert parse_args(f"{flag.opts[0]}={value}")[flag.name] is expected
 
 
-def test_the_last_word_counts_and_both_spellings_are_the_same() -> None:
+def test_last_occurrence_of_a_flag_wins() -> None:
     words = ["--hosted-controller-enabled=true", "--no-hosted-controller-enabled", "--external-controller-enabled"]
-    told = given(*words)
-    assert (told["hosted_controller_enabled"], told["external_controller_enabled"]) == (False, True)
+    params = parse_args(*words)
+    assert (params["hosted_controller_enabled"], params["external_controller_enabled"]) == (False, True)
 
 
-def test_an_explicit_value_wins_over_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flag_overrides_environment_variable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ROUTE53_CONTROLLER_ENABLED", "true")
-    assert given()["route53_controller_enabled"] is True
-    assert given("--route53-controller-enabled=false")["route53_controller_enabled"] is False
+    assert parse_args()["route53_controller_enabled"] is True
+    assert parse_args("--route53-controller-enabled=false")["route53_controller_enabled"] is False
     monkeypatch.setenv("ROUTE53_CONTROLLER_ENABLED", "false")
-    assert given()["route53_controller_enabled"] is False
+    assert parse_args()["route53_controller_enabled"] is False
 
 
 @pytest.mark.parametrize(
@@ -67,7 +66,7 @@ def test_an_explicit_value_wins_over_the_environment(monkeypatch: pytest.MonkeyP
         ("--no-hosted-controller-enabled=true", "--no-hosted-controller-enabled"),
     ],
 )
-def test_any_other_value_is_refused(word: str, told: str) -> None:
+def test_boolean_flag_rejects_invalid_values(word: str, told: str) -> None:
     result = CliRunner().invoke(build_app("manager"), ["manager", word])
     assert result.exit_code == 2
     assert told in " ".join(result.output.split())

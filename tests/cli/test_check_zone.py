@@ -1,4 +1,4 @@
-"""`dns-api check-zone`: what it prints and how it ends."""
+"""Tests for `dns-api check-zone`."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ def check(*words: str) -> tuple[int, list[str]]:
     return result.exit_code, result.stdout.splitlines()
 
 
-def test_a_good_file_is_summed_up(file: Path) -> None:
+def test_valid_zone_prints_a_summary(file: Path) -> None:
     assert check(str(file)) == (0, ["shop.test. serial 7, 3 record sets: 0 errors, 0 warnings"])
     assert check(str(file), "--quiet") == (0, [])
 
 
-def test_warnings_pass_unless_they_must_not(file: Path) -> None:
+def test_warnings_fail_only_with_strict(file: Path) -> None:
     file.write_text(GOOD + "www IN CNAME gone\n")
     warning = f"{file}:7: warning: the CNAME www.shop.test. points to gone.shop.test., which does not exist"
     summary = "shop.test. serial 7, 4 record sets: 0 errors, 1 warning"
@@ -44,7 +44,7 @@ def test_warnings_pass_unless_they_must_not(file: Path) -> None:
     assert check(str(file), "--strict", "-q") == (1, [warning])
 
 
-def test_errors_fail(file: Path) -> None:
+def test_zone_errors_exit_with_code_1(file: Path) -> None:
     file.write_text(GOOD + "child IN NS ns.child\n")
     code, lines = check(str(file))
     assert code == 1
@@ -52,15 +52,15 @@ def test_errors_fail(file: Path) -> None:
     assert lines[-1].endswith("1 error, 0 warnings")
 
 
-def test_a_file_that_is_no_zone_fails(tmp_path: Path) -> None:
+def test_missing_file_exits_with_code_1(tmp_path: Path) -> None:
     code, lines = check(str(tmp_path / "absent"))
     assert (code, lines[-1]) == (1, f"{tmp_path}/absent: 1 error, 0 warnings")
 
 
-def test_the_origin_is_taken(file: Path) -> None:
+def test_origin_flag_sets_the_origin(file: Path) -> None:
     file.write_text(GOOD.replace("$ORIGIN shop.test.\n", ""))
     assert check(str(file), "--origin", "shop.test", "-q") == (0, [])
 
 
-def test_a_wrong_command_line_is_told_apart() -> None:
+def test_missing_argument_exits_with_code_2() -> None:
     assert check()[0] == 2

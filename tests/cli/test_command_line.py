@@ -1,4 +1,4 @@
-"""The words of the command line: what options want, and what is said of a wrong value."""
+"""Tests for help output, shell completion and flag validation messages."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from cli.main import COMMANDS, build_app, main
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_no_option_is_told_in_python(name: str, capsys: pytest.CaptureFixture[str]) -> None:
-    for below in ("", *_commands_below(name)):
+def test_help_contains_no_python_type_names(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    for subcommand in ("", *_subcommands(name)):
         with pytest.raises(SystemExit):
-            main([name, *below.split(), "--help"])
+            main([name, *subcommand.split(), "--help"])
         shown = capsys.readouterr().out
         assert "Usage: " in shown
         for word in ("<str", "<list", "<int", "<float", "<path"):
             assert word not in shown
 
 
-def _commands_below(name: str) -> list[str]:
+def _subcommands(name: str) -> list[str]:
     group = get_command(build_app(name))
-    command = group.get_command(typer.Context(group), name)  # type: ignore[attr-defined]  # no public name has the type of a group
+    command = group.get_command(typer.Context(group), name)    # type: ignore[attr-defined]  # Typer's group type is private.
     return [*getattr(command, "commands", ())]
 
 
@@ -36,7 +36,7 @@ def _commands_below(name: str) -> list[str]:
         ("dns-api zone ex", ["export"]),
     ],
 )
-def test_a_shell_is_told_what_may_come_next(
+def test_shell_completion_offers_commands_flags_and_types(
     line: str, offered: list[str], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("_DNS_API_COMPLETE", "complete_bash")
@@ -60,12 +60,12 @@ def test_a_shell_is_told_what_may_come_next(
         ),
     ],
 )
-def test_a_wrong_value_is_told_with_what_is_allowed(
+def test_invalid_flag_error_states_the_expected_value(
     words: list[str], fault: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
         main(words)
     assert ended.value.code == 2
-    told = capsys.readouterr().err
-    assert fault in told
-    assert "Value error" not in told
+    stderr = capsys.readouterr().err
+    assert fault in stderr
+    assert "Value error" not in stderr

@@ -1,4 +1,4 @@
-"""Verdicts on conditions: which ones count, and what is missing."""
+"""Tests for evaluating status conditions against wait goals."""
 
 from __future__ import annotations
 
@@ -36,15 +36,15 @@ PROGRAMMED = ConditionGoal("Programmed")
         zone(condition("programmed")),
     ],
 )
-def test_a_condition_of_this_generation_counts(obj: dict[str, Any]) -> None:
+def test_current_condition_reaches_the_goal(obj: dict[str, Any]) -> None:
     assert PROGRAMMED.evaluate(obj) == WaitState(True)
 
 
 @pytest.mark.parametrize("obj", [zone(condition(generation=1)), zone(condition(generation=None), observed=1)])
-def test_a_condition_of_an_older_generation_does_not(obj: dict[str, Any]) -> None:
-    verdict = PROGRAMMED.evaluate(obj)
-    assert not verdict.reached
-    assert verdict.message == ("generation 2 is not judged yet; of generation 1: Programmed is True (Why): Because.")
+def test_stale_condition_does_not_reach_the_goal(obj: dict[str, Any]) -> None:
+    state = PROGRAMMED.evaluate(obj)
+    assert not state.reached
+    assert state.message == ("generation 2 is not judged yet; of generation 1: Programmed is True (Why): Because.")
 
 
 @pytest.mark.parametrize(
@@ -61,21 +61,21 @@ def test_a_condition_of_an_older_generation_does_not(obj: dict[str, Any]) -> Non
         (zone(condition("Accepted")), "it has no condition Programmed, it has: Accepted"),
     ],
 )
-def test_what_is_missing_is_told(obj: dict[str, Any], missing: str) -> None:
+def test_unmet_goal_explains_the_reason(obj: dict[str, Any], missing: str) -> None:
     assert PROGRAMMED.evaluate(obj) == WaitState(False, missing)
 
 
-def test_what_is_not_there_never_gets_there() -> None:
+def test_missing_object_is_a_terminal_failure() -> None:
     assert PROGRAMMED.evaluate(None) == WaitState(False, "it does not exist", terminal=True)
 
 
-def test_the_end_of_an_object() -> None:
+def test_deletion_goal_reports_blocking_conditions_and_finalizers() -> None:
     goal = DeletionGoal()
     assert goal.evaluate(None) == WaitState(True)
     assert goal.evaluate(zone()).message == "nobody has deleted it yet"
     deleted: dict[str, Any] = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
-    held = zone(condition(status="False"), condition("Accepted"), finalizers=["a/b", "c/d"], **deleted)
-    assert goal.evaluate(held).message == "Programmed is False (Why): Because; held by finalizers a/b, c/d"
+    terminating = zone(condition(status="False"), condition("Accepted"), finalizers=["a/b", "c/d"], **deleted)
+    assert goal.evaluate(terminating).message == "Programmed is False (Why): Because; held by finalizers a/b, c/d"
     assert goal.evaluate(zone(**deleted)).message == "the API is about to remove it"
     namespace = {
         "kind": "Namespace",
@@ -90,7 +90,7 @@ def test_the_end_of_an_object() -> None:
     )
 
 
-def test_what_an_object_waits_for() -> None:
+def test_pending_reasons_explain_why_an_object_is_not_ready() -> None:
     assert pending_reasons(zone(condition(), condition("Accepted"), condition("Strange", "False"))) == []
     assert pending_reasons(zone(condition(status="False"), condition("Accepted"))) == [
         "Programmed is False (Why): Because."

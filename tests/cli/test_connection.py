@@ -1,4 +1,4 @@
-"""How the daily commands find their API, and what they say when it is not to be had."""
+"""Tests for kubeconfig lookup and connection errors in the client commands."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from kube.errors import ConfigError
 from tests.cli.command import ROOT, Cli, run_process
 from tests.cli.conftest import Up
 
-LEFT_OUT = {
+HEAVY_MODULES = {
     "kubernetes",
     "structlog",
     "rich",
@@ -52,35 +52,35 @@ def unused_url() -> str:
         return f"http://127.0.0.1:{probe.getsockname()[1]}"
 
 
-def test_the_first_configuration_there_is_counts(tmp_path: Path) -> None:
+def test_kubeconfig_sources_are_tried_in_precedence_order(tmp_path: Path) -> None:
     folder, home = tmp_path / "work", tmp_path / "home"
     environ = {"HOME": str(home)}
     local = KubeconfigFiles((folder / ".dns-api/kubeconfig",), "local")
     with pytest.raises(ConfigError, match=r"found no API: .*\n.*start one here with `dns-api up`"):
         find_files(None, environ, local)
     at_home = kubeconfig(home / ".kube/config")
-    assert find_files(None, environ, local).paths == (at_home,)  # type: ignore[union-attr]  # it is there
+    assert find_files(None, environ, local).paths == (at_home,)  # type: ignore[union-attr]
     pod = {**environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1", "KUBERNETES_SERVICE_PORT": "443"}
     assert find_files(None, pod, local) is None
-    of_up = kubeconfig(folder / ".dns-api/kubeconfig")
+    up_kubeconfig = kubeconfig(folder / ".dns-api/kubeconfig")
     for environment in (environ, pod):
         found = find_files(None, environment, local)
         assert found is not None
-        assert found.paths == (of_up,)
+        assert found.paths == (up_kubeconfig,)
     named = kubeconfig(tmp_path / "named")
     listed = {**pod, "KUBECONFIG": f"{tmp_path / 'absent'}:{named}"}
-    assert find_files(None, listed, local).paths == (named,)  # type: ignore[union-attr]  # it is there
-    assert find_files(at_home, listed, local).paths == (at_home,)  # type: ignore[union-attr]  # it is there
+    assert find_files(None, listed, local).paths == (named,)  # type: ignore[union-attr]
+    assert find_files(at_home, listed, local).paths == (at_home,)  # type: ignore[union-attr]
 
 
-def test_a_file_that_nobody_lets_us_see_is_told(tmp_path: Path) -> None:
-    unseen = tmp_path / ("x" * 300)  # as for a folder without rights, the system fails to look
-    for given, environ in ((unseen, {}), (None, {"KUBECONFIG": str(unseen)}), (None, {"HOME": str(unseen)})):
+def test_unreadable_kubeconfig_raises_config_error(tmp_path: Path) -> None:
+    unreadable = tmp_path / ("x" * 300)  # Makes stat() fail even for root.
+    for given, environ in ((unreadable, {}), (None, {"KUBECONFIG": str(unreadable)}), (None, {"HOME": str(unreadable)})):
         with pytest.raises(ConfigError, match=r"^kubeconfig .*: cannot be read: File name too long"):
             find_files(given, environ)
 
 
-def test_a_file_that_was_named_must_exist(tmp_path: Path) -> None:
+def test_explicit_kubeconfig_must_exist(tmp_path: Path) -> None:
     kubeconfig(tmp_path / ".kube/config")
     environ = {"HOME": str(tmp_path)}
     with pytest.raises(ConfigError, match=r"--kubeconfig: found no file at .*nix"):
@@ -89,7 +89,7 @@ def test_a_file_that_was_named_must_exist(tmp_path: Path) -> None:
         find_files(None, {**environ, "KUBECONFIG": "/nix"})
 
 
-def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
+def test_first_kubeconfig_wins_when_merging(tmp_path: Path) -> None:
     one = kubeconfig(tmp_path / "1", "http://one")
     other = {"name": "there", "context": {"cluster": "d"}}
     two = kubeconfig(
@@ -117,7 +117,7 @@ def test_files_are_merged_the_first_one_first(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_broken_file_is_told_by_field(cli: Cli, tmp_path: Path, content: str, fault: str) -> None:
+def test_invalid_kubeconfig_error_names_the_file_and_field(cli: Cli, tmp_path: Path, content: str, fault: str) -> None:
     path = tmp_path / "broken"
     path.write_text(content, encoding="utf-8")
     complaint = cli.fails("get", "zones", "--kubeconfig", str(path))
@@ -126,7 +126,7 @@ def test_a_broken_file_is_told_by_field(cli: Cli, tmp_path: Path, content: str, 
     assert fault in complaint
 
 
-def test_a_broken_authority_is_told(tmp_path: Path, cli: Cli) -> None:
+def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
     for data in ("%", base64.b64encode(b"no certificate").decode()):
         cluster = {"server": "https://127.0.0.1:1", "certificate-authority-data": data}
         path = kubeconfig(tmp_path / "k", clusters=[{"name": "c", "cluster": cluster}])
@@ -145,7 +145,7 @@ def test_a_broken_authority_is_told(tmp_path: Path, cli: Cli) -> None:
         ["apply", "-f", str(ROOT / "examples" / "hosted")],
     ],
 )
-def test_an_api_that_does_not_answer_is_told_once(
+def test_unreachable_api_server_is_reported_once(
     home: Path, tmp_path: Path, unused_url: str, words: list[str]
 ) -> None:
     path = kubeconfig(tmp_path / "k", unused_url)
@@ -155,7 +155,7 @@ def test_an_api_that_does_not_answer_is_told_once(
     assert complaint.count("error: ") == 1
 
 
-def test_the_api_of_an_up_that_has_ended_is_told(tmp_path: Path, home: Path, unused_url: str) -> None:
+def test_stopped_local_server_error_suggests_dns_api_up(tmp_path: Path, home: Path, unused_url: str) -> None:
     kubeconfig(tmp_path / ".dns-api/kubeconfig", unused_url)
     result = run_process("get", "zones", environment={"HOME": str(home)}, folder=tmp_path)
     assert result.code == 1
@@ -164,7 +164,7 @@ def test_the_api_of_an_up_that_has_ended_is_told(tmp_path: Path, home: Path, unu
     assert f"cannot connect to {unused_url.removeprefix('http://')}: Connection refused\n" in result.stderr
 
 
-def test_an_up_in_this_folder_is_found(up: Up, tmp_path: Path, home: Path) -> None:
+def test_kubeconfig_in_the_working_directory_is_used(up: Up, tmp_path: Path, home: Path) -> None:
     (tmp_path / ".dns-api").mkdir()
     (tmp_path / ".dns-api/kubeconfig").write_bytes(up.kubeconfig.read_bytes())
     result = run_process("get", "ns", "default", environment={"HOME": str(home)}, folder=tmp_path)
@@ -172,7 +172,7 @@ def test_an_up_in_this_folder_is_found(up: Up, tmp_path: Path, home: Path) -> No
     assert "default" in result.stdout
 
 
-def test_the_namespace_of_the_context_counts(up: Up, cli: Cli, namespace: str, tmp_path: Path) -> None:
+def test_context_namespace_is_the_default(up: Up, cli: Cli, namespace: str, tmp_path: Path) -> None:
     content = yaml.safe_load(up.kubeconfig.read_text(encoding="utf-8"))
     content["contexts"][0]["context"]["namespace"] = namespace
     path = tmp_path / "k"
@@ -182,7 +182,7 @@ def test_the_namespace_of_the_context_counts(up: Up, cli: Cli, namespace: str, t
     assert within.in_namespace("other").run("get", "zones").stderr == "no zones found in namespace other\n"
 
 
-def test_a_configuration_for_the_library_works_too(up: Up, tmp_path: Path) -> None:
+def test_kubeconfig_with_token_file_is_supported(up: Up, tmp_path: Path) -> None:
     content = yaml.safe_load(up.kubeconfig.read_text(encoding="utf-8"))
     (tmp_path / "token").write_text(content["users"][0]["user"]["token"], encoding="utf-8")
     content["users"][0]["user"] = {"tokenFile": str(tmp_path / "token")}
@@ -192,7 +192,7 @@ def test_a_configuration_for_the_library_works_too(up: Up, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("command", ["get", "apply", "describe", "delete", "wait", "events"])
-def test_a_daily_command_loads_little(command: str, tmp_path: Path) -> None:
+def test_client_commands_do_not_import_heavy_modules(command: str, tmp_path: Path) -> None:
     script = (
         "import sys\n"
         "from cli.main import build_app\n"
@@ -203,4 +203,4 @@ def test_a_daily_command_loads_little(command: str, tmp_path: Path) -> None:
     process = subprocess.run(
         [sys.executable, "-c", script], env=environment, cwd=tmp_path, capture_output=True, text=True, check=True
     )
-    assert LEFT_OUT & set(process.stdout.split()) == set()
+    assert HEAVY_MODULES & set(process.stdout.split()) == set()

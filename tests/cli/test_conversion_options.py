@@ -1,4 +1,4 @@
-"""The switches of conversion APIs: on while the provider runs, off when told so, from the command line or the environment."""
+"""Tests for the flags that enable endpoint conversion APIs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ def served(*words: str, up: bool = False, environment: dict[str, str] | None = N
     """Return the groups of the conversion APIs that a command would serve."""
 
     def command(providers: ProviderFactory) -> None:
-        """Run."""
         for each in providers("system"):
             if each.endpoint is not None:
                 typer.echo(each.endpoint.resource.group)
@@ -25,7 +24,7 @@ def served(*words: str, up: bool = False, environment: dict[str, str] | None = N
     return {line.removeprefix("endpoint.").removesuffix(".dns.appthrust.io") for line in result.output.split()}
 
 
-def test_conversions_follow_their_providers() -> None:
+def test_enabled_providers_serve_conversion_by_default() -> None:
     assert served() == {"route53", "cloudflare"}
     assert served("--hosted-controller-enabled", "--external-controller-enabled") == {
         "hosted",
@@ -48,10 +47,10 @@ def test_conversions_follow_their_providers() -> None:
         (["--no-route53-controller-enabled", "--route53-endpoint-conversion-enabled"], {}, {"cloudflare"}),
     ],
 )
-def test_both_switches_have_to_be_on(words: list[str], environment: dict[str, str], found: set[str]) -> None:
+def test_conversion_requires_both_provider_and_conversion_flags(words: list[str], environment: dict[str, str], found: set[str]) -> None:
     assert served(*words, environment=environment) == found
 
 
-def test_up_serves_the_conversion_of_hosted_zones() -> None:
+def test_up_serves_hosted_conversion_by_default() -> None:
     assert served(up=True) == {"hosted"}
     assert served("--no-hosted-endpoint-conversion-enabled", up=True) == set()

@@ -1,4 +1,4 @@
-"""`dns-api delete` against a running product."""
+"""Tests for `dns-api delete`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.cli.command import Cli
 from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 
 
-def test_an_object_is_gone_afterwards(cli: Cli, served_zone: str) -> None:
+def test_delete_removes_the_object(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     assert cli.ok("delete", "rrset/www") == "recordset.dns.appthrust.io/www deleted\n"
@@ -20,7 +20,7 @@ def test_an_object_is_gone_afterwards(cli: Cli, served_zone: str) -> None:
     assert cli.ok("delete", "zone", "zone") == "zone.dns.appthrust.io/zone deleted\n"
 
 
-def test_a_zone_waits_for_its_record_sets_and_says_so(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_zone_deletion_reports_blocking_record_sets(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     with cli.spawn("delete", "zone/zone") as process:
@@ -33,14 +33,14 @@ def test_a_zone_waits_for_its_record_sets_and_says_so(cli: Cli, namespace: str, 
         assert process.stdout.read_all() == "zone.dns.appthrust.io/zone deleted"
 
 
-def test_what_is_not_gone_in_time_is_told(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_delete_timeout_reports_the_finalizer(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
     complaint = cli.fails("delete", "cm/held", "--timeout=0.3s")
     assert "configmap/held is not gone yet: held by finalizer example.com/hold" in complaint
     assert "1 not gone after 0.3s" in complaint
 
 
-def test_who_stops_waiting_is_told_that_the_deletion_goes_on(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_interrupt_warns_that_deletion_continues(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
     with cli.spawn("delete", "cm/held") as process:
         process.stderr.read_until("held by finalizer")
@@ -50,7 +50,7 @@ def test_who_stops_waiting_is_told_that_the_deletion_goes_on(cli: Cli, api: ApiC
     assert cli.object("cm/held")["metadata"]["deletionTimestamp"]
 
 
-def test_another_object_of_the_same_name_is_not_waited_for(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_delete_does_not_wait_for_a_recreated_object(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("name", namespace=namespace, finalizers=["example.com/hold"]))
     with cli.spawn("delete", "cm/name") as process:
         process.stderr.read_until("held by finalizer")
@@ -60,13 +60,13 @@ def test_another_object_of_the_same_name_is_not_waited_for(cli: Cli, api: ApiCli
     assert cli.object("cm/name")["metadata"]["name"] == "name"
 
 
-def test_one_need_not_wait(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_no_wait_returns_while_the_object_is_terminating(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
     assert cli.ok("delete", "cm/held", "--no-wait") == "configmap/held deleting\n"
     assert cli.object("cm/held")["metadata"]["deletionTimestamp"]
 
 
-def test_manifests_name_what_goes_and_its_order(cli: Cli, domain: str, tmp_path: Path) -> None:
+def test_delete_from_manifests_removes_dependents_first(cli: Cli, domain: str, tmp_path: Path) -> None:
     path = tmp_path / "all.yaml"
     path.write_text(to_yaml(zone_class(), zone(domain), record_set("a"), record_set("b")), encoding="utf-8")
     cli.ok("apply", "-f", str(path))
@@ -76,13 +76,13 @@ def test_manifests_name_what_goes_and_its_order(cli: Cli, domain: str, tmp_path:
     assert [last_zone, last_class] == ["zone.dns.appthrust.io/zone deleted", "zoneclass.dns.appthrust.io/class deleted"]
 
 
-def test_a_whole_namespace_goes(everywhere: Cli, cli: Cli, namespace: str, served_zone: str) -> None:
+def test_namespace_deletion_removes_its_objects(everywhere: Cli, cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
     assert everywhere.ok("delete", "namespace", namespace) == f"namespace/{namespace} deleted\n"
     assert cli.run("get", "dns").stdout.count(namespace) == 0
 
 
-def test_what_is_absent_is_told_and_keeps_nothing_back(cli: Cli) -> None:
+def test_delete_reports_not_found_and_continues(cli: Cli) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("one"), config_map("two")))
     result = cli.run("delete", "cm", "one", "nobody", "two")
     assert (result.code, sorted(result.stdout.splitlines())) == (1, ["configmap/one deleted", "configmap/two deleted"])
@@ -90,19 +90,19 @@ def test_what_is_absent_is_told_and_keeps_nothing_back(cli: Cli) -> None:
     assert cli.ok("delete", "cm", "nobody", "--ignore-not-found") == ""
 
 
-def test_all_and_labels_select(cli: Cli) -> None:
+def test_delete_supports_selector_and_all(cli: Cli) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("a", labels={"x": "y"}), config_map("b"), config_map("c")))
     assert cli.ok("delete", "cm", "-l", "x=y") == "configmap/a deleted\n"
     assert "give the names" in cli.fails("delete", "cm")
     assert sorted(cli.ok("delete", "cm", "--all").splitlines()) == ["configmap/b deleted", "configmap/c deleted"]
 
 
-def test_a_refused_deletion_tells_why(everywhere: Cli) -> None:
+def test_rejected_deletion_prints_the_reason(everywhere: Cli) -> None:
     complaint = everywhere.fails("delete", "namespace", "default")
     assert "namespace/default is not deleted" in complaint
     assert "this namespace may not be deleted" in complaint
 
 
 @pytest.mark.parametrize("words", [[], ["cm", "x", "-f", "-"]])
-def test_either_names_or_manifests_are_given(cli: Cli, words: list[str]) -> None:
+def test_delete_requires_either_names_or_manifests(cli: Cli, words: list[str]) -> None:
     assert "give either TYPE and names, or -f" in cli.fails("delete", *words, code=2)

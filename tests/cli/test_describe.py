@@ -1,4 +1,4 @@
-"""`dns-api describe` and `dns-api events` against a running product."""
+"""Tests for `dns-api describe` and `dns-api events`."""
 
 from __future__ import annotations
 
@@ -12,12 +12,11 @@ from tests.cli.manifest import config_map, record_set, to_yaml, zone
 
 
 def section(description: str, title: str) -> list[str]:
-    """The lines below a title, without their indentation."""
     below = description.split(f"\n{title}\n", 1)[1]
     return [line.strip() for line in below.split("\n\n", 1)[0].splitlines()]
 
 
-def test_a_zone_is_described(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_describe_zone_prints_all_sections(cli: Cli, namespace: str, served_zone: str) -> None:
     with cli.spawn("events", "-w", "--for", "zone/zone") as process:
         process.stdout.read_until("Programmed")
     described = cli.ok("describe", "zone", "zone")
@@ -36,7 +35,7 @@ def test_a_zone_is_described(cli: Cli, namespace: str, served_zone: str) -> None
     assert "Programmed" in {line.split()[2] for line in section(described, "Events")[1:]}
 
 
-def test_a_zone_tells_which_of_its_record_sets_are_not_as_declared(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_describe_zone_lists_unready_record_sets(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("mine", owner="www")))
@@ -46,20 +45,20 @@ def test_a_zone_tells_which_of_its_record_sets_are_not_as_declared(cli: Cli, nam
     assert mine.startswith(f"{namespace}/mine: Accepted is False (RecordSetConflict): ")
 
 
-def test_the_copy_that_kubectl_keeps_is_no_annotation_to_read(cli: Cli) -> None:
+def test_describe_hides_last_applied_configuration(cli: Cli) -> None:
     kept = {"kubectl.kubernetes.io/last-applied-configuration": "{}", "team": "a"}
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("x", annotations=kept)))
     assert re.search(r"Annotations +team=a\n", cli.ok("describe", "cm/x"))
 
 
-def test_what_an_object_waits_for_is_told(cli: Cli, domain: str) -> None:
+def test_describe_shows_pending_conditions(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain, zone_class="absent")))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
     (waits,) = section(cli.ok("describe", "zone/zone"), "Waits for")
     assert waits.startswith("Accepted is Unknown (ZoneClassNotResolved): ")
 
 
-def test_what_holds_a_deleted_object_is_told(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_describe_shows_what_blocks_deletion(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     cli.fails("delete", "zone/zone", "--timeout=1s")
@@ -70,7 +69,7 @@ def test_what_holds_a_deleted_object_is_told(cli: Cli, namespace: str, served_zo
     assert "held by finalizer dns.appthrust.io/core" in waits
 
 
-def test_several_objects_and_absent_ones(cli: Cli, served_zone: str) -> None:
+def test_describe_reports_not_found_and_continues(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
     result = cli.run("describe", "rrset", "a", "nobody", "b")
     assert (result.code, result.stderr) == (1, 'error: recordsets.dns.appthrust.io "nobody" not found\n')
@@ -81,7 +80,7 @@ def test_several_objects_and_absent_ones(cli: Cli, served_zone: str) -> None:
     assert cli.run("describe", "zoneclass", "-l", "x=y").stderr.startswith("no zoneclasses found")
 
 
-def test_a_secret_stays_one(cli: Cli) -> None:
+def test_describe_redacts_secret_values(cli: Cli) -> None:
     secret = {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -95,10 +94,10 @@ def test_a_secret_stays_one(cli: Cli) -> None:
     assert "hunter2" not in described
 
 
-def test_events_are_listed_the_latest_last(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_events_are_listed_oldest_first(cli: Cli, api: ApiClient, namespace: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("one"), config_map("two")))
-    for name, about, last in (("b", "two", "02"), ("a", "one", "03"), ("c", "one", "01")):
-        api.create(EVENTS, event(namespace, name, about, f"2026-01-01T00:00:{last}Z"))
+    for name, object_name, last in (("b", "two", "02"), ("a", "one", "03"), ("c", "one", "01")):
+        api.create(EVENTS, event(namespace, name, object_name, f"2026-01-01T00:00:{last}Z"))
     head, *rows = cli.ok("events").splitlines()
     assert head.split("   ")[0] == "LAST SEEN"
     assert [row.split("   ")[-1].strip() for row in rows] == ["message c", "message b", "message a"]
@@ -109,14 +108,14 @@ def test_events_are_listed_the_latest_last(cli: Cli, api: ApiClient, namespace: 
     assert [row.split()[-1] for row in about_one] == ["c", "a"]
 
 
-def test_events_of_all_namespaces_tell_theirs(everywhere: Cli, api: ApiClient, namespace: str) -> None:
+def test_events_in_all_namespaces_include_a_namespace_column(everywhere: Cli, api: ApiClient, namespace: str) -> None:
     api.create(EVENTS, event(namespace, "a", "one", "2026-01-01T00:00:00Z"))
     head, *rows = everywhere.ok("events", "-A").splitlines()
     assert head.startswith("NAMESPACE ")
     assert any(row.startswith(f"{namespace} ") for row in rows)
 
 
-def test_new_events_are_followed(cli: Cli, served_zone: str) -> None:
+def test_events_watch_prints_new_events(cli: Cli, served_zone: str) -> None:
     with cli.spawn("events", "-w") as process:
         process.stdout.read_until("zone/zone")
         cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
@@ -127,27 +126,27 @@ def test_new_events_are_followed(cli: Cli, served_zone: str) -> None:
     ("words", "said"),
     [([], "no events found in namespace "), (["--for", "cm/one"], "no events found about cm/one in namespace ")],
 )
-def test_no_events_are_no_fault(cli: Cli, words: list[str], said: str) -> None:
+def test_events_succeeds_when_there_are_none(cli: Cli, words: list[str], said: str) -> None:
     result = cli.run("events", *words)
     assert (result.code, result.stdout) == (0, "")
     assert result.stderr.startswith(said)
 
 
-def test_events_are_of_one_object_or_of_all(cli: Cli) -> None:
+def test_events_for_flag_requires_type_and_name(cli: Cli) -> None:
     assert "--for: found 'zones', allowed is TYPE/NAME" in cli.fails("events", "--for", "zones")
 
 
-def event(namespace: str, name: str, about: str, last: str) -> dict[str, object]:
+def event(namespace: str, name: str, object_name: str, last: str) -> dict[str, object]:
     return {
         "apiVersion": "v1",
         "kind": "Event",
         "metadata": {"name": name, "namespace": namespace},
         "type": "Warning",
-        "reason": "Told",
+        "reason": "Example",
         "message": f"message {name}",
         "count": 3,
         "firstTimestamp": "2025-12-31T00:00:00Z",
         "lastTimestamp": last,
         "source": {"component": "test"},
-        "involvedObject": {"apiVersion": "v1", "kind": "ConfigMap", "namespace": namespace, "name": about},
+        "involvedObject": {"apiVersion": "v1", "kind": "ConfigMap", "namespace": namespace, "name": object_name},
     }

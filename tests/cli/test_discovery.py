@@ -1,4 +1,4 @@
-"""Names of kinds: what a word means, and where the knowledge comes from."""
+"""Tests for resolving resource type arguments."""
 
 from __future__ import annotations
 
@@ -45,11 +45,11 @@ KINDS = ResourceMapper([EVENTS, LATER_EVENTS, OTHER_ZONES, ZONES, RECORD_SETS])
         ("dns", [ZONES, RECORD_SETS]),
     ],
 )
-def test_words(word: str, found: list[ApiResource]) -> None:
+def test_resolve_accepts_names_short_names_and_categories(word: str, found: list[ApiResource]) -> None:
     assert KINDS.resolve(word) == found
 
 
-def test_words_that_mean_nothing() -> None:
+def test_resolve_rejects_unknown_types() -> None:
     for word in ("", "zonez", ".", "zones.", "zones.v2.dns.appthrust.io"):
         with pytest.raises(CommandError, match="the API has no kind"):
             KINDS.resolve(word)
@@ -66,17 +66,17 @@ def test_words_that_mean_nothing() -> None:
         (["rrset/b", "zone/a"], [ResourceArg(RECORD_SETS, "b"), ResourceArg(ZONES, "a")]),
     ],
 )
-def test_words_of_a_command(words: list[str], wanted: list[ResourceArg]) -> None:
+def test_resource_args_are_parsed_and_deduplicated(words: list[str], wanted: list[ResourceArg]) -> None:
     assert parse_resource_args(KINDS, words) == wanted
 
 
 @pytest.mark.parametrize("words", [[], ["zone/a", "b"], ["zone/"], ["/a"], ["zone/a/b"], ["zone", ""], [""]])
-def test_words_of_a_command_that_mean_nothing(words: list[str]) -> None:
+def test_malformed_resource_args_are_rejected(words: list[str]) -> None:
     with pytest.raises(CommandError):
         parse_resource_args(KINDS, words)
 
 
-def test_a_kind_is_found_by_group_and_kind() -> None:
+def test_for_kind_matches_group_and_kind() -> None:
     assert KINDS.for_kind("dns.appthrust.io/v1alpha9", "Zone") == ZONES
     assert KINDS.for_kind("v1", "Event") == EVENTS
     with pytest.raises(CommandError, match="does not serve kind 'Zone' in 'v1'"):
@@ -84,7 +84,7 @@ def test_a_kind_is_found_by_group_and_kind() -> None:
 
 
 @pytest.fixture
-async def older() -> AsyncIterator[FakeApi]:
+async def legacy_api() -> AsyncIterator[FakeApi]:
     """A server without aggregated discovery."""
     documents: dict[str, object] = {
         "/api": {"kind": "APIVersions", "versions": ["v1"]},
@@ -104,11 +104,11 @@ async def older() -> AsyncIterator[FakeApi]:
         yield server
 
 
-async def test_an_older_server_is_asked_group_by_group(older: FakeApi) -> None:
-    async with Client(ClientConfig(older.url)) as client:
+async def test_discovery_falls_back_to_per_group_requests(legacy_api: FakeApi) -> None:
+    async with Client(ClientConfig(legacy_api.url)) as client:
         kinds = await ResourceMapper.discover(client)
     (things,) = kinds.resolve("th")
     assert (things.label, things.ref.namespaced) == ("thing.x.io", True)
     (nodes,) = kinds.resolve("node")
     assert nodes.ref == ResourceRef("", "v1", "nodes", "Node", namespaced=False)
-    assert "APIGroupDiscoveryList" in older.requests[0].headers["Accept"]
+    assert "APIGroupDiscoveryList" in legacy_api.requests[0].headers["Accept"]

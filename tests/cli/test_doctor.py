@@ -1,4 +1,4 @@
-"""`dns-api doctor`: a sound installation passes, and each fault is told with what to do about it."""
+"""End-to-end tests for `dns-api doctor`."""
 
 from __future__ import annotations
 
@@ -24,35 +24,34 @@ def examined(cli: Cli) -> dict[str, Any]:
     return dict(json.loads(cli.run("doctor", "-o", "json").stdout))
 
 
-def found(report: dict[str, Any], check: str) -> dict[str, tuple[str, str]]:
+def results(report: dict[str, Any], check: str) -> dict[str, tuple[str, str]]:
     return {each["subject"]: (each["result"], each["message"]) for each in report["findings"] if each["check"] == check}
 
 
-def test_a_sound_installation_is_found_sound(everywhere: Cli, served_zone: str) -> None:
+def test_healthy_installation_passes(everywhere: Cli, served_zone: str) -> None:
     report = examined(everywhere)
-    assert {result for result, _ in found(report, "definitions").values()} == {"ok"}
-    assert found(report, "providers")["hosted.dns.appthrust.io"] == ("ok", "it is there")
-    assert found(report, "admission")["webhook"] == ("ok", "it answers, and refuses what is wrong")
-    assert found(report, "rights") == {"these credentials": ("ok", "they have what a manager needs")}
-    assert [result for result, _ in found(report, "manager").values()] == ["ok"]
-    assert [result for result, _ in found(report, "servers").values()] == ["ok"]
-    assert found(report, "delegation")[served_zone][0] in {"warning", "skipped"}
+    assert {result for result, _ in results(report, "definitions").values()} == {"ok"}
+    assert results(report, "providers")["hosted.dns.appthrust.io"] == ("ok", "it is there")
+    assert results(report, "admission")["webhook"] == ("ok", "it answers, and refuses what is wrong")
+    assert results(report, "rights") == {"these credentials": ("ok", "they have what a manager needs")}
+    assert [result for result, _ in results(report, "manager").values()] == ["ok"]
+    assert [result for result, _ in results(report, "servers").values()] == ["ok"]
+    assert results(report, "delegation")[served_zone][0] in {"warning", "skipped"}
 
 
-def test_what_waits_is_told_with_its_reason_and_what_to_do(
+def test_unready_zone_is_reported_with_reason_and_fix(
     cli: Cli, everywhere: Cli, namespace: str, domain: str
 ) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class(), zone(domain, zone_class="absent")))
     subject = f"zones/{namespace}/zone"
     try:
-        poll_until(lambda: "ZoneClassNotResolved" in found(examined(everywhere), "objects")[subject][1], "the reason")
+        poll_until(lambda: "ZoneClassNotResolved" in results(examined(everywhere), "objects")[subject][1], "the reason")
         reply = everywhere.run("doctor")
         assert reply.code == 1
         report = examined(everywhere)
-        assert found(report, "objects")[subject][0] == "failed"
-        assert "failed" not in {
-            result for result, _ in found(report, "servers").values()
-        }  # nobody said that it is served
+        assert results(report, "objects")[subject][0] == "failed"
+        # The name server check skips Zones that are not Programmed.
+        assert "failed" not in {result for result, _ in results(report, "servers").values()}
         assert f"dns-api describe -n {namespace} zones zone; docs/reference/conditions.md" in reply.stdout
     finally:
         cli.ok("delete", "zone/zone")
@@ -62,7 +61,7 @@ def test_what_waits_is_told_with_its_reason_and_what_to_do(
     ("duration_s", "age_s", "told"),
     [(15, 50, "first leads"), (15, 70, "has not renewed"), (300, 280, "first leads"), (300, 350, "has not renewed")],
 )
-async def test_a_lease_that_has_run_out_is_told(up: Up, namespace: str, duration_s: int, age_s: int, told: str) -> None:
+async def test_lease_check_detects_expiry(up: Up, namespace: str, duration_s: int, age_s: int, told: str) -> None:
     renewed = format_micro_time(datetime.now(UTC) - timedelta(seconds=age_s))
     spec = {"holderIdentity": "first", "leaseDurationSeconds": duration_s, "renewTime": renewed}
     metadata = {"namespace": namespace, "name": "dns-api-manager"}
@@ -73,7 +72,7 @@ async def test_a_lease_that_has_run_out_is_told(up: Up, namespace: str, duration
         assert told in (await check_lease(client, namespace)).message
 
 
-def test_without_an_api_the_command_says_so(home: Path, up: Up) -> None:
+def test_doctor_fails_when_the_api_server_is_unreachable(home: Path, up: Up) -> None:
     nowhere = home / "nowhere"
     nowhere.write_text(re.sub(r"127\.0\.0\.1:\d+", "127.0.0.1:1", up.kubeconfig.read_text()), encoding="utf-8")
     reply = Cli({"KUBECONFIG": str(nowhere), "HOME": str(home)}).run("doctor")

@@ -1,4 +1,4 @@
-"""`dns-api doctor` asks for every right that the rendered chart gives, of the ServiceAccounts that are to have them."""
+"""Tests that the RBAC check agrees with the roles in the Helm chart."""
 
 from __future__ import annotations
 
@@ -27,26 +27,26 @@ ACCOUNTS = ("dns-api-manager", "dns-api-server")
 
 
 class Authorizer:
-    """Answers reviews by the rights that rendered roles give, to oneself as to the manager."""
+    """A fake authorizer backed by the chart's roles. Self-reviews are evaluated as the manager."""
 
     def __init__(self) -> None:
-        self.rights = {account: set(granted_permissions(render(*SETTINGS), account)) for account in ACCOUNTS}
-        self.tells_of_others = True
+        self.permissions = {account: set(granted_permissions(render(*SETTINGS), account)) for account in ACCOUNTS}
+        self.allows_subject_reviews = True
 
     def answer(self, request: Request) -> web.StreamResponse | None:
         if not request.path.startswith(REVIEWS):
             return None
         spec = request.body["spec"]
         user = spec.get("user", f"system:serviceaccount:{NAMESPACE}:dns-api-manager")
-        if "user" in spec and not self.tells_of_others:
+        if "user" in spec and not self.allows_subject_reviews:
             return error_response(403, "Forbidden", "may not create subjectaccessreviews")
-        place, _, account = user.rpartition(":")
-        assert place == f"system:serviceaccount:{NAMESPACE}"
-        allowed = any(each.covers(_asked(spec["resourceAttributes"])) for each in self.rights[account])
+        prefix, _, account = user.rpartition(":")
+        assert prefix == f"system:serviceaccount:{NAMESPACE}"
+        allowed = any(each.covers(_to_permission(spec["resourceAttributes"])) for each in self.permissions[account])
         return web.json_response({**request.body, "status": {"allowed": allowed}}, status=201)
 
 
-def _asked(attributes: dict[str, str]) -> Permission:
+def _to_permission(attributes: dict[str, str]) -> Permission:
     resource = "/".join(filter(None, (attributes["resource"], attributes.get("subresource"))))
     group, verb = attributes.get("group", ""), attributes["verb"]
     return Permission(group, resource, verb, attributes.get("namespace"), attributes.get("name"))
@@ -69,7 +69,7 @@ async def examined(client: Client) -> list[Finding]:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_what_doctor_asks_for_is_what_the_chart_gives(case: str) -> None:
+def test_required_manager_permissions_match_the_chart(case: str) -> None:
     manifests = render(*CASES[case])
     words = container(manifests, "manager")["args"]
     needed = {str(each) for each in manager_permissions(parse_manager_flags(words), NAMESPACE)}
@@ -77,12 +77,12 @@ def test_what_doctor_asks_for_is_what_the_chart_gives(case: str) -> None:
 
 
 @pytest.mark.parametrize(("case", "namespace"), [("hosted", ""), ("hosted-in-one-namespace", "zones")])
-def test_so_it_is_for_name_servers(case: str, namespace: str) -> None:
+def test_required_server_permissions_match_the_chart(case: str, namespace: str) -> None:
     given = granted_permissions(render(*CASES[case]), "dns-api-server")
     assert {str(each) for each in server_permissions(namespace)} == {str(each) for each in given}
 
 
-async def test_accounts_with_the_rights_of_the_chart_are_well(
+async def test_service_accounts_with_chart_roles_pass(
     api: FakeApi, client: Client, authorizer: Authorizer
 ) -> None:
     install(api, "manager", "server")
@@ -93,15 +93,15 @@ async def test_accounts_with_the_rights_of_the_chart_are_well(
     ]
 
 
-async def test_each_right_that_is_missing_is_told_of_whom_it_is_missing(
+async def test_missing_permissions_are_reported_per_service_account(
     api: FakeApi, client: Client, authorizer: Authorizer
 ) -> None:
     install(api, "manager", "server")
-    authorizer.rights["dns-api-manager"].remove(
+    authorizer.permissions["dns-api-manager"].remove(
         Permission("coordination.k8s.io", "leases", "update", NAMESPACE, "dns-api-manager")
     )
-    authorizer.rights["dns-api-manager"].remove(Permission("", "secrets", "watch"))
-    authorizer.rights["dns-api-server"].remove(
+    authorizer.permissions["dns-api-manager"].remove(Permission("", "secrets", "watch"))
+    authorizer.permissions["dns-api-server"].remove(
         Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch", "zones")
     )
     missing = [(each.subject, each.message) for each in await examined(client) if each.result is CheckResult.FAILED]
@@ -115,11 +115,11 @@ async def test_each_right_that_is_missing_is_told_of_whom_it_is_missing(
     ]
 
 
-async def test_without_the_right_to_ask_about_others_nothing_is_claimed(
+async def test_check_is_skipped_when_access_reviews_are_forbidden(
     api: FakeApi, client: Client, authorizer: Authorizer
 ) -> None:
     install(api, "manager")
-    authorizer.tells_of_others = False
+    authorizer.allows_subject_reviews = False
     (finding,) = await examined(client)
     assert (finding.result, finding.remedy) == (
         CheckResult.SKIPPED,
@@ -127,7 +127,7 @@ async def test_without_the_right_to_ask_about_others_nothing_is_claimed(
     )
 
 
-async def test_without_deployments_whoever_asks_is_examined_for_the_providers_that_are_there(
+async def test_current_user_is_checked_when_there_are_no_deployments(
     api: FakeApi, client: Client, authorizer: Authorizer
 ) -> None:
     for each in render(*SETTINGS):
@@ -137,7 +137,7 @@ async def test_without_deployments_whoever_asks_is_examined_for_the_providers_th
             api.put("/apis/endpoint.dns.appthrust.io/v1alpha1/endpointprovidercapabilities", each)
     (finding,) = await examined(client)
     assert (finding.subject, finding.result) == ("these credentials", CheckResult.OK)
-    authorizer.rights["dns-api-manager"].remove(Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE))
+    authorizer.permissions["dns-api-manager"].remove(Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE))
     (finding,) = await examined(client)
     assert (finding.result, finding.message) == (
         CheckResult.WARNING,
@@ -154,16 +154,15 @@ async def test_without_deployments_whoever_asks_is_examined_for_the_providers_th
         (["--route53-controller-enabled=false", "--route53-controller-enabled=true"], {"route53", "cloudflare"}),
     ],
 )
-def test_switches_are_read_as_the_manager_reads_them(words: list[str], providers: set[str]) -> None:
+def test_parse_manager_flags_detects_enabled_providers(words: list[str], providers: set[str]) -> None:
     assert parse_manager_flags(words).providers == providers
 
 
-def test_a_review_asks_about_everything_that_a_right_names() -> None:
-    """A Lease by its name in its namespace: a role that gives this one and no other is enough."""
-    asked: list[Any] = [
+def test_lease_permissions_are_scoped_by_namespace_and_name() -> None:
+    lease_permissions: list[Any] = [
         each for each in manager_permissions(parse_manager_flags([]), NAMESPACE) if each.resource == "leases"
     ]
-    assert {(each.verb, each.namespace, each.name) for each in asked} == {
+    assert {(each.verb, each.namespace, each.name) for each in lease_permissions} == {
         ("create", NAMESPACE, ""),
         ("get", NAMESPACE, "dns-api-manager"),
         ("update", NAMESPACE, "dns-api-manager"),

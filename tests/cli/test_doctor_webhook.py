@@ -1,4 +1,4 @@
-"""`dns-api doctor` on the way from the API server to the managers: every break is told, with what to do about it."""
+"""Tests for the webhook checks in `dns-api doctor`."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ AUTHORITY = CertificateAuthority()
 Object = dict[str, Any]
 
 
-def text(pem: bytes) -> str:
+def b64(pem: bytes) -> str:
     return base64.b64encode(pem).decode()
 
 
 def configuration(bundle: str | None = None) -> Object:
-    """The rendered configuration as cert-manager leaves it."""
+    """Render the webhook configuration with an injected CA bundle."""
     rendered = render(*only_providers("hosted"), "commonLabels.copy=x")
     found = find_object([*map(_copy, rendered)], "ValidatingWebhookConfiguration", "dns-api")
     for each in found["webhooks"]:
-        each["clientConfig"]["caBundle"] = text(AUTHORITY.pem) if bundle is None else bundle
+        each["clientConfig"]["caBundle"] = b64(AUTHORITY.pem) if bundle is None else bundle
     return found
 
 
@@ -68,30 +68,30 @@ def api_service(status: str, message: str) -> Object:
     return {**service, "status": {"conditions": [{"type": "Available", "status": status, "message": message}]}}
 
 
-def serving(name: str, certificate: bytes) -> Object:
-    return {"metadata": {"namespace": NAMESPACE, "name": name}, "data": {"tls.crt": text(certificate)}}
+def tls_secret(name: str, certificate: bytes) -> Object:
+    return {"metadata": {"namespace": NAMESPACE, "name": name}, "data": {"tls.crt": b64(certificate)}}
 
 
 async def examined(client: Client) -> dict[str, tuple[CheckResult, str]]:
     return {each.subject: (each.result, each.message) async for each in check_webhook(client, NAMESPACE)}
 
 
-def judged(bundle: str | None, now: datetime = NOW) -> list[Finding]:
+def check_bundle(bundle: str | None, now: datetime = NOW) -> list[Finding]:
     return list(check_webhook_configuration(configuration(bundle), now))
 
 
-async def test_a_sound_way_is_found_sound(
+async def test_healthy_webhook_passes_all_checks(
     api: FakeApi, client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
         "cli.doctor.installation.EXPIRY_WARNING", timedelta(hours=1)
-    )  # certificates of tests are for a day
+    )  # Test certificates are valid for one day.
     AUTHORITY.write(KeyPairFiles(tmp_path), 2, "dns-api-webhook-service.dns-api-system.svc")
     certificate = (tmp_path / "tls.crt").read_bytes()
     end = x509.load_pem_x509_certificate(certificate).not_valid_after_utc
     api.put(CONFIGURATIONS, configuration())
     api.put(SLICES, endpoints(True, True, False))
-    api.put(SECRETS, serving("dns-api-webhook-tls", certificate))
+    api.put(SECRETS, tls_secret("dns-api-webhook-tls", certificate))
     api.put(API_SERVICES, api_service("True", "all checks passed"))
     api.put(API_SERVICES, {"metadata": {"name": "v1.apps"}, "spec": {"group": "apps"}})
     found = await examined(client)
@@ -104,7 +104,7 @@ async def test_a_sound_way_is_found_sound(
     }
 
 
-async def test_managers_that_nobody_reaches_and_questions_that_are_not_passed_on_are_told(
+async def test_unready_managers_and_unavailable_api_service_fail(
     api: FakeApi, client: Client
 ) -> None:
     api.put(CONFIGURATIONS, configuration())
@@ -118,7 +118,7 @@ async def test_managers_that_nobody_reaches_and_questions_that_are_not_passed_on
     )
 
 
-async def test_where_no_webhook_is_installed_nothing_is_said(client: Client) -> None:
+async def test_no_findings_when_the_webhook_is_not_installed(client: Client) -> None:
     assert await examined(client) == {}
 
 
@@ -131,17 +131,17 @@ async def test_where_no_webhook_is_installed_nothing_is_said(client: Client) -> 
         (API_SERVICES, "apiservices"),
     ],
 )
-async def test_a_part_that_nobody_may_look_at_keeps_no_other_back(
+async def test_forbidden_resource_skips_only_its_own_check(
     api: FakeApi, client: Client, path: str, subject: str
 ) -> None:
     api.put(CONFIGURATIONS, configuration("!"))
     api.put(SLICES, endpoints(False))
-    api.put(SECRETS, serving("dns-api-webhook-tls", b"nothing"))
+    api.put(SECRETS, tls_secret("dns-api-webhook-tls", b"nothing"))
     api.put(API_SERVICES, api_service("False", "no endpoints"))
     every = await examined(client)
     assert {result for result, _ in every.values()} == {CheckResult.FAILED}
     api.intercept(
-        lambda request: error_response(403, "Forbidden", "no") if request.path.startswith(_hidden(path)) else None
+        lambda request: error_response(403, "Forbidden", "no") if request.path.startswith(_request_path(path)) else None
     )
     seen = await examined(client)
     assert seen.pop(subject) == (CheckResult.SKIPPED, "no")
@@ -149,22 +149,21 @@ async def test_a_part_that_nobody_may_look_at_keeps_no_other_back(
     assert seen.items() <= every.items()
 
 
-def _hidden(path: str) -> str:
-    """Return where requests for what lies in a namespace go."""
+def _request_path(path: str) -> str:
     group, _, plural = path.rpartition("/")
     return f"{group}/namespaces/{NAMESPACE}/{plural}" if path in (SLICES, SECRETS) else path
 
 
-async def test_the_certificate_is_the_one_that_managers_mount(api: FakeApi, client: Client) -> None:
+async def test_certificate_check_uses_the_mounted_secret(api: FakeApi, client: Client) -> None:
     volume = {"name": "webhook-certificate", "secret": {"secretName": "own"}}
     spec = {"template": {"spec": {"volumes": [volume], "containers": []}}}
     api.put(DEPLOYMENTS, {"metadata": {"namespace": NAMESPACE, "name": "dns-api-manager"}, "spec": spec})
     api.put(CONFIGURATIONS, configuration())
     message = "there is no such Secret, so no manager can start"
     assert (await examined(client))[f"{NAMESPACE}/own"] == (CheckResult.FAILED, message)
-    api.put(SECRETS, serving("own", b"nothing"))
-    result, told = (await examined(client))[f"{NAMESPACE}/own"]
-    assert (result, "holds no certificate" in told) == (CheckResult.FAILED, True)
+    api.put(SECRETS, tls_secret("own", b"nothing"))
+    result, message = (await examined(client))[f"{NAMESPACE}/own"]
+    assert (result, "contains no valid certificate" in message) == (CheckResult.FAILED, True)
 
 
 @pytest.mark.parametrize(
@@ -172,31 +171,31 @@ async def test_the_certificate_is_the_one_that_managers_mount(api: FakeApi, clie
     [
         ("", "it has no caBundle"),
         ("!", "its caBundle holds no certificates"),
-        (text(b"no certificate"), "its caBundle holds no certificates"),
+        (b64(b"no certificate"), "its caBundle holds no certificates"),
     ],
 )
-def test_an_authority_that_is_none_is_told(bundle: str, told: str) -> None:
-    (finding,) = judged(bundle)
+def test_empty_or_invalid_ca_bundle_fails(bundle: str, told: str) -> None:
+    (finding,) = check_bundle(bundle)
     assert finding.result is CheckResult.FAILED
     assert told in finding.message
     assert "cainjector" in finding.remedy
 
 
-def test_an_authority_is_told_before_its_end_and_after_it() -> None:
+def test_ca_check_warns_before_expiry_and_fails_after() -> None:
     end = x509.load_pem_x509_certificate(AUTHORITY.pem).not_valid_after_utc
-    assert [each.result for each in judged(None, end - timedelta(days=3))] == [CheckResult.WARNING]
-    (after,) = judged(None, end)
+    assert [each.result for each in check_bundle(None, end - timedelta(days=3))] == [CheckResult.WARNING]
+    (after,) = check_bundle(None, end)
     assert (after.result, after.message) == (CheckResult.FAILED, f"the authority has expired on {end:%Y-%m-%d}")
-    assert [each.result for each in judged(None, end - timedelta(days=8))] == [CheckResult.OK]
+    assert [each.result for each in check_bundle(None, end - timedelta(days=8))] == [CheckResult.OK]
 
 
-def test_an_old_authority_beside_a_new_one_is_no_fault() -> None:
-    both = text(AUTHORITY.pem + CertificateAuthority().pem)
-    assert [each.result for each in judged(both, NOW)] == [each.result for each in judged(None, NOW)]
+def test_ca_bundle_may_contain_several_certificates() -> None:
+    both = b64(AUTHORITY.pem + CertificateAuthority().pem)
+    assert [each.result for each in check_bundle(both, NOW)] == [each.result for each in check_bundle(None, NOW)]
 
 
-def test_a_configuration_that_asks_about_less_is_told() -> None:
-    less = configuration()
-    less["webhooks"] = [each for each in less["webhooks"] if not each["name"].startswith("recordsets")]
-    messages = [each.message for each in check_webhook_configuration(less, NOW)]
+def test_missing_webhooks_are_reported() -> None:
+    incomplete = configuration()
+    incomplete["webhooks"] = [each for each in incomplete["webhooks"] if not each["name"].startswith("recordsets")]
+    messages = [each.message for each in check_webhook_configuration(incomplete, NOW)]
     assert "nobody is asked about /validate/dns.appthrust.io/v1alpha1/recordsets, " in messages[-1]

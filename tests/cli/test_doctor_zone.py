@@ -1,4 +1,4 @@
-"""`dns-api doctor` on name servers and delegations."""
+"""Tests for the name server and delegation checks in `dns-api doctor`."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ __all__ = ["api"]
 DOMAIN = "shop.example"
 ZONES = "/apis/dns.appthrust.io/v1alpha1/zones"
 SLICES = "/apis/discovery.k8s.io/v1/endpointslices"
-OURS = {"ns1.shop.example", "ns2.shop.example"}
+NAME_SERVERS = {"ns1.shop.example", "ns2.shop.example"}
 
 
-class OverUdp(asyncio.DatagramProtocol):
-    """Answers every question over UDP with an SOA record, as a server whose TCP a firewall swallows."""
+class UdpOnlyServer(asyncio.DatagramProtocol):
+    """A server that answers every UDP query with an SOA record and does not listen on TCP."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
@@ -48,14 +48,13 @@ class OverUdp(asyncio.DatagramProtocol):
 
 @contextmanager
 def port_without_tcp() -> Iterator[socket.socket]:
-    """A UDP socket on a port whose TCP nobody answers."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
         udp.bind(("127.0.0.1", 0))
         udp.setblocking(False)
         yield udp
 
 
-async def test_a_server_that_answers_over_udp_alone_is_told(api: FakeApi) -> None:
+async def test_server_check_fails_when_tcp_is_blocked(api: FakeApi) -> None:
     condition = {"type": "Programmed", "status": "True", "reason": "Programmed", "observedGeneration": 1}
     api.put(
         ZONES,
@@ -79,7 +78,7 @@ async def test_a_server_that_answers_over_udp_alone_is_told(api: FakeApi) -> Non
                 "endpoints": [{"addresses": ["127.0.0.1"], "targetRef": {"kind": "Pod", "name": "server-0"}}],
             },
         )
-        transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(OverUdp, sock=udp.dup())
+        transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(UdpOnlyServer, sock=udp.dup())
         async with Client(ClientConfig(api.url), field_manager="tester") as client:
             (finding,) = [each async for each in check_servers(client, NAMESPACE)]
         transport.close()
@@ -90,11 +89,11 @@ async def test_a_server_that_answers_over_udp_alone_is_told(api: FakeApi) -> Non
 
 def delegation(names: set[str], *faults: str) -> Finding:
     servers = tuple(Server(each, (Address("192.0.2.1"),)) for each in sorted(names))
-    return evaluate_delegation(DOMAIN, OURS, Delegation(servers, faults))
+    return evaluate_delegation(DOMAIN, NAME_SERVERS, Delegation(servers, faults))
 
 
-def test_a_way_that_leads_to_our_name_servers_is_well() -> None:
-    found = delegation(OURS)
+def test_matching_delegation_passes() -> None:
+    found = delegation(NAME_SERVERS)
     assert (found.result, found.message) == (CheckResult.OK, "the zone above names ns1.shop.example, ns2.shop.example")
 
 
@@ -108,18 +107,18 @@ def test_a_way_that_leads_to_our_name_servers_is_well() -> None:
             "have who",
         ),
         ({"ns1.shop.example"}, (), "the zone above does not name ns2.shop.example", "as name servers (NS) of shop.ex"),
-        (OURS | {"old.example"}, (), "old.example are named as well", "have whoever runs the zone above name"),
-        (OURS, ("the apex names ns2.shop.example, which the zone above does not delegate to",), "the apex", "the same"),
-        (OURS, ("the name servers at the apex are not told by 192.0.2.1 REFUSED",), "REFUSED", "each of them answers"),
+        (NAME_SERVERS | {"old.example"}, (), "old.example are named as well", "have whoever runs the zone above name"),
+        (NAME_SERVERS, ("the apex names ns2.shop.example, which the zone above does not delegate to",), "the apex", "the same"),
+        (NAME_SERVERS, ("the name servers at the apex are not told by 192.0.2.1 REFUSED",), "REFUSED", "each of them answers"),
     ],
-    ids=["no way", "one is missing", "one is strange", "the apex differs", "lame"],
+    ids=["not delegated", "missing server", "unexpected server", "apex mismatch", "lame"],
 )
-def test_a_way_that_does_not_is_told(names: set[str], faults: tuple[str, ...], told: str, remedy: str) -> None:
+def test_mismatched_delegation_is_a_warning(names: set[str], faults: tuple[str, ...], told: str, remedy: str) -> None:
     found = delegation(names, *faults)
     assert found.result is CheckResult.WARNING
     assert told in found.message
     assert remedy in found.remedy
 
 
-def test_where_nobody_can_be_asked_nothing_is_claimed() -> None:
+def test_delegation_check_is_skipped_without_a_resolver() -> None:
     assert delegation(set(), "no resolver tells the name servers above shop.example").result is CheckResult.SKIPPED

@@ -1,4 +1,4 @@
-"""Manifests as text: documents, their places and their faults."""
+"""Tests for manifest loading and per-document errors."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def contents(documents: list[Document]) -> list[dict[str, Any]]:
 
 
 @given(st.lists(st.dictionaries(PLAIN, VALUES, max_size=3), min_size=1, max_size=4), st.booleans())
-def test_what_was_written_is_read(tmp_path_factory: pytest.TempPathFactory, data: list[Any], as_json: bool) -> None:
+def test_yaml_and_json_manifests_round_trip(tmp_path_factory: pytest.TempPathFactory, data: list[Any], as_json: bool) -> None:
     manifests = [{**SMALL, "data": each} for each in data]
     text = json.dumps(manifests[0]) if as_json else yaml.safe_dump_all(manifests, allow_unicode=True)
     documents, faults = read_text(text, tmp_path_factory.mktemp("m"))
@@ -50,7 +50,7 @@ def test_what_was_written_is_read(tmp_path_factory: pytest.TempPathFactory, data
         ("just text\n", "found a text, a manifest is a mapping with apiVersion, kind and metadata"),
     ],
 )
-def test_what_is_no_manifest_is_told_in_plain_words(text: str, fault: str, tmp_path: Path) -> None:
+def test_malformed_document_has_a_readable_error(text: str, fault: str, tmp_path: Path) -> None:
     assert [each.messages for each in read_text(text, tmp_path)[1]] == [(fault,)]
 
 
@@ -65,19 +65,19 @@ def test_what_is_no_manifest_is_told_in_plain_words(text: str, fault: str, tmp_p
         "{0}\r\n---\r\n{0}\r\n",
     ],
 )
-def test_documents_are_numbered_as_they_stand(text: str, tmp_path: Path) -> None:
+def test_document_numbers_skip_empty_documents(text: str, tmp_path: Path) -> None:
     documents, faults = read_text(text.format(json.dumps(SMALL)), tmp_path)
     assert (contents(documents), faults) == ([SMALL, SMALL], [])
     assert [document.location for document in documents] == [f"{tmp_path}/m.yaml (document {n})" for n in (1, 2)]
 
 
-def test_a_separator_inside_a_text_separates_nothing(tmp_path: Path) -> None:
+def test_separator_in_a_block_scalar_does_not_split_the_document(tmp_path: Path) -> None:
     text = yaml.safe_dump({**SMALL, "data": {"a": "x\n---\ny\n"}}, default_style="|")
     documents, _ = read_text(text, tmp_path)
     assert documents[0].content["data"] == {"a": "x\n---\ny\n"}
 
 
-def test_dates_and_merges_are_read_as_kubernetes_does(tmp_path: Path) -> None:
+def test_dates_stay_strings_and_merge_keys_are_expanded(tmp_path: Path) -> None:
     text = (
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\none: &one {a: 2026-01-01, b: 2}\ntwo: {<<: *one, b: 3}\n"
     )
@@ -100,26 +100,26 @@ def test_dates_and_merges_are_read_as_kubernetes_does(tmp_path: Path) -> None:
         ({"data": [{"a": float("nan")}]}, "data[0].a: found nan, which JSON cannot hold: put it in quotes"),
     ],
 )
-def test_faults_of_a_manifest_by_itself(change: dict[str, Any], fault: str, tmp_path: Path) -> None:
+def test_invalid_manifest_reports_the_field(change: dict[str, Any], fault: str, tmp_path: Path) -> None:
     documents, faults = read_text(yaml.safe_dump({**SMALL, **change}), tmp_path)
     assert documents == []
     assert [each.messages for each in faults] == [(fault,)]
 
 
 @pytest.mark.parametrize("text", ['{"a": 1, "a": 2}', '{"a": {"b": 1, "b": 2}}'])
-def test_a_key_that_stands_twice_in_json_is_a_fault(text: str, tmp_path: Path) -> None:
+def test_duplicate_json_key_is_rejected(text: str, tmp_path: Path) -> None:
     _, (fault,) = read_text(text, tmp_path)
     assert "twice" in fault.messages[0]
 
 
-def test_items_of_lists_have_places_too(tmp_path: Path) -> None:
+def test_list_item_location_includes_its_index(tmp_path: Path) -> None:
     items = {"apiVersion": "v1", "kind": "ConfigMapList", "items": [SMALL, {"kind": "x"}]}
     documents, (fault,) = read_text(json.dumps(items), tmp_path)
     assert documents[0].location.endswith("m.yaml (document 1), item 1")
     assert fault.location.endswith("m.yaml (document 1), item 2")
 
 
-def test_files_that_cannot_be_read(tmp_path: Path) -> None:
+def test_unreadable_sources_are_reported(tmp_path: Path) -> None:
     (tmp_path / "latin.yaml").write_bytes(b"a: \xff")
     (tmp_path / "empty").mkdir()
     sources = [str(tmp_path / name) for name in ("latin.yaml", "empty", "absent")]
@@ -132,14 +132,14 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
     ]
 
 
-def test_standard_input_is_a_source(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dash_reads_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO(json.dumps(SMALL)))
     documents, faults = read_documents(["-"])
     assert faults == []
     assert documents[0].location == "standard input (document 1)"
 
 
-def test_stages_put_first_what_others_need() -> None:
+def test_stages_order_dependencies_first() -> None:
     kinds = ["RecordSet", "Zone", "Secret", "ZoneClass", "Namespace", "Provider", "CustomResourceDefinition"]
     documents = [Document("", {**SMALL, "kind": kind}) for kind in kinds]
     assert [each.kind for each in sorted(documents, key=lambda each: each.stage)] == [

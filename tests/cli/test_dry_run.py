@@ -1,4 +1,4 @@
-"""Rehearsals by themselves: objects that cannot be read, and what a manifest makes of an object that others write too."""
+"""Unit tests for the apply simulation behind `dns-api plan`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NOW = "2026-11-30T12:00:00Z"
 
 
 def objects(*claims: dict[str, Any]) -> Objects:
-    """What an API holds: the namespace `team`, the provider and some claims."""
+    """Return a cluster with the namespace `team`, the hosted Provider and the given objects."""
     namespace = {"metadata": {"name": "team", "uid": "u", "resourceVersion": "1"}}
     found: Objects = {
         NAMESPACES: {ObjectKey("", "team"): namespace},
@@ -41,87 +41,87 @@ def stored(manifest: dict[str, Any], **metadata: Any) -> dict[str, Any]:
     return obj
 
 
-async def rehearse(held: Objects, *manifests: dict[str, Any], force: bool = False) -> tuple[DryRun, list[Any]]:
-    rehearsal = DryRun(held, ApplyOptions("team", force=force), NOW)
+async def simulate(existing: Objects, *manifests: dict[str, Any], force: bool = False) -> tuple[DryRun, list[Any]]:
+    dry_run = DryRun(existing, ApplyOptions("team", force=force), NOW)
     documents = [Document(f"document {number}", each) for number, each in enumerate(manifests, 1)]
-    return rehearsal, await rehearsal.run(documents)
+    return dry_run, await dry_run.run(documents)
 
 
-async def test_what_is_taken_is_in_the_world_after_and_not_in_the_one_before() -> None:
-    rehearsal, (outcome,) = await rehearse(objects(), record_set("www"))
+async def test_new_object_appears_only_in_the_after_state() -> None:
+    dry_run, (outcome,) = await simulate(objects(), record_set("www"))
 
     key = ObjectKey("team", "www")
     assert isinstance(outcome, AdmittedManifest)
     assert (outcome.created, outcome.key) == (True, key)
-    assert key not in rehearsal.before.record_sets
-    claim = rehearsal.after.record_sets[key]
+    assert key not in dry_run.before.record_sets
+    claim = dry_run.after.record_sets[key]
     assert (claim.meta.generation, claim.meta.creation_timestamp) == (1, NOW)
 
 
-async def test_generation_counts_changes_of_spec_only() -> None:
-    held = objects(record_set("www"), record_set("api"))
+async def test_only_spec_changes_increment_generation() -> None:
+    existing = objects(record_set("www"), record_set("api"))
 
-    rehearsal, _ = await rehearse(held, record_set("www", ttl=300), record_set("api", labels={"a": "b"}), force=True)
+    dry_run, _ = await simulate(existing, record_set("www", ttl=300), record_set("api", labels={"a": "b"}), force=True)
 
-    generations = {key.name: claim.meta.generation for key, claim in rehearsal.after.record_sets.items()}
+    generations = {key.name: claim.meta.generation for key, claim in dry_run.after.record_sets.items()}
     assert generations == {"www": 4, "api": 3}
 
 
-async def test_an_object_that_stays_as_it_is_stays_the_same_one() -> None:
-    rehearsal, (outcome,) = await rehearse(objects(record_set("www")), record_set("www"))
+async def test_unchanged_object_is_not_replaced() -> None:
+    dry_run, (outcome,) = await simulate(objects(record_set("www")), record_set("www"))
 
     assert isinstance(outcome, AdmittedManifest)
     assert (outcome.created, outcome.changes) == (False, ())
     key = ObjectKey("team", "www")
-    assert rehearsal.after.record_sets[key] is rehearsal.before.record_sets[key]
+    assert dry_run.after.record_sets[key] is dry_run.before.record_sets[key]
 
 
-async def test_what_manifests_say_is_not_changed_by_reading_them() -> None:
-    manifest, held = record_set("www", ttl=300), objects(record_set("www"))
-    kept, kept_held = copy.deepcopy(manifest), copy.deepcopy(held)
+async def test_dry_run_does_not_mutate_its_inputs() -> None:
+    manifest, existing = record_set("www", ttl=300), objects(record_set("www"))
+    original_manifest, original_objects = copy.deepcopy(manifest), copy.deepcopy(existing)
 
-    await rehearse(held, manifest, force=True)
+    await simulate(existing, manifest, force=True)
 
-    assert (manifest, held) == (kept, kept_held)
+    assert (manifest, existing) == (original_manifest, original_objects)
 
 
-async def test_a_zone_that_comes_with_its_records_is_known_to_their_admission() -> None:
+async def test_record_set_admission_sees_a_zone_from_the_same_run() -> None:
     long = ".".join(["a" * 60] * 4)
 
-    _, (_, alone) = await rehearse(objects(), record_set("www"), record_set("long", owner=long))
-    _, (*_, together) = await rehearse(objects(), zone("example.test"), record_set("long", owner=long))
+    _, (_, alone) = await simulate(objects(), record_set("www"), record_set("long", owner=long))
+    _, (*_, together) = await simulate(objects(), zone("example.test"), record_set("long", owner=long))
 
     assert isinstance(alone, AdmittedManifest)
     assert isinstance(together, DocumentError)
     assert "fits in the zone example.test" in together.messages[0]
 
 
-async def test_an_object_that_cannot_be_read_is_told_and_left_out() -> None:
+async def test_unparsable_object_is_reported_and_ignored() -> None:
     broken = record_set("broken")
     broken["spec"]["type"] = "SOA"
 
-    rehearsal, _ = await rehearse(objects(broken))
+    dry_run, _ = await simulate(objects(broken))
 
-    ((ref, complaint),) = rehearsal.unreadable
+    ((ref, message),) = dry_run.unreadable
     assert ref is RECORD_SETS
-    assert complaint.startswith("RecordSet team/broken cannot be read: ")
-    assert rehearsal.before.record_sets == {}
+    assert message.startswith("RecordSet team/broken cannot be read: ")
+    assert dry_run.before.record_sets == {}
 
 
-async def test_a_status_in_a_manifest_counts_for_nothing() -> None:
+async def test_manifest_status_is_ignored() -> None:
     manifest = {**record_set("www"), "status": {"conditions": []}}
 
-    _, (outcome,) = await rehearse(objects(), manifest)
+    _, (outcome,) = await simulate(objects(), manifest)
 
     assert isinstance(outcome, AdmittedManifest)
     assert {change.field.partition(".")[0] for change in outcome.changes} == {"spec"}
 
 
-async def test_faults_of_metadata_schema_and_admission_are_told_together() -> None:
+async def test_schema_and_admission_errors_are_merged_without_duplicates() -> None:
     manifest = record_set("Bad_Name", ttl=0, labels={"a": "not a label!"})
     manifest["spec"]["a"] = {"addresses": [1]}
 
-    _, (outcome,) = await rehearse(objects(), manifest)
+    _, (outcome,) = await simulate(objects(), manifest)
 
     assert isinstance(outcome, DocumentError)
     fields = [message.partition(": ")[0] for message in outcome.messages]
@@ -130,8 +130,8 @@ async def test_faults_of_metadata_schema_and_admission_are_told_together() -> No
     assert len(fields) == len(set(fields))
 
 
-async def test_a_change_is_told_by_its_fields() -> None:
-    _, (outcome,) = await rehearse(objects(record_set("www")), record_set("www", ttl=300), force=True)
+async def test_update_lists_the_changed_fields() -> None:
+    _, (outcome,) = await simulate(objects(record_set("www")), record_set("www", ttl=300), force=True)
 
     assert isinstance(outcome, AdmittedManifest)
     assert outcome.changes == (FieldChange("spec.ttl", 60, 300),)

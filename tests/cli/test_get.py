@@ -1,4 +1,4 @@
-"""`dns-api get` against a running product."""
+"""Tests for `dns-api get`."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from tests.cli.manifest import config_map, record_set, to_yaml
 
 
 @pytest.fixture
-def two(cli: Cli, served_zone: str) -> str:
-    """The record sets `api` and `www`, Programmed; `www` has the label tier=web."""
+def populated_zone(cli: Cli, served_zone: str) -> str:
+    """Create the RecordSets `api` and `www` (labelled tier=web) and return the domain."""
     labels = {"tier": "web"}
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("api"), record_set("www", labels=labels)))
     cli.ok("wait", "rrset")
@@ -24,7 +24,7 @@ def cells(line: str) -> list[str]:
     return line.split()
 
 
-def test_the_server_prints(cli: Cli, two: str) -> None:
+def test_get_prints_the_server_side_table(cli: Cli, populated_zone: str) -> None:
     head, *rows = cli.ok("get", "recordsets").splitlines()
     assert cells(head) == ["NAME", "ZONE", "TYPE", "NAME", "ACCEPTED", "PROGRAMMED", "REASON", "AGE"]
     assert [cells(row)[:6] for row in rows] == [
@@ -47,29 +47,29 @@ def test_the_server_prints(cli: Cli, two: str) -> None:
         ["rrset/api", "RecordSet/www"],
     ],
 )
-def test_a_kind_has_many_names(cli: Cli, two: str, words: list[str]) -> None:
+def test_get_accepts_resource_type_aliases(cli: Cli, populated_zone: str, words: list[str]) -> None:
     assert [cells(row)[0] for row in cli.ok("get", *words).splitlines()[1:]] == ["api", "www"]
 
 
-def test_several_kinds_are_told_apart(cli: Cli, two: str) -> None:
+def test_names_are_prefixed_when_listing_several_kinds(cli: Cli, populated_zone: str) -> None:
     zones, record_sets = cli.ok("get", "zones,rrset").split("\n\n")
     assert cells(zones.splitlines()[1])[0] == "zone.dns.appthrust.io/zone"
     assert cells(record_sets.splitlines()[1])[0] == "recordset.dns.appthrust.io/api"
 
 
-def test_a_category_is_all_its_kinds(cli: Cli, two: str) -> None:
+def test_category_lists_all_its_kinds(cli: Cli, populated_zone: str) -> None:
     found = {line.split("/")[0] for line in cli.ok("get", "dns", "-o", "name").splitlines()}
     assert {"zone.dns.appthrust.io", "recordset.dns.appthrust.io", "zoneunit.dns.appthrust.io"} <= found
 
 
-def test_all_namespaces_and_wide(everywhere: Cli, namespace: str, two: str) -> None:
+def test_all_namespaces_and_wide_add_columns(everywhere: Cli, namespace: str, populated_zone: str) -> None:
     head, *rows = everywhere.ok("get", "zones", "-A", "-o", "wide").splitlines()
     assert cells(head)[:2] == ["NAMESPACE", "NAME"]
     assert "REASON" in cells(head)
-    assert [namespace, "zone", two] in [cells(row)[:3] for row in rows]
+    assert [namespace, "zone", populated_zone] in [cells(row)[:3] for row in rows]
 
 
-def test_why_a_claim_is_not_as_it_should_be_is_told(cli: Cli, two: str) -> None:
+def test_get_shows_the_rejection_reason(cli: Cli, populated_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("mine", owner="www")))
     cli.ok("wait", "rrset/mine", "--for=condition=Accepted=False")
     (_, mine) = cli.ok("get", "rrset", "mine", "-o", "wide").splitlines()
@@ -78,14 +78,14 @@ def test_why_a_claim_is_not_as_it_should_be_is_told(cli: Cli, two: str) -> None:
     assert "RecordSetConflict" in cli.ok("get", "rrset", "mine")
 
 
-def test_labels_select(cli: Cli, two: str) -> None:
+def test_get_filters_by_label_selector(cli: Cli, populated_zone: str) -> None:
     assert cli.ok("get", "rrset", "-l", "tier=web", "-o", "name") == "recordset.dns.appthrust.io/www\n"
     complaint = cli.fails("get", "rrset", "-l", "a=b=c")
     assert complaint.startswith("error: ")
     assert "a=b=c" in complaint
 
 
-def test_one_object_is_printed_as_it_is(cli: Cli, two: str) -> None:
+def test_single_object_is_printed_without_managed_fields(cli: Cli, populated_zone: str) -> None:
     one = yaml.safe_load(cli.ok("get", "rrset/www", "-o", "yaml"))
     assert (one["kind"], one["metadata"]["name"], one["spec"]["name"]) == ("RecordSet", "www", "www")
     assert "managedFields" not in one["metadata"]
@@ -93,7 +93,7 @@ def test_one_object_is_printed_as_it_is(cli: Cli, two: str) -> None:
 
 
 @pytest.mark.parametrize("words", [["rrset"], ["rrset", "api", "www"]])
-def test_several_objects_are_a_list_that_can_be_applied(cli: Cli, two: str, words: list[str]) -> None:
+def test_several_objects_are_printed_as_a_list(cli: Cli, populated_zone: str, words: list[str]) -> None:
     printed = cli.ok("get", *words, "-o", "json")
     found = json.loads(printed)
     assert (found["apiVersion"], found["kind"]) == ("v1", "List")
@@ -103,20 +103,20 @@ def test_several_objects_are_a_list_that_can_be_applied(cli: Cli, two: str, word
     ]
 
 
-def test_what_is_absent_keeps_nothing_back(cli: Cli, two: str) -> None:
+def test_get_reports_not_found_and_continues(cli: Cli, populated_zone: str) -> None:
     result = cli.run("get", "rrset", "api", "nobody", "www")
     assert result.code == 1
     assert [cells(row)[0] for row in result.stdout.splitlines()[1:]] == ["api", "www"]
     assert result.stderr == 'error: recordsets.dns.appthrust.io "nobody" not found\n'
 
 
-def test_nothing_is_no_fault(cli: Cli, namespace: str) -> None:
+def test_get_succeeds_with_no_results(cli: Cli, namespace: str) -> None:
     result = cli.run("get", "zones,rrset")
     assert (result.code, result.stdout) == (0, "")
     assert result.stderr == f"no zones, recordsets found in namespace {namespace}\n"
 
 
-def test_an_unknown_kind_lists_what_there_is(cli: Cli) -> None:
+def test_unknown_type_error_lists_available_types(cli: Cli) -> None:
     complaint = cli.fails("get", "recordset,zoens")
     assert complaint.startswith("error: the API has no kind 'zoens'; did you mean zones?\nit has:\n")
     for name in ("  providers\n", "  recordsets (rrset)\n", "  zones\n", "configmaps (cm), "):
@@ -132,15 +132,15 @@ def test_an_unknown_kind_lists_what_there_is(cli: Cli) -> None:
         (["rrset", "www", "api", "-w"], "-w follows one name"),
     ],
 )
-def test_a_call_that_means_nothing_is_refused(cli: Cli, words: list[str], fault: str) -> None:
+def test_get_rejects_invalid_arguments(cli: Cli, words: list[str], fault: str) -> None:
     assert fault in cli.fails("get", *words)
 
 
-def test_a_name_is_looked_up_in_one_namespace(everywhere: Cli) -> None:
+def test_name_cannot_be_combined_with_all_namespaces(everywhere: Cli) -> None:
     assert "give -n, not -A" in everywhere.fails("get", "rrset", "www", "-A")
 
 
-def test_changes_are_printed_below_what_there_is(cli: Cli, two: str) -> None:
+def test_watch_rows_align_with_the_initial_list(cli: Cli, populated_zone: str) -> None:
     with cli.spawn("get", "rrset", "-w") as process:
         process.stdout.read_until("www ")
         cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("zzz", owner="later")))
@@ -150,7 +150,7 @@ def test_changes_are_printed_below_what_there_is(cli: Cli, two: str) -> None:
         assert new.index("later") == programmed.index("later") == head.index("NAME", 1)
 
 
-def test_changes_of_several_kinds_are_followed_together(cli: Cli) -> None:
+def test_watch_supports_several_kinds(cli: Cli) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("first")))
     with cli.spawn("get", "cm,secrets", "-w") as process:
         process.stdout.read_until("configmap/first")

@@ -1,4 +1,4 @@
-"""The log of the long-running commands."""
+"""Tests for the logging setup."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ for _ in range(3000):
 """
 
 
-def test_libraries_log_in_the_same_form_and_wait_for_no_reader_either() -> None:
+def test_library_logs_use_the_configured_format_and_do_not_block() -> None:
     reading, writing = os.pipe()
     subprocess.run([sys.executable, "-c", PROGRAM], stderr=writing, check=True, timeout=60)
     os.close(writing)

@@ -1,4 +1,4 @@
-"""The command itself: its help, and what it says when an extra is not installed."""
+"""Tests for the CLI entry point."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from tests.cli.command import Cli
 
 @pytest.fixture(autouse=True)
 def logs() -> Iterator[None]:
-    """Commands that run within a test set up the logs of the process, which other tests write to as well."""
+    """Restore the global logging configuration, which in-process commands modify."""
     before = structlog.get_config()
     yield
     structlog.configure(**before)
 
 
-def test_the_help_lists_every_command_and_loads_none() -> None:
+def test_help_lists_commands_without_importing_them() -> None:
     script = """
 import sys
 from cli.main import main
@@ -42,11 +42,11 @@ finally:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_every_command_has_a_help(name: str) -> None:
+def test_every_command_has_help(name: str) -> None:
     assert f"dns-api {name}" in Cli({}).ok(name, "--help")
 
 
-def test_the_version_and_the_short_help_are_told(capsys: pytest.CaptureFixture[str]) -> None:
+def test_version_and_short_help_flags_exit_successfully(capsys: pytest.CaptureFixture[str]) -> None:
     for words, told in ((["--version"], f"dns-api {version('dns-api')}\n"), (["wait", "-h"], "Wait for objects")):
         with pytest.raises(SystemExit) as ended:
             main(words)
@@ -62,14 +62,14 @@ def test_the_version_and_the_short_help_are_told(capsys: pytest.CaptureFixture[s
         ["up", "-f", "x" * 300],
     ],
 )
-def test_a_file_that_nobody_lets_us_use_is_told(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_file_error_is_printed_without_a_traceback(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(words)
     assert ended.value.code == 1
     assert capsys.readouterr().err.splitlines()[-1] == f"error: {'x' * 300}: File name too long"
 
 
-def test_a_fault_of_the_network_that_nobody_expected_stays_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpected_network_error_propagates(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(_name: str) -> ModuleType:
         raise ConnectionResetError
 
@@ -78,7 +78,7 @@ def test_a_fault_of_the_network_that_nobody_expected_stays_one(monkeypatch: pyte
         main(["up"])
 
 
-def test_an_early_interrupt_ends_it_without_a_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupt_during_startup_exits_with_code_130(monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(_name: str) -> ModuleType:
         raise KeyboardInterrupt
 
@@ -88,8 +88,8 @@ def test_an_early_interrupt_ends_it_without_a_traceback(monkeypatch: pytest.Monk
     assert ended.value.code == 130
 
 
-def test_the_first_process_of_a_container_ends_while_it_starts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The kernel would keep the signal from it, as it has no handler of its own yet."""
+def test_pid_1_exits_on_sigterm_during_startup(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The kernel does not deliver unhandled signals to PID 1."""
     monkeypatch.setattr("os.getpid", lambda: 1)
     monkeypatch.setattr("cli.main.build_app", lambda _: lambda _, **_named: signal.raise_signal(signal.SIGTERM))
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
@@ -100,7 +100,7 @@ def test_the_first_process_of_a_container_ends_while_it_starts(monkeypatch: pyte
         signal.signal(signal.SIGTERM, before)
 
 
-def test_a_module_of_ours_that_is_missing_is_a_fault(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_internal_module_is_not_treated_as_a_missing_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     def missing(name: str) -> ModuleType:
         raise ModuleNotFoundError(f"No module named {name!r}", name="cli.lost")
 

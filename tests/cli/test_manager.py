@@ -1,4 +1,4 @@
-"""`dns-api manager` as a process: where it serves admission, and what it says when it cannot."""
+"""Subprocess tests for `dns-api manager`."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def cert_dir(authority: CertificateAuthority, tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_a_manager_that_does_not_lead_serves_admission(
+def test_non_leader_serves_admission(
     up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path
 ) -> None:
     environment = {
@@ -52,17 +52,17 @@ def test_a_manager_that_does_not_lead_serves_admission(
     with spawn(*words, environment=environment) as process:
         line = process.stderr.read_until("webhook.listening")
         port = json.loads(line)["port"]
-        question = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
+        admission_review = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
         health, answer = (
-            _ask(port, path, body, authority.client_context()) for path, body in (("/readyz", None), (ZONES, question))
+            _request(port, path, body, authority.client_context()) for path, body in (("/readyz", None), (ZONES, admission_review))
         )
-        awaited = json.loads(process.stderr.read_until("waits for the lease"))
+        log_entry = json.loads(process.stderr.read_until("waits for the lease"))
         process.send_signal(15)
         assert process.wait() == 0
         assert "became leader" not in process.stderr.read_all()
 
     assert health == "ok"
-    assert awaited["leader"] == SERVER_NAME
+    assert log_entry["leader"] == SERVER_NAME
     fields = [cause["field"] for cause in json.loads(answer)["response"]["status"]["details"]["causes"]]
     assert fields == ["spec.domainName", "spec.zoneClassRef", "spec.provider"]
 
@@ -78,17 +78,17 @@ def test_sigterm_fails_readiness_and_keeps_serving_admission(
 
         context = authority.client_context()
         with pytest.raises(urllib.error.HTTPError, match="503") as unready:
-            _ask(port, "/readyz", None, context)
+            _request(port, "/readyz", None, context)
         unready.value.close()
-        assert _ask(port, "/healthz", None, context) == "ok"
-        question = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
-        assert "response" in json.loads(_ask(port, ZONES, question, context))
+        assert _request(port, "/healthz", None, context) == "ok"
+        admission_review = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
+        assert "response" in json.loads(_request(port, ZONES, admission_review, context))
 
         process.send_signal(15)
         assert process.wait() == 0
 
 
-async def test_the_lease_is_taken_for_as_long_as_is_asked(up: Up, home: Path, namespace: str) -> None:
+async def test_lease_duration_flag_sets_the_lease_duration(up: Up, home: Path, namespace: str) -> None:
     words = ["--namespace", namespace, "--lease-duration-seconds", "300", "--no-hosted-controller-enabled"]
     with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
         process.stderr.read_until("became leader")
@@ -99,9 +99,9 @@ async def test_the_lease_is_taken_for_as_long_as_is_asked(up: Up, home: Path, na
     assert lease["spec"]["leaseDurationSeconds"] == 300
 
 
-def test_an_address_in_use_is_told(up: Up, home: Path, cert_dir: Path) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
+def test_webhook_address_in_use_is_reported(up: Up, home: Path, cert_dir: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
         words = ["manager", "--kubeconfig", str(up.kubeconfig), "--webhook-listen", address]
         result = run_process(*words, "--webhook-cert-dir", str(cert_dir), environment={"HOME": str(home)})
 
@@ -118,16 +118,16 @@ def test_an_address_in_use_is_told(up: Up, home: Path, cert_dir: Path) -> None:
         (["--webhook-listen", "9443", "--webhook-cert-dir", "."], "found '9443', allowed is HOST:PORT"),
         (["--lease-duration-seconds", "14"], "found '14', allowed is 15 or more"),
     ],
-    ids=["no certificates", "no such folder", "no port", "no time to renew"],
+    ids=["no cert dir", "missing cert dir", "invalid address", "lease too short"],
 )
-def test_options_that_do_not_go_together_are_told(home: Path, words: list[str], told: str) -> None:
+def test_invalid_flags_are_usage_errors(home: Path, words: list[str], told: str) -> None:
     result = run_process("manager", *words, environment={"HOME": str(home)})
 
     assert result.code == 2
     assert told in " ".join(result.stderr.split())
 
 
-def _ask(port: int, path: str, body: object, context: ssl.SSLContext) -> str:
+def _request(port: int, path: str, body: object, context: ssl.SSLContext) -> str:
     headers = {"Content-Type": "application/json"}
     data = json.dumps(body).encode() if body is not None else None
     request = urllib.request.Request(f"https://localhost:{port}{path}", data, headers)
@@ -137,7 +137,7 @@ def _ask(port: int, path: str, body: object, context: ssl.SSLContext) -> str:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "[::1]"])
-def test_a_port_alone_means_all_addresses_of_both_versions_of_ip(
+def test_bare_port_listens_on_ipv4_and_ipv6(
     up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path, host: str
 ) -> None:
     metrics, webhook = free_port(), free_port()
@@ -151,13 +151,13 @@ def test_a_port_alone_means_all_addresses_of_both_versions_of_ip(
             authority.client_context().wrap_socket(plain, server_hostname="localhost").close()
 
 
-def test_metrics_are_served_on_a_listener_of_their_own(up: Up, home: Path) -> None:
+def test_metrics_listener_serves_metrics_and_probes(up: Up, home: Path) -> None:
     environment = {"HOME": str(home), "METRICS_LISTEN": "127.0.0.1:0", "POD_NAME": "measured"}
     with spawn("manager", "--kubeconfig", str(up.kubeconfig), environment=environment) as process:
         port = json.loads(process.stderr.read_until("metrics server started"))["port"]
         process.stderr.read_until("caches synced")
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=30) as answer:
-            assert answer.read() == b"ok\n", "a manager that serves no admission has its probes here"
+            assert answer.read() == b"ok\n", "probes must be available without the webhook listener"
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as answer:
             text = answer.read().decode()
         process.send_signal(15)
@@ -166,7 +166,7 @@ def test_metrics_are_served_on_a_listener_of_their_own(up: Up, home: Path) -> No
     assert re.search(r'dns_api_rest_client_requests_total\{code="200",method="GET"\} \d', text)
 
 
-def test_a_collector_that_is_not_there_keeps_nothing_from_working_or_ending(up: Up, home: Path) -> None:
+def test_unreachable_trace_collector_does_not_block_startup_or_shutdown(up: Up, home: Path) -> None:
     words = ["--metrics-listen", "127.0.0.1:0", "--traces-endpoint", f"http://127.0.0.1:{free_port()}/v1/traces"]
     with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
         process.stderr.read_until("caches synced")
@@ -174,7 +174,7 @@ def test_a_collector_that_is_not_there_keeps_nothing_from_working_or_ending(up: 
         assert process.wait() == 0
 
 
-def test_without_the_library_spans_are_refused_with_what_to_install(
+def test_missing_tracing_library_error_names_the_extra(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "opentelemetry.exporter.otlp.proto.http.trace_exporter", None)

@@ -1,4 +1,4 @@
-"""`dns-api migrate external-dns`: what the TXT registry says is what the plan takes over."""
+"""Tests for `dns-api migrate external-dns`."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def record_sets(result: Result) -> dict[tuple[str, str], dict[str, Any]]:
     return {(each["spec"]["name"], each["spec"]["type"]): each["spec"] for each in manifests}
 
 
-def test_owned_record_sets_come_with_adoption_and_nothing_else_is_in_the_plan(zone_file: str) -> None:
+def test_plan_adopts_only_registered_record_sets(zone_file: str) -> None:
     result = run("--plan", "--zone-file", zone_file, "--adopt-zone", "Z123")
     found = record_sets(result)
     assert set(found) == {("www", "A"), ("www", "AAAA"), ("shop", "CNAME"), ("a-team", "A")}
@@ -74,7 +74,7 @@ def test_owned_record_sets_come_with_adoption_and_nothing_else_is_in_the_plan(zo
 @pytest.mark.parametrize(
     ("provider", "identifier"), [("route53", "Z0123456789"), ("cloudflare", "0123456789abcdef0123456789abcdef")]
 )
-def test_the_adoption_of_a_zone_is_what_its_provider_takes(zone_file: str, provider: str, identifier: str) -> None:
+def test_zone_adoption_matches_the_provider_schema(zone_file: str, provider: str, identifier: str) -> None:
     arguments = ("--provider", f"{provider}.dns.appthrust.io/v1alpha1", "--adopt-zone", identifier)
     plan = yaml.safe_load_all(run("--plan", "--zone-file", zone_file, *arguments).stdout)
     zone = next(each for each in plan if each["kind"] == "Zone")
@@ -84,7 +84,7 @@ def test_the_adoption_of_a_zone_is_what_its_provider_takes(zone_file: str, provi
     assert set(zone["spec"]["adoption"]) == set(schema["required"])
 
 
-def test_what_is_left_out_says_why(zone_file: str) -> None:
+def test_skipped_records_are_reported_with_reasons(zone_file: str) -> None:
     result = run("--plan", "--zone-file", zone_file)
     assert result.exit_code == 3
     assert "alias.example.com CNAME: the zone answers with addresses" in result.stderr
@@ -92,7 +92,7 @@ def test_what_is_left_out_says_why(zone_file: str) -> None:
     assert "5 others stay untouched" in result.stderr
 
 
-def test_one_owner_and_what_sources_publish_can_be_left_out(zone_file: str) -> None:
+def test_owner_id_and_leave_to_sources_filter_the_plan(zone_file: str) -> None:
     found = record_sets(run("--plan", "--zone-file", zone_file, "--txt-owner-id", "other"))
     assert set(found) == {("a-team", "A")}
     result = run("--plan", "--zone-file", zone_file, "--leave-to-sources")
@@ -100,24 +100,24 @@ def test_one_owner_and_what_sources_publish_can_be_left_out(zone_file: str) -> N
     assert "www.example.com A: left to its source, service/default/www" in result.stderr
 
 
-def test_a_provider_with_nothing_to_adopt_gets_plain_record_sets(zone_file: str) -> None:
+def test_hosted_provider_manifests_have_no_adoption(zone_file: str) -> None:
     arguments = ("--provider", "hosted.dns.appthrust.io/v1alpha1", "--zone-class", "hosted")
     found = record_sets(run("--plan", "--zone-file", zone_file, *arguments))
     assert all("adoption" not in each for each in found.values())
 
 
-def test_without_plan_nothing_is_done(zone_file: str) -> None:
+def test_plan_flag_is_required(zone_file: str) -> None:
     result = run("--zone-file", zone_file)
     assert (result.exit_code, result.stdout) == (2, "")
 
 
-def test_a_zone_that_cannot_be_read_is_an_error_and_no_empty_plan(tmp_path: Path) -> None:
+def test_unreadable_zone_fails_without_output(tmp_path: Path) -> None:
     result = run("--plan", "--zone-file", str(tmp_path / "missing"))
     assert (result.exit_code, result.stdout) == (1, "")
 
 
 class Authority(BaseRequestHandler):
-    """Answers for www alone."""
+    """A name server that has only `www` and its registry entry."""
 
     answers: ClassVar = {
         ("www.example.com.", "A"): "192.0.2.10",
@@ -149,7 +149,7 @@ def authority() -> Any:
         thread.join()
 
 
-def test_names_are_asked_for_where_no_transfer_is_allowed(authority: str) -> None:
+def test_name_flag_reads_records_by_query(authority: str) -> None:
     result = run("--plan", "--server", authority, "--name", "www.example.com")
     assert set(record_sets(result)) == {("www", "A")}
     refused = run("--plan", "--server", authority, "--name", "refused.example.com")
@@ -158,7 +158,7 @@ def test_names_are_asked_for_where_no_transfer_is_allowed(authority: str) -> Non
     assert outside.exit_code == 2
 
 
-def test_a_zone_is_transferred_where_the_server_allows_it(zone_file: str) -> None:
+def test_server_flag_reads_the_zone_by_transfer(zone_file: str) -> None:
     words = ("server", "--listen", "127.0.0.1:0", "--zonefile", zone_file, "--allow-transfer", "127.0.0.0/8")
     with spawn(*words, environment={}) as process:
         line = process.stderr.read_until("Name server started")
@@ -186,7 +186,7 @@ def test_a_zone_is_transferred_where_the_server_allows_it(zone_file: str) -> Non
         ("a-any.example.com", Affix(wildcard="any"), ("*.example.com", RecordType.A)),
     ],
 )
-def test_registry_names_are_read_as_external_dns_writes_them(
+def test_registry_names_match_the_external_dns_format(
     txt_name: str, affix: Affix, found: tuple[str, RecordType | None] | None
 ) -> None:
     assert parse_txt_name(txt_name, affix) == found
@@ -194,7 +194,7 @@ def test_registry_names_are_read_as_external_dns_writes_them(
         assert txt_name in txt_names(found[0], affix)
 
 
-def test_a_text_of_somebody_else_is_no_entry() -> None:
+def test_unrelated_txt_values_are_not_registry_entries() -> None:
     assert parse_txt_value("heritage=dnsweaver,owner=x") is None
     assert parse_txt_value("v=spf1 -all") is None
     assert parse_txt_value(f'"{REGISTRY}=crd/a/b"') == {"owner": "prod", "resource": "crd/a/b"}

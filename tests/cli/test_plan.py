@@ -1,4 +1,4 @@
-"""`dns-api plan` against a running product: what it tells is what `dns-api apply` then does, and it writes nothing."""
+"""End-to-end tests for `dns-api plan`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
 from tests.effort import effort
 from tests.standalone.insecure import InsecureApiServer
 
-NO_CHANGE, REFUSED, CHANGED = 0, 1, 2
+NO_CHANGE, REJECTED, CHANGED = 0, 1, 2
 
 
 def plan(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED, words: tuple[str, ...] = ()) -> str:
@@ -32,25 +32,25 @@ def plan(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED, words: tuple
     return result.stdout
 
 
-def planned(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> dict[str, Any]:
+def plan_json(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> dict[str, Any]:
     document: dict[str, Any] = json.loads(plan(cli, *manifests, code=code, words=("-o", "json")))
     return document
 
 
 def apply(cli: Cli, *manifests: dict[str, Any]) -> None:
-    """Apply manifests and wait until the records are in the ledger."""
+    """Apply manifests and wait for the RecordSets to be Programmed."""
     cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     for each in manifests:
         if each["kind"] == "RecordSet":
             cli.ok("wait", f"rrset/{each['metadata']['name']}")
 
 
-def test_what_is_new_is_told_and_then_it_is_there(cli: Cli, namespace: str, domain: str) -> None:
+def test_plan_shows_creations_and_is_empty_after_apply(cli: Cli, namespace: str, domain: str) -> None:
     manifests = [zone_class(), zone(domain), record_set("www"), record_set("api", "192.0.2.7", "192.0.2.8")]
 
-    told = plan(cli, *manifests)
+    output = plan(cli, *manifests)
 
-    assert told.splitlines() == [
+    assert output.splitlines() == [
         f"+ ZoneClass {namespace}/class",
         "    spec.provider.name: hosted.dns.appthrust.io",
         "    spec.provider.version: v1alpha1",
@@ -80,12 +80,12 @@ def test_what_is_new_is_told_and_then_it_is_there(cli: Cli, namespace: str, doma
     ]
 
 
-def test_changes_are_told_field_by_field(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_plan_shows_field_level_changes(cli: Cli, namespace: str, served_zone: str) -> None:
     apply(cli, record_set("www", "192.0.2.1", "192.0.2.2"), record_set("api"))
 
-    told = plan(cli, record_set("www", "192.0.2.2", "192.0.2.3", ttl=300), record_set("api"))
+    output = plan(cli, record_set("www", "192.0.2.2", "192.0.2.3", ttl=300), record_set("api"))
 
-    assert told.splitlines() == [
+    assert output.splitlines() == [
         f"= Zone {namespace}/zone ({served_zone})",
         f"  ~ www A, RecordSet {namespace}/www",
         "      a.addresses: -192.0.2.1 +192.0.2.3",
@@ -95,66 +95,60 @@ def test_changes_are_told_field_by_field(cli: Cli, namespace: str, served_zone: 
     ]
 
 
-def test_every_fault_of_a_refused_manifest_is_told_in_its_zone(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_validation_errors_are_listed_under_the_zone(cli: Cli, namespace: str, served_zone: str) -> None:
     wrong = record_set("bad", "x", owner="WWW", ttl=0)
     wrong["spec"]["tll"] = 1
 
-    told = plan(cli, wrong, record_set("good"), code=REFUSED)
+    output = plan(cli, wrong, record_set("good"), code=REJECTED)
 
-    assert (
-        told.splitlines()
-        == [
-            f"= Zone {namespace}/zone ({served_zone})",
-            f"  + good A, RecordSet {namespace}/good",
-            "      a.addresses: 192.0.2.1",
-            "      ttl: 60",
-            "  ! standard input (document 1), recordset.dns.appthrust.io/bad",
-            "      refused: spec.tll: field not declared in schema",
-            '      refused: spec.name: found "WWW", allowed: @, *, *.name or name: lowercase letters, digits and -',
-            "      refused: spec.ttl: found 0, allowed: an integer from 1 to 2147483647",
-            '      refused: spec.a.addresses[0]: found "x", allowed: an IPv4 address such as 192.0.2.1',
-            "Plan: 1 to create, 0 to change, 0 to delete, 1 refused",
-        ]
-        or told
-    )
+    lines = output.splitlines()
+    assert lines[:5] == [
+        f"= Zone {namespace}/zone ({served_zone})",
+        f"  + good A, RecordSet {namespace}/good",
+        "      a.addresses: 192.0.2.1",
+        "      ttl: 60",
+        "  ! standard input (document 1), recordset.dns.appthrust.io/bad",
+    ]
+    fields = ["spec.tll", "spec.name", "spec.ttl", "spec.a.addresses[0]"]
+    assert [line.split(": ")[:2] for line in lines[5:-1]] == [["      rejected", field] for field in fields]
+    assert lines[-1] == "Plan: 1 to create, 0 to change, 0 to delete, 1 rejected"
 
 
-def test_what_composition_will_refuse_is_told_with_its_reason(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_plan_predicts_record_set_conflicts(cli: Cli, namespace: str, served_zone: str) -> None:
     apply(cli, record_set("first", owner="www"))
 
-    told = plan(cli, record_set("second", owner="www"), code=REFUSED)
+    output = plan(cli, record_set("second", owner="www"), code=REJECTED)
 
     assert (
         f"  ! www A, RecordSet {namespace}/second\n      refused: RecordSetConflict: RecordSet {namespace}/first owns"
-        in told
+        in output
     )
 
 
-def test_what_cannot_be_changed_is_refused(cli: Cli, served_zone: str) -> None:
+def test_plan_rejects_changes_to_immutable_fields(cli: Cli, served_zone: str) -> None:
     apply(cli, record_set("www"))
 
-    told = plan(cli, record_set("www", owner="other"), code=REFUSED)
+    output = plan(cli, record_set("www", owner="other"), code=REJECTED)
 
-    assert "spec.name: " in told
-    assert "immutable" in told
+    assert "spec.name: " in output
+    assert "immutable" in output
 
 
-def test_a_zone_takes_its_refusals_with_it(cli: Cli, namespace: str, domain: str) -> None:
-    """Many record sets that share one fate are told in one line."""
+def test_record_sets_with_the_same_condition_are_grouped(cli: Cli, namespace: str, domain: str) -> None:
     wrong = zone(domain, zone_class="none")
     manifests = [wrong, *(record_set(f"r{number}") for number in range(9))]
 
-    told = plan(cli, *manifests)
+    output = plan(cli, *manifests)
 
-    assert f"? Zone {namespace}/zone ({domain})\n    waiting: ZoneClassNotResolved: ZoneClass {namespace}/none" in told
-    assert f"  ? 9 record sets, {namespace}/r0 and others\n      waiting: ZoneClassNotResolved" in told
-    assert len(planned(cli, *manifests)["zones"][0]["recordSets"]) == 9
+    assert f"? Zone {namespace}/zone ({domain})\n    waiting: ZoneClassNotResolved: ZoneClass {namespace}/none" in output
+    assert f"  ? 9 record sets, {namespace}/r0 and others\n      waiting: ZoneClassNotResolved" in output
+    assert len(plan_json(cli, *manifests)["zones"][0]["recordSets"]) == 9
 
 
-def test_a_record_set_without_a_zone_waits(cli: Cli, namespace: str) -> None:
-    told = plan(cli, record_set("www"))
+def test_record_set_without_a_zone_is_pending(cli: Cli, namespace: str) -> None:
+    output = plan(cli, record_set("www"))
 
-    assert told.splitlines() == [
+    assert output.splitlines() == [
         f"= Zone {namespace}/zone (which does not exist)",
         f"  ? www A, RecordSet {namespace}/www",
         f"      waiting: ZoneNotResolved: Zone {namespace}/zone does not exist yet.",
@@ -162,26 +156,26 @@ def test_a_record_set_without_a_zone_waits(cli: Cli, namespace: str) -> None:
     ]
 
 
-def test_namespaces_come_first_and_have_to_be_there(everywhere: Cli, namespace: str, domain: str) -> None:
+def test_namespace_must_exist_or_be_in_the_manifests(everywhere: Cli, namespace: str, domain: str) -> None:
     new = f"{namespace}-new"
     manifests = [zone_class(), zone(domain), record_set("www")]
     for each in manifests:
         each["metadata"]["namespace"] = new
 
-    refused = plan(everywhere, *manifests, code=REFUSED)
+    refused = plan(everywhere, *manifests, code=REJECTED)
     granted = plan(everywhere, *manifests, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": new}})
 
     assert refused.count(f"refused: metadata.namespace: found '{new}', which does not exist") == 3
     assert granted.startswith(f"+ Namespace {new}\n+ ZoneClass {new}/class\n")
 
 
-def test_one_namespace_allows_no_other(cli: Cli, namespace: str) -> None:
-    told = plan(cli, record_set("www", namespace="default"), code=REFUSED)
+def test_namespace_flag_rejects_other_namespaces(cli: Cli, namespace: str) -> None:
+    output = plan(cli, record_set("www", namespace="default"), code=REJECTED)
 
-    assert f"metadata.namespace: found 'default', --namespace allows '{namespace}' only" in told
+    assert f"metadata.namespace: found 'default', --namespace allows '{namespace}' only" in output
 
 
-def test_grants_are_judged_by_the_labels_of_namespaces(
+def test_allowed_record_sets_are_matched_by_namespace_labels(
     everywhere: Cli, cli: Cli, namespace: str, served_zone: str
 ) -> None:
     guest = f"{namespace}-guest"
@@ -194,18 +188,18 @@ def test_grants_are_judged_by_the_labels_of_namespaces(
     apply(cli, granting)
     claim = record_set("www", namespace=guest)
     claim["spec"]["zoneRef"]["namespace"] = namespace
-    here: dict[str, Any] = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": guest}}
+    guest_namespace: dict[str, Any] = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": guest}}
 
-    denied = plan(everywhere, here, claim, code=REFUSED)
-    here["metadata"]["labels"] = {"secret-label": "secret-value"}
-    let_in = plan(everywhere, here, claim)
+    denied = plan(everywhere, guest_namespace, claim, code=REJECTED)
+    guest_namespace["metadata"]["labels"] = {"secret-label": "secret-value"}
+    allowed = plan(everywhere, guest_namespace, claim)
 
     assert "refused: NotAllowedByZone: RecordSet namespace is not allowed by the referenced Zone.\n" in denied
     assert "secret" not in denied
-    assert f"  + www A, RecordSet {guest}/www\n" in let_in
+    assert f"  + www A, RecordSet {guest}/www\n" in allowed
 
 
-def test_the_document_for_programs_has_everything(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_json_output_includes_changes_rejections_and_summary(cli: Cli, namespace: str, served_zone: str) -> None:
     apply(cli, record_set("www"))
     manifests = [
         record_set("www", ttl=300),
@@ -214,7 +208,7 @@ def test_the_document_for_programs_has_everything(cli: Cli, namespace: str, serv
         config_map("c"),
     ]
 
-    document = planned(cli, *manifests, code=REFUSED)
+    document = plan_json(cli, *manifests, code=REJECTED)
 
     (found,) = document["zones"]
     assert document["leftOut"] == ["standard input (document 4)"]
@@ -234,19 +228,19 @@ def test_the_document_for_programs_has_everything(cli: Cli, namespace: str, serv
     }
 
 
-def test_what_apply_refuses_as_nobody_serves_it_is_refused(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_plan_rejects_unserved_kinds_like_apply(cli: Cli, namespace: str, served_zone: str) -> None:
     sets = {"apiVersion": "apps/v9", "kind": "ReplicaSet", "metadata": {"name": "web"}}
     manifests = [{**record_set("www"), "apiVersion": "dns.appthrust.io/v1"}, sets, config_map("c")]
 
-    told = plan(cli, *manifests, code=REFUSED)
+    output = plan(cli, *manifests, code=REJECTED)
     complaint = cli.fails("apply", "-f", "-", stdin=to_yaml(*manifests))
 
     unserved = "the server does not serve kind 'RecordSet' in 'dns.appthrust.io/v1'; it serves it in 'dns.appthrust.io/v1alpha1'"
-    assert f"standard input (document 1), RecordSet www\n    refused: {unserved}\n" in told
+    assert f"standard input (document 1), RecordSet www\n    refused: {unserved}\n" in output
     assert (
-        "standard input (document 2), ReplicaSet web\n    refused: the server does not serve kind 'ReplicaSet'" in told
+        "standard input (document 2), ReplicaSet web\n    refused: the server does not serve kind 'ReplicaSet'" in output
     )
-    assert "left out: standard input (document 3), ConfigMap" in told
+    assert "left out: standard input (document 3), ConfigMap" in output
     assert unserved in complaint
     definition: dict[str, Any] = {
         "apiVersion": "apiextensions.k8s.io/v1",
@@ -257,34 +251,34 @@ def test_what_apply_refuses_as_nobody_serves_it_is_refused(cli: Cli, namespace: 
     assert "refused" not in plan(cli, definition, sets, code=NO_CHANGE)
 
 
-def test_fields_of_another_manager_are_refused_unless_forced(
+def test_field_manager_conflict_requires_force(
     cli: Cli, api: ApiClient, namespace: str, served_zone: str
 ) -> None:
     api.apply(RECORD_SETS, record_set("www", namespace=namespace), manager="gitops")
     cli.ok("wait", "rrset/www")
 
-    refused = plan(cli, record_set("www", ttl=300), code=REFUSED)
+    refused = plan(cli, record_set("www", ttl=300), code=REJECTED)
     forced = plan(cli, record_set("www", ttl=300), words=("--force",))
 
     assert 'spec.ttl: conflict with "gitops"' in refused
     assert "ttl: 60 -> 300" in forced
 
 
-def test_fields_that_another_manager_added_stay(cli: Cli, api: ApiClient, namespace: str, served_zone: str) -> None:
+def test_plan_preserves_fields_of_other_managers(cli: Cli, api: ApiClient, namespace: str, served_zone: str) -> None:
     manifest = record_set("www")
     apply(cli, manifest)
     metadata = {"name": "www", "namespace": namespace, "labels": {"a": "b"}}
     api.apply(RECORD_SETS, {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": metadata}, manager="gitops")
     del manifest["spec"]["ttl"]
 
-    told = plan(cli, record_set("www"), code=NO_CHANGE)
-    without = plan(cli, manifest, code=REFUSED)
+    output = plan(cli, record_set("www"), code=NO_CHANGE)
+    without = plan(cli, manifest, code=REJECTED)
 
-    assert "1 untouched" in told
+    assert "1 untouched" in output
     assert "spec.ttl: found nothing" in without
 
 
-def test_documents_that_cannot_be_read_are_refused_and_keep_nothing_back(
+def test_plan_continues_after_malformed_documents(
     cli: Cli, tmp_path: Path, served_zone: str
 ) -> None:
     path = tmp_path / "many.yaml"
@@ -292,7 +286,7 @@ def test_documents_that_cannot_be_read_are_refused_and_keep_nothing_back(
 
     result = cli.run("plan", "-f", str(path), "-f", str(tmp_path / "absent"))
 
-    assert result.code == REFUSED
+    assert result.code == REJECTED
     assert "  + www A" in result.stdout
     assert f"! {path} (document 1)\n    refused: is not YAML" in result.stdout
     assert f"describes the same object as {path} (document 2)" in result.stdout
@@ -300,16 +294,16 @@ def test_documents_that_cannot_be_read_are_refused_and_keep_nothing_back(
     assert "3 refused" in result.stdout
 
 
-def test_texts_cannot_play_tricks_on_a_terminal(cli: Cli, served_zone: str) -> None:
-    told = plan(cli, record_set("www", annotations={"note": "\x1b[2J two\nlines"}), record_set("api"))
+def test_plan_escapes_control_characters(cli: Cli, served_zone: str) -> None:
+    output = plan(cli, record_set("www", annotations={"note": "\x1b[2J two\nlines"}), record_set("api"))
 
-    assert "\x1b" not in told
+    assert "\x1b" not in output
     apply(cli, record_set("www"))
-    told = plan(cli, record_set("www", annotations={"note": "\x1b[2J two\nlines"}))
-    assert 'metadata.annotations[note]: nothing -> "\\u001b[2J two\\nlines"' in told
+    output = plan(cli, record_set("www", annotations={"note": "\x1b[2J two\nlines"}))
+    assert 'metadata.annotations[note]: nothing -> "\\u001b[2J two\\nlines"' in output
 
 
-def test_without_an_api_there_is_no_plan(home: Path, tmp_path: Path) -> None:
+def test_plan_fails_when_the_api_server_is_unreachable(home: Path, tmp_path: Path) -> None:
     path = tmp_path / "kubeconfig"
     write_kubeconfig(path, "http://127.0.0.1:1")
 
@@ -320,8 +314,8 @@ def test_without_an_api_there_is_no_plan(home: Path, tmp_path: Path) -> None:
     assert "no answer from the API" in complaint
 
 
-async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
-    """Counted at the API, with nobody else on it."""
+async def test_plan_makes_no_writes(home: Path, tmp_path: Path) -> None:
+    """Use a dedicated API server so that no controller writes are counted."""
     manifests = [zone_class(), zone("example.test"), record_set("www"), record_set("bad", ttl=0)]
     file = tmp_path / "all.yaml"
     file.write_text(to_yaml(*manifests, record_set("new", namespace="default")), encoding="utf-8")
@@ -338,18 +332,18 @@ async def test_nothing_is_written(home: Path, tmp_path: Path) -> None:
             run_process, "plan", "-f", str(file), environment={"HOME": str(home), "KUBECONFIG": str(kubeconfig)}
         )
 
-        assert (result.code, result.stderr) == (REFUSED, "")
+        assert (result.code, result.stderr) == (REJECTED, "")
         assert api.writes == before
 
 
 @pytest.mark.parametrize("seed", range(effort(2, full=4)))
-def test_the_ledger_becomes_what_was_planned(cli: Cli, namespace: str, served_zone: str, seed: int) -> None:
-    chance = random.Random(seed)
-    apply(cli, *(claim for claim in claims(chance, 6) if not conflicting(claim, 6)))
-    before = ledger(cli)
-    manifests = claims(chance, 12)
+def test_zone_unit_matches_the_plan_after_apply(cli: Cli, namespace: str, served_zone: str, seed: int) -> None:
+    rng = random.Random(seed)
+    apply(cli, *(claim for claim in random_record_sets(rng, 6) if not conflicting(claim, 6)))
+    before = zone_unit_items(cli)
+    manifests = random_record_sets(rng, 12)
 
-    document = planned(cli, *manifests, code=REFUSED)
+    document = plan_json(cli, *manifests, code=REJECTED)
 
     cli.run("apply", "-f", "-", stdin=to_yaml(*manifests))
     (found,) = document["zones"]
@@ -358,7 +352,7 @@ def test_the_ledger_becomes_what_was_planned(cli: Cli, namespace: str, served_zo
         accepted = not expected or expected[0]["accepted"]["status"] == "True"
         if accepted and name not in {each["object"].rpartition("/")[2] for each in found["refused"]}:
             cli.ok("wait", f"rrset/{name}")
-    after = ledger(cli)
+    after = zone_unit_items(cli)
     effects = {each["name"]: each["effect"] for each in found["recordSets"] if each["effect"] != "none"}
     assert effects == {
         name: "create" if name not in before else "change"
@@ -367,16 +361,16 @@ def test_the_ledger_becomes_what_was_planned(cli: Cli, namespace: str, served_zo
     }
     for each in found["recordSets"]:
         for change in each["changes"]:
-            assert dig(after[each["name"]], change["field"]) == change["after"]
-            assert dig(before.get(each["name"], {}), change["field"]) == change["before"]
+            assert get_path(after[each["name"]], change["field"]) == change["after"]
+            assert get_path(before.get(each["name"], {}), change["field"]) == change["before"]
 
 
-def claims(chance: random.Random, count: int) -> list[dict[str, Any]]:
-    """Claims for few names, so that some conflict, and some that are wrong."""
+def random_record_sets(rng: random.Random, count: int) -> list[dict[str, Any]]:
+    """Generate RecordSets. Larger counts include name conflicts and invalid TTLs."""
     found = []
     for number in range(count):
-        ttl = chance.choice([60, 60, 300, 0 if count > 6 else 60])
-        found.append(record_set(f"c{number}", f"192.0.2.{chance.randint(1, 3)}", owner=f"n{number % 8}", ttl=ttl))
+        ttl = rng.choice([60, 60, 300, 0 if count > 6 else 60])
+        found.append(record_set(f"c{number}", f"192.0.2.{rng.randint(1, 3)}", owner=f"n{number % 8}", ttl=ttl))
     return found
 
 
@@ -384,8 +378,8 @@ def conflicting(claim: dict[str, Any], count: int) -> bool:
     return int(claim["metadata"]["name"][1:]) >= min(count, 8)
 
 
-def ledger(cli: Cli) -> dict[str, dict[str, Any]]:
-    """What the ledger holds by claim, without what only tells versions."""
+def zone_unit_items(cli: Cli) -> dict[str, dict[str, Any]]:
+    """Return the ZoneUnit's items by RecordSet name, without observedGeneration."""
     unit = cli.object("zoneunit/zone")
     return {
         item["recordSetName"]: {name: value for name, value in item.items() if name != "observedGeneration"}
@@ -393,7 +387,7 @@ def ledger(cli: Cli) -> dict[str, dict[str, Any]]:
     }
 
 
-def dig(value: Any, path: str) -> Any:
+def get_path(value: Any, path: str) -> Any:
     for name in path.split("."):
         value = value.get(name) if isinstance(value, dict) else None
     return value

@@ -1,4 +1,4 @@
-"""`dns-api plan` and withdrawals: what a plan holds, lets go on or refuses, without writing anything."""
+"""Tests for RecordWithdrawals in `dns-api plan`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
 from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 
-REFUSED, CHANGED = 1, 2
+REJECTED, CHANGED = 1, 2
 
 
 def withdrawal(name: str, owner: str, address: str) -> dict[str, Any]:
@@ -23,7 +23,7 @@ def lines(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> list[str
     return result.stdout.splitlines()
 
 
-def test_what_becomes_of_withdrawals_is_told_in_their_zone(cli: Cli, namespace: str, served_zone: str) -> None:
+def test_plan_lists_withdrawals_under_their_zone(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     old, wrong = withdrawal("old", "www", "192.0.2.7"), withdrawal("wrong", "*", "192.0.2.7")
@@ -42,21 +42,21 @@ def test_what_becomes_of_withdrawals_is_told_in_their_zone(cli: Cli, namespace: 
         "      to be proven: no RecordSet gives the address; every server has to be seen without it twice, a TTL apart",
         "Plan: 1 to create, 1 to change, 0 to delete",
     ]
-    refused = lines(cli, wrong, code=REFUSED)
+    refused = lines(cli, wrong, code=REJECTED)
     assert refused[1] == f"  ! * withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/wrong"
     assert refused[2].startswith("      refused: NotAllowed: ")
     assert cli.run("withdrawal", "list").stdout == "", "a plan writes nothing"
 
 
-def test_a_change_that_concerns_withdrawals_which_are_there_tells_of_them(
+def test_plan_includes_existing_withdrawals_only_when_affected(
     cli: Cli, namespace: str, served_zone: str
 ) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("apply", "-f", "-", stdin=to_yaml(withdrawal("old", "www", "192.0.2.7")))
     cli.ok("wait", "recordwithdrawal/old", "--for", "condition=Withdrawn=False", "--timeout", "25s")
 
-    told = cli.run("plan", "-f", "-", "-o", "json", stdin=to_yaml(record_set("www", "192.0.2.8")))
-    (zone,) = json.loads(told.stdout)["zones"]
+    result = cli.run("plan", "-f", "-", "-o", "json", stdin=to_yaml(record_set("www", "192.0.2.8")))
+    (zone,) = json.loads(result.stdout)["zones"]
     assert zone["withdrawals"] == [
         {
             "namespace": namespace,

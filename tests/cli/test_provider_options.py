@@ -1,4 +1,4 @@
-"""Options that choose and bind providers: the same ones for each, from the command line or the environment."""
+"""Tests for the generated provider flags."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from controllers.providers.registration import (
 )
 from controllers.providers.shared.api import ProviderBinding
 
-chosen: list[tuple[str, ProviderOptions]] = []
+configured: list[tuple[str, ProviderOptions]] = []
 
 
 def registration(name: str, **changes: Any) -> ProviderRegistration:
-    def configure(choice: ProviderOptions) -> EnabledProvider:
-        chosen.append((name, choice))
-        if choice.flags["speed"] == 0:
+    def configure(options: ProviderOptions) -> EnabledProvider:
+        configured.append((name, options))
+        if options.flags["speed"] == 0:
             raise FlagError("speed", "found 0, allowed is 1 or more")
         return EnabledProvider(_attach)
 
@@ -39,20 +39,19 @@ def registration(name: str, **changes: Any) -> ProviderRegistration:
     return replace(plain, **changes)
 
 
-def _attach(surroundings: ProviderContext) -> AttachedProvider:
-    raise AssertionError("nobody runs them here")
+def _attach(context: ProviderContext) -> AttachedProvider:
+    raise AssertionError("these tests must not start a provider")
 
 
 @pytest.fixture(autouse=True)
 def registered(monkeypatch: pytest.MonkeyPatch) -> None:
-    chosen.clear()
-    there = (registration("hosted", enabled=False), registration("cloud"))
-    monkeypatch.setattr(manager_options, "REGISTRATIONS", there)
+    configured.clear()
+    registrations = (registration("hosted", enabled=False), registration("cloud"))
+    monkeypatch.setattr(manager_options, "REGISTRATIONS", registrations)
 
 
 def run(*words: str, up: bool = False, environment: dict[str, str] | None = None) -> tuple[int, str]:
     def command(providers: ProviderFactory, name: str = "x") -> None:
-        """Run."""
         typer.echo(f"{name}: {len(providers('system'))} providers")
 
     app = typer.Typer(rich_markup_mode=None, pretty_exceptions_enable=False)
@@ -62,26 +61,26 @@ def run(*words: str, up: bool = False, environment: dict[str, str] | None = None
 
 
 def names() -> list[str]:
-    return [name for name, _ in chosen]
+    return [name for name, _ in configured]
 
 
-def test_providers_run_as_their_registrations_say() -> None:
+def test_defaults_come_from_the_registration() -> None:
     assert run("--name", "y") == (0, "y: 1 providers\n")
-    (name, choice), *more = chosen
+    (name, options), *more = configured
     assert (name, more) == ("cloud", [])
-    assert choice == ProviderOptions(
+    assert options == ProviderOptions(
         "system", ProviderBinding.for_provider("cloud.example"), {"speed": 7, "place": "here"}
     )
 
 
-def test_switch_by_option_wins_over_the_environment() -> None:
+def test_enable_flag_overrides_environment_variable() -> None:
     environment = {"HOSTED_CONTROLLER_ENABLED": "true", "CLOUD_CONTROLLER_ENABLED": "true"}
     run("--no-cloud-controller-enabled", environment=environment)
     assert names() == ["hosted"]
 
 
 @pytest.mark.parametrize("by_environment", [True, False])
-def test_binding_and_settings_are_given(by_environment: bool) -> None:
+def test_binding_and_settings_come_from_flags_or_environment(by_environment: bool) -> None:
     given = {
         "cloud_controller_name": "a.example/c",
         "cloud_provider_name": "b.example",
@@ -92,37 +91,37 @@ def test_binding_and_settings_are_given(by_environment: bool) -> None:
         run(environment={name.upper(): value for name, value in given.items()})
     else:
         run(*(word for name, value in given.items() for word in (f"--{name.replace('_', '-')}", value)))
-    ((_, choice),) = chosen
-    assert choice.binding == ProviderBinding("a.example/c", "b.example", "v2")
-    assert choice.flags["speed"] == 9
+    ((_, options),) = configured
+    assert options.binding == ProviderBinding("a.example/c", "b.example", "v2")
+    assert options.flags["speed"] == 9
 
 
-def test_wrong_setting_is_told_by_its_option() -> None:
-    code, told = run("--cloud-speed", "0")
+def test_invalid_setting_error_names_the_flag() -> None:
+    code, output = run("--cloud-speed", "0")
     assert code == 2
-    assert "Invalid value for --cloud-speed: found 0, allowed is 1 or more" in told
+    assert "Invalid value for --cloud-speed: found 0, allowed is 1 or more" in output
 
 
-def test_missing_library_is_one_line_that_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    there = (registration("cloud", libraries=("no_such_library_anywhere",)),)
-    monkeypatch.setattr(manager_options, "REGISTRATIONS", there)
-    code, told = run()
-    assert (code, told.count("\n")) == (1, 1)
-    assert told.startswith('error: The Cloud provider is enabled and requires the "cloud" extra')
-    assert "[cloud]'" in told
-    assert run("--no-cloud-controller-enabled")[0] == 0, "a provider that is off needs nothing"
+def test_missing_library_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+    registrations = (registration("cloud", libraries=("no_such_library_anywhere",)),)
+    monkeypatch.setattr(manager_options, "REGISTRATIONS", registrations)
+    code, output = run()
+    assert (code, output.count("\n")) == (1, 1)
+    assert output.startswith('error: The Cloud provider is enabled and requires the "cloud" extra')
+    assert "[cloud]'" in output
+    assert run("--no-cloud-controller-enabled")[0] == 0, "a disabled provider must not require its library"
 
 
-def test_up_runs_the_hosted_provider_and_others_by_a_switch() -> None:
+def test_up_enables_only_the_hosted_provider_by_default() -> None:
     assert run(up=True)[0] == 0
     assert names() == ["hosted"]
-    chosen.clear()
+    configured.clear()
     assert run("--cloud", "--no-hosted", "--cloud-speed", "3", up=True)[0] == 0
-    ((name, choice),) = chosen
-    assert (name, choice.flags) == ("cloud", {"speed": 3, "place": "here"})
+    ((name, options),) = configured
+    assert (name, options.flags) == ("cloud", {"speed": 3, "place": "here"})
 
 
-def test_up_does_not_offer_what_it_decides_itself() -> None:
-    code, told = run("--cloud-place", "there", up=True)
+def test_up_omits_manager_only_flags() -> None:
+    code, output = run("--cloud-place", "there", up=True)
     assert code == 2
-    assert "No such option: --cloud-place" in told
+    assert "No such option: --cloud-place" in output

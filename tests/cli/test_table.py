@@ -1,4 +1,4 @@
-"""Tables as text, event rows, lengths of time and addresses."""
+"""Tests for table formatting, event rows, and duration and address parsing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def table(*rows: list[Any], definitions: bool = True) -> dict[str, Any]:
     }
 
 
-def test_later_rows_stand_below_earlier_ones() -> None:
+def test_later_rows_align_with_earlier_rows() -> None:
     layout = TableWriter()
     assert layout.format_rows([("NAME", "SIZE"), ("a", "1"), ("longer", "")]) == [
         "NAME     SIZE",
@@ -34,27 +34,27 @@ def test_later_rows_stand_below_earlier_ones() -> None:
     assert layout.format_rows([("b", "2")]) == ["b        2"]
 
 
-def test_columns_by_priority_with_prefix_and_namespace() -> None:
-    shown = table(["a", 1, "x"], ["b", None, "two\nlines"])
-    narrow = Columns.from_table(shown, wide=False, prefix="", with_namespace=False)
-    assert (narrow.headers, narrow.rows(shown)) == (("NAME", "SIZE"), [("a", "1"), ("b", "")])
-    wide = Columns.from_table(shown, wide=True, prefix="thing/", with_namespace=True)
+def test_columns_honor_priority_prefix_and_namespace() -> None:
+    source = table(["a", 1, "x"], ["b", None, "two\nlines"])
+    narrow = Columns.from_table(source, wide=False, prefix="", with_namespace=False)
+    assert (narrow.headers, narrow.rows(source)) == (("NAME", "SIZE"), [("a", "1"), ("b", "")])
+    wide = Columns.from_table(source, wide=True, prefix="thing/", with_namespace=True)
     assert wide.headers == ("NAMESPACE", "NAME", "SIZE", "WHY")
-    assert wide.rows(shown)[1] == ("ns", "thing/b", "", "two...")
+    assert wide.rows(source)[1] == ("ns", "thing/b", "", "two...")
     assert wide.rows(table(["c", True, ""], definitions=False)) == [("ns", "thing/c", "true", "")]
 
 
-def test_a_server_that_does_not_print_gets_names_and_ages() -> None:
+def test_non_table_response_falls_back_to_name_and_age() -> None:
     obj = {"metadata": {"name": "a", "creationTimestamp": "2026-01-01T00:00:00Z"}}
     for answer in (obj, {"items": [obj], "metadata": {}}):
-        shown = as_table(answer, NOW)
-        columns = Columns.from_table(shown, wide=False, prefix="", with_namespace=True)
+        source = as_table(answer, NOW)
+        columns = Columns.from_table(source, wide=False, prefix="", with_namespace=True)
         assert columns.headers == ("NAMESPACE", "NAME", "AGE")
-        assert columns.rows(shown) == [("", "a", "100s")]
+        assert columns.rows(source) == [("", "a", "100s")]
     assert as_table({"items": None, "metadata": {}}, NOW)["rows"] == []
 
 
-def test_events_of_either_api_are_ordered_and_counted() -> None:
+def test_legacy_and_series_events_are_sorted_and_counted() -> None:
     old = {
         "metadata": {"name": "old"},
         "lastTimestamp": "2026-01-01T00:01:00Z",
@@ -75,12 +75,12 @@ def test_events_of_either_api_are_ordered_and_counted() -> None:
 @pytest.mark.parametrize(
     ("text", "seconds"), [("30", 30), ("1.5s", 1.5), ("2m", 120), ("1h30m", 5400), ("1h2m3s", 3723), ("0", 0)]
 )
-def test_lengths_of_time(text: str, seconds: float) -> None:
+def test_parse_duration_returns_seconds(text: str, seconds: float) -> None:
     assert parse_duration(text, "--timeout") == seconds
 
 
 @pytest.mark.parametrize("text", ["", " ", "soon", "-1s", "1d", "5 m", "1m1h"])
-def test_lengths_of_time_that_are_none(text: str) -> None:
+def test_parse_duration_rejects_invalid_input(text: str) -> None:
     with pytest.raises(typer.BadParameter, match="allowed is a length of time"):
         parse_duration(text, "--timeout")
 
@@ -89,12 +89,12 @@ def test_lengths_of_time_that_are_none(text: str) -> None:
     ("text", "address"),
     [("127.0.0.1:53", ("127.0.0.1", 53)), ("[::1]:0", ("::1", 0)), ("localhost:1", ("localhost", 1))],
 )
-def test_addresses(text: str, address: tuple[str, int]) -> None:
+def test_parse_address_returns_host_and_port(text: str, address: tuple[str, int]) -> None:
     assert parse_address(text, "--dns") == address
 
 
 @pytest.mark.parametrize("text", ["", ":53", "127.0.0.1", "127.0.0.1:", "::1:53", "127.0.0.1:65536", "[]:1", "a:٣"])
-def test_addresses_that_are_none(text: str) -> None:
+def test_parse_address_rejects_invalid_input(text: str) -> None:
     with pytest.raises(typer.BadParameter, match=r"allowed is HOST:PORT") as caught:
         parse_address(text, "--dns")
     assert caught.value.param_hint == "--dns"

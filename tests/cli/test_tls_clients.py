@@ -93,12 +93,12 @@ async def test_client_sends_a_request_only_to_a_trusted_server(
     context.load_cert_chain(pair.certificate, pair.key)
     received = bytearray()
 
-    async def refuse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def reject(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         received.extend(await reader.read(65536))
         writer.write(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
         writer.transport.abort()
 
-    async with await asyncio.start_server(refuse, "127.0.0.1", 0, ssl=context) as server:
+    async with await asyncio.start_server(reject, "127.0.0.1", 0, ssl=context) as server:
         with suppress(BadRequest, Unavailable, CloudflareError):
             await client(f"127.0.0.1:{server.sockets[0].getsockname()[1]}", ca)
     assert bool(received) == trusted

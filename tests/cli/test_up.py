@@ -1,4 +1,4 @@
-"""`dns-api up` as a process: what it prints, what it serves, how it ends, and what it says when it cannot start."""
+"""Subprocess tests for `dns-api up`."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def environment(home: Path) -> dict[str, str]:
 
 
 @pytest.fixture
-def taken() -> Iterator[str]:
+def busy_address() -> Iterator[str]:
     """An address that another program listens on."""
     with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
         tcp.bind(("127.0.0.1", 0))
@@ -51,7 +51,7 @@ def running(*words: str, environment: dict[str, str]) -> Iterator[Process]:
         yield process
 
 
-def test_the_demo_prints_a_query_that_is_answered(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_demo_prints_a_working_dig_command(tmp_path: Path, environment: dict[str, str]) -> None:
     with running("--demo", "--data-dir", str(tmp_path / "d"), environment=environment) as process:
         line = process.stdout.read_until("dig @").strip()
         process.stdout.read_until("Stop with Ctrl-C.")
@@ -72,7 +72,7 @@ def test_the_demo_prints_a_query_that_is_answered(tmp_path: Path, environment: d
         assert process.stderr.read_all() == ""
 
 
-def test_the_example_of_make_run_is_served(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_hosted_example_is_served(tmp_path: Path, environment: dict[str, str]) -> None:
     words = ["--data-dir", str(tmp_path / "d"), "-f", str(ROOT / "examples/hosted")]
     with running(*words, environment=environment) as process:
         assert "15 manifests" in process.stdout.read_until("applied")
@@ -91,7 +91,7 @@ def test_the_example_of_make_run_is_served(tmp_path: Path, environment: dict[str
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:0", "0.0.0.0:0"])
-def test_the_cli_needs_the_token_and_ca_from_the_kubeconfig(
+def test_cli_requires_the_token_and_ca_from_the_kubeconfig(
     tmp_path: Path, address: str, environment: dict[str, str]
 ) -> None:
     path = tmp_path / "d/kubeconfig"
@@ -109,25 +109,25 @@ def test_the_cli_needs_the_token_and_ca_from_the_kubeconfig(
         assert "its certificate is not by the authority that the kubeconfig names" in cli.fails("get", "ns")
 
 
-def test_it_takes_all_descriptors_and_goes_on_when_nobody_reads_what_it_says(
+def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(
     tmp_path: Path, environment: dict[str, str]
 ) -> None:
-    few = ["sh", "-c", 'ulimit -Sn 500 && exec "$@"', "sh"]
-    command = [*few, sys.executable, "-m", "cli.main", "up", *ANY_PORTS, "--data-dir", str(tmp_path / "d")]
+    with_low_limit = ["sh", "-c", 'ulimit -Sn 500 && exec "$@"', "sh"]
+    command = [*with_low_limit, sys.executable, "-m", "cli.main", "up", *ANY_PORTS, "--data-dir", str(tmp_path / "d")]
     process = subprocess.Popen(
         command, cwd=ROOT, env={**os.environ, **environment}, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     )
     assert process.stdout is not None
     assert next(line for line in process.stdout if line.startswith("dns-api is up"))
-    allowed, most = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)
-    assert allowed == most > 500
+    soft, hard = resource.prlimit(process.pid, resource.RLIMIT_NOFILE)
+    assert soft == hard > 500
     process.stdout.close()
     process.terminate()
     complaint = process.communicate(timeout=TIMEOUT_S)[1]
     assert (process.returncode, complaint) == (0, "")
 
 
-def test_what_was_applied_is_there_after_a_kill(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_records_survive_sigkill(tmp_path: Path, environment: dict[str, str]) -> None:
     words = ["--data-dir", str(tmp_path / "d")]
     with running("--demo", *words, environment=environment) as process:
         process.stdout.read_until("Stop with Ctrl-C.")
@@ -142,7 +142,7 @@ def test_what_was_applied_is_there_after_a_kill(tmp_path: Path, environment: dic
         assert len(answer.answer[0]) == 2
 
 
-def test_a_broken_manifest_is_told_and_applied_when_it_is_mended(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, environment: dict[str, str]) -> None:
     manifests = tmp_path / "m"
     manifests.mkdir()
     (manifests / "good.yaml").write_text(to_yaml(config_map("good")), encoding="utf-8")
@@ -160,19 +160,19 @@ def test_a_broken_manifest_is_told_and_applied_when_it_is_mended(tmp_path: Path,
 
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
-def test_a_port_in_use_is_told(tmp_path: Path, environment: dict[str, str], taken: str, option: str) -> None:
-    words = [*ANY_PORTS, option, taken, "--data-dir", str(tmp_path / "d")]
+def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], busy_address: str, option: str) -> None:
+    words = [*ANY_PORTS, option, busy_address, "--data-dir", str(tmp_path / "d")]
     result = run_process("up", *words, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: ")
-    assert taken in result.stderr
+    assert busy_address in result.stderr
     assert "in use" in result.stderr
     assert option in result.stderr
     assert "Traceback" not in result.stderr
     assert not (tmp_path / "d/kubeconfig").exists()
 
 
-def test_keys_that_are_none_are_told(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_invalid_tsig_key_file_is_reported(tmp_path: Path, environment: dict[str, str]) -> None:
     (tmp_path / "keys").write_text("nothing\n", encoding="utf-8")
     words = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
     result = run_process("up", *ANY_PORTS, *words, environment=environment)
@@ -180,14 +180,14 @@ def test_keys_that_are_none_are_told(tmp_path: Path, environment: dict[str, str]
     assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has invalid syntax; expected ")
 
 
-def test_a_folder_in_use_is_told(up: Up, environment: dict[str, str]) -> None:
+def test_locked_data_dir_is_reported(up: Up, environment: dict[str, str]) -> None:
     result = run_process("up", *ANY_PORTS, "--data-dir", str(up.kubeconfig.parent), environment=environment)
     assert result.code == 1
     assert f"is in use by process {up.process.pid}; stop it or choose another --data-dir" in result.stderr
 
 
 @pytest.mark.parametrize("place", ["/proc/dns-api", "x" * 300])
-def test_a_folder_that_cannot_be_written_is_told(tmp_path: Path, environment: dict[str, str], place: str) -> None:
+def test_unwritable_data_dir_is_reported(tmp_path: Path, environment: dict[str, str], place: str) -> None:
     result = run_process("up", *ANY_PORTS, "--data-dir", str(tmp_path / place), environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: data directory ")
@@ -205,7 +205,7 @@ def test_a_folder_that_cannot_be_written_is_told(tmp_path: Path, environment: di
         (["--data-dir", str(ROOT / "README.md")], "README.md is a file, a folder is needed"),
     ],
 )
-def test_a_wrong_option_is_told(home: Path, words: list[str], fault: str) -> None:
+def test_invalid_flags_are_usage_errors(home: Path, words: list[str], fault: str) -> None:
     assert fault in Cli({"HOME": str(home)}).fails("up", *words, code=2)
 
 

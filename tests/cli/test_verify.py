@@ -1,4 +1,4 @@
-"""`dns-api verify`: want and got, server by server."""
+"""Tests for `dns-api verify`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def rows(output: str) -> list[list[str]]:
     return [line.split() for line in output.splitlines()]
 
 
-def test_servers_that_answer_with_everything_are_well(cli: Cli, up: Up, served_zone: str) -> None:
+def test_verify_succeeds_when_all_answers_match(cli: Cli, up: Up, served_zone: str) -> None:
     text_spec = {
         "zoneRef": {"name": "zone"},
         "provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"},
@@ -29,10 +29,10 @@ def test_servers_that_answer_with_everything_are_well(cli: Cli, up: Up, served_z
         "ttl": 60,
         "txt": {"values": ["a b"]},
     }
-    below = {**text_spec, "type": "NS", "name": "lab", "ns": {"nameServers": [f"ns.lab.{served_zone}"]}}
-    del below["txt"]
+    delegation_spec = {**text_spec, "type": "NS", "name": "lab", "ns": {"nameServers": [f"ns.lab.{served_zone}"]}}
+    del delegation_spec["txt"]
     claims = [record_set("www", "192.0.2.7"), record_set("ns.lab", "192.0.2.53")]
-    claims += [manifest("RecordSet", "note", text_spec), manifest("RecordSet", "lab", below)]
+    claims += [manifest("RecordSet", "note", text_spec), manifest("RecordSet", "lab", delegation_spec)]
     cli.ok("apply", "-f", "-", stdin=to_yaml(*claims))
     cli.ok("wait", "rrset")
     output = cli.ok("verify", "zone", "--server", address(up))
@@ -52,18 +52,18 @@ def test_servers_that_answer_with_everything_are_well(cli: Cli, up: Up, served_z
     assert cli.ok("verify", "zone", "-s", address(up), "--differences") == "4 answers of 1 server: 4 as wanted, 0 not\n"
 
 
-def test_a_server_without_an_answer_fails_and_is_told_beside_the_others(cli: Cli, up: Up, served_zone: str) -> None:
+def test_verify_fails_when_one_server_times_out(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
-    with blackhole_server() as silent:
-        result = cli.run("verify", "zone", "-s", address(up), "-s", str(silent), "--timeout", "1", "-d")
+    with blackhole_server() as unreachable:
+        result = cli.run("verify", "zone", "-s", address(up), "-s", str(unreachable), "--timeout", "1", "-d")
     assert result.code == 1
     lines = rows(result.stdout)
-    assert lines[1] == [str(silent), f"www.{served_zone}", "A", "no", "answer", "192.0.2.7", "TIMEOUT"]
+    assert lines[1] == [str(unreachable), f"www.{served_zone}", "A", "no", "answer", "192.0.2.7", "TIMEOUT"]
     assert result.stdout.splitlines()[-1] == "2 answers of 2 servers: 1 as wanted, 1 not"
 
 
-def test_a_server_without_a_known_address_is_told_beside_the_others(cli: Cli, up: Up, served_zone: str) -> None:
+def test_verify_fails_when_a_server_name_does_not_resolve(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     with blackhole_server() as resolver:
@@ -76,7 +76,7 @@ def test_a_server_without_a_known_address_is_told_beside_the_others(cli: Cli, up
     assert lines[2] == ["ns1.nowhere.test", f"www.{served_zone}", "A", "no", "answer", "192.0.2.7", "UNRESOLVED"]
 
 
-def test_what_cannot_be_asked_is_told(cli: Cli, up: Up, served_zone: str) -> None:
+def test_verify_reports_missing_zone_and_invalid_servers(cli: Cli, up: Up, served_zone: str) -> None:
     assert "does not exist" in cli.fails("verify", "nothing", "-s", address(up))
     assert "must be an IP address or hostname" in cli.fails("verify", "zone", "-s", "a b", code=2)
     assert "allowed: an address" in cli.fails("verify", "zone", "--resolver", "dns.example", code=2)
@@ -84,7 +84,7 @@ def test_what_cannot_be_asked_is_told(cli: Cli, up: Up, served_zone: str) -> Non
     assert f"found no server of {served_zone}; name one with --server\n  " in complaint
 
 
-def test_a_hosted_zone_is_asked_of_the_servers_of_the_cluster(cli: Cli, up: Up, served_zone: str) -> None:
+def test_hosted_zone_defaults_to_the_cluster_name_servers(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     document = json.loads(cli.ok("verify", "zone", "-o", "json"))
@@ -108,13 +108,12 @@ def test_a_hosted_zone_is_asked_of_the_servers_of_the_cluster(cli: Cli, up: Up, 
     assert json.loads(cli.ok("verify", "zone", "-o", "json", "-d"))["answers"] == []
 
 
-def test_a_claim_without_values_of_its_own_is_told_and_the_others_are_verified(cli: Cli, up: Up, domain: str) -> None:
-    """An alias of Route 53: what it answers with is known to Route 53 alone."""
+def test_route53_alias_is_skipped_with_a_warning(cli: Cli, up: Up, domain: str) -> None:
     provider = {"name": "route53.dns.appthrust.io", "version": "v1alpha1"}
     zone_spec = {"domainName": domain, "zoneClassRef": {"name": "class"}, "provider": provider}
-    about = {"zoneRef": {"name": "alias-zone"}, "provider": provider, "type": "A"}
+    base_spec = {"zoneRef": {"name": "alias-zone"}, "provider": provider, "type": "A"}
     target = {"dnsName": "lb.example.net.", "hostedZoneID": "Z14GRHDCWA56QT", "evaluateTargetHealth": False}
-    plain = {**about, "name": "www", "ttl": 60, "a": {"addresses": ["192.0.2.7"]}}
+    plain = {**base_spec, "name": "www", "ttl": 60, "a": {"addresses": ["192.0.2.7"]}}
     cli.ok(
         "apply",
         "-f",
@@ -122,7 +121,7 @@ def test_a_claim_without_values_of_its_own_is_told_and_the_others_are_verified(c
         stdin=to_yaml(
             provider_manifest(),
             manifest("Zone", "alias-zone", zone_spec),
-            manifest("RecordSet", "aliased", {**about, "name": "@", "options": {"alias": target}}),
+            manifest("RecordSet", "aliased", {**base_spec, "name": "@", "options": {"alias": target}}),
             manifest("RecordSet", "plain", plain),
         ),
     )
@@ -137,5 +136,5 @@ def test_a_claim_without_values_of_its_own_is_told_and_the_others_are_verified(c
     assert (result.code, result.stderr) == (0, f"warning: RecordSet {cli.namespace}/aliased is not verified: {told}\n")
 
 
-def test_the_commands_are_listed() -> None:
+def test_verify_and_withdrawal_commands_are_registered() -> None:
     assert {"verify", "withdrawal"} <= COMMANDS.keys()

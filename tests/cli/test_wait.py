@@ -1,4 +1,4 @@
-"""`dns-api wait` against a running product."""
+"""Tests for `dns-api wait`."""
 
 from __future__ import annotations
 
@@ -20,14 +20,13 @@ THINGS = ResourceRef("dns.appthrust.io", "v1alpha1", "recordsets", "RecordSet")
 
 
 def addresses(up: Up, name: str) -> list[str]:
-    """What the name server answers to a query for A records."""
     host, port = up.dns
     query = dns.message.make_query(name, "A")
     answer = asyncio.run(dns.asyncquery.udp(query, host, port=port, timeout=30))
     return sorted(item.to_text() for rrset in answer.answer for item in rrset)
 
 
-def test_what_is_programmed_is_served(cli: Cli, up: Up, served_zone: str) -> None:
+def test_record_is_served_once_wait_returns(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7", "192.0.2.8")))
     assert cli.ok("wait", "rrset/www") == "recordset.dns.appthrust.io/www Programmed\n"
     assert addresses(up, f"www.{served_zone}") == ["192.0.2.7", "192.0.2.8"]
@@ -37,7 +36,7 @@ def test_what_is_programmed_is_served(cli: Cli, up: Up, served_zone: str) -> Non
         assert addresses(up, f"www.{served_zone}") == [f"192.0.2.{last}"]
 
 
-def test_it_waits_for_what_comes_later(cli: Cli, domain: str) -> None:
+def test_wait_blocks_until_the_condition_is_met(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), record_set("www")))
     with cli.spawn("wait", "zone,rrset") as process:
         process.stderr.read_until("zone.dns.appthrust.io/zone: it has no condition Programmed yet; Accepted is Unknown")
@@ -50,7 +49,7 @@ def test_it_waits_for_what_comes_later(cli: Cli, domain: str) -> None:
         ]
 
 
-def test_what_is_missing_is_told_when_the_time_is_up(cli: Cli, domain: str) -> None:
+def test_timeout_reports_the_current_condition(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
     complaint = cli.fails("wait", "zone/zone", "--for=Accepted", "--timeout=0.2s")
@@ -59,17 +58,17 @@ def test_what_is_missing_is_told_when_the_time_is_up(cli: Cli, domain: str) -> N
     assert complaint.endswith("1 of 1 not Accepted\n")
 
 
-def test_an_absent_object_never_gets_there(cli: Cli) -> None:
+def test_wait_fails_for_a_missing_object(cli: Cli) -> None:
     complaint = cli.fails("wait", "zone/nobody")
     assert complaint.startswith("error: zone.dns.appthrust.io/nobody is not Programmed: it does not exist\n")
     assert "found nothing to wait for" in cli.fails("wait", "zones")
 
 
-def test_an_absent_object_is_deleted(cli: Cli) -> None:
+def test_wait_for_delete_succeeds_for_a_missing_object(cli: Cli) -> None:
     assert cli.ok("wait", "zone/nobody", "--for=delete") == "zone.dns.appthrust.io/nobody deleted\n"
 
 
-def test_the_end_of_an_object_is_waited_for(cli: Cli, api: ApiClient, namespace: str) -> None:
+def test_wait_for_delete_blocks_until_finalizers_are_removed(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
     with cli.spawn("wait", "cm/held", "--for=delete") as process:
         process.stderr.read_until("configmap/held: nobody has deleted it yet")
@@ -89,11 +88,11 @@ def test_the_end_of_an_object_is_waited_for(cli: Cli, api: ApiClient, namespace:
         ("condition=Programmed=True", "Programmed"),
     ],
 )
-def test_goals(cli: Cli, served_zone: str, goal: str, printed: str) -> None:
+def test_for_flag_accepts_short_and_full_condition_syntax(cli: Cli, served_zone: str, goal: str, printed: str) -> None:
     assert cli.ok("wait", "zone/zone", f"--for={goal}") == f"zone.dns.appthrust.io/zone {printed}\n"
 
 
-def test_a_goal_of_another_status(cli: Cli, served_zone: str) -> None:
+def test_wait_compares_the_requested_status(cli: Cli, served_zone: str) -> None:
     complaint = cli.fails("wait", "zone/zone", "--for=condition=Programmed=False", "--timeout=0.5")
     assert "zone.dns.appthrust.io/zone is not Programmed=False: Programmed is True (Programmed)" in complaint
 
@@ -101,17 +100,17 @@ def test_a_goal_of_another_status(cli: Cli, served_zone: str) -> None:
 @pytest.mark.parametrize(
     "words", [["--for=condition=A=B"], ["--for=x=y"], ["--for="], ["--timeout=soon"], ["--timeout="]]
 )
-def test_a_goal_or_time_that_is_none_is_a_wrong_call(cli: Cli, words: list[str]) -> None:
+def test_invalid_goal_or_timeout_is_a_usage_error(cli: Cli, words: list[str]) -> None:
     assert "allowed" in cli.fails("wait", "zone/zone", *words, code=2)
 
 
-def test_many_objects_are_waited_for_together(cli: Cli, served_zone: str) -> None:
+def test_wait_handles_many_objects(cli: Cli, served_zone: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(60)]
     cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     assert len(cli.ok("wait", "rrset", "--timeout=30s").splitlines()) == 60
 
 
-def test_of_many_that_do_not_get_there_some_are_told(cli: Cli, domain: str) -> None:
+def test_timeout_output_is_capped(cli: Cli, domain: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(30)]
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), *manifests))
     complaint = cli.fails("wait", "rrset", "--timeout=0.1s")
@@ -119,7 +118,7 @@ def test_of_many_that_do_not_get_there_some_are_told(cli: Cli, domain: str) -> N
     assert complaint.endswith("error: and 10 more\n30 of 30 not Programmed\n")
 
 
-def test_an_interrupt_ends_it_without_a_trace(cli: Cli, domain: str) -> None:
+def test_interrupt_exits_without_a_traceback(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
     with cli.spawn("wait", "zone/zone") as process:
         process.stderr.read_until("waiting (")

@@ -1,4 +1,4 @@
-"""`dns-api withdrawal`, and withdrawals from a zone that our own name server answers."""
+"""End-to-end tests for `dns-api withdrawal` on a hosted zone."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 
 WAIVE = (
     "--reason",
-    "Nobody asks any more.",
+    "The service is retired.",
     "--reservation",
     "ipam.example/Hold/team/edge",
     "--reservation-uid",
@@ -35,7 +35,7 @@ def row(cli: Cli) -> list[str]:
     return cli.run("withdrawal", "list").stdout.splitlines()[1].split()
 
 
-def test_an_address_is_held_until_its_record_is_gone_or_an_operator_waives(cli: Cli, served_zone: str) -> None:
+def test_published_address_is_released_only_while_a_waiver_exists(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
@@ -65,7 +65,7 @@ def test_an_address_is_held_until_its_record_is_gone_or_an_operator_waives(cli: 
     assert found["status"]["provider"]["data"]["servers"]
 
 
-def test_a_waiver_says_exactly_what_it_releases(cli: Cli, served_zone: str) -> None:
+def test_waiver_references_the_withdrawal_by_name_and_uid(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
     assert "does not exist" in cli.fails("withdrawal", "waive", "nothing", *WAIVE)
     assert "allowed: GROUP/KIND/NAME" in cli.fails(
@@ -78,7 +78,7 @@ def test_a_waiver_says_exactly_what_it_releases(cli: Cli, served_zone: str) -> N
     cli.ok("wait", "recordwithdrawalwaiver/release", "--for", "Accepted")
 
 
-def test_a_claim_that_is_not_accepted_is_not_waived(cli: Cli, served_zone: str) -> None:
+def test_rejected_withdrawal_cannot_be_waived(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("star", "*", "192.0.2.7"))
     wait(cli, "star", "Accepted=False")
     told = cli.fails("withdrawal", "waive", "star", *WAIVE)
@@ -88,13 +88,13 @@ def test_a_claim_that_is_not_accepted_is_not_waived(cli: Cli, served_zone: str) 
     assert "is not accepted" in cli.fails("withdrawal", "waive", "star", *WAIVE, "--dry-run")
 
 
-def test_without_withdrawals_there_is_nothing_to_list(cli: Cli) -> None:
+def test_list_is_empty_without_withdrawals(cli: Cli) -> None:
     assert cli.ok("withdrawal", "list") == ""
 
 
 @pytest.mark.slow
-def test_an_address_is_proven_to_be_free(cli: Cli, served_zone: str) -> None:
+def test_unpublished_address_is_verified_as_withdrawn(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
-    # A proof takes a minute, and a look more when a busy machine lets a question of the second go unanswered.
+    # Verification takes a minute, plus another probe round if a query times out under load.
     cli.ok("wait", "recordwithdrawal/old", "--for", "condition=Withdrawn", "--timeout", "600s")
     assert row(cli)[4:] == ["True", "True", "True", "Withdrawn"]

@@ -1,4 +1,4 @@
-"""The examples are right: as manifests, as a zone and as what they claim to show."""
+"""Tests that the files in examples/ are valid."""
 
 from pathlib import Path
 
@@ -23,7 +23,7 @@ from zonemodel.zonefile.codec import read_zone_file
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
-def test_the_hosted_example_is_one_zone_of_all_seven_types() -> None:
+def test_hosted_example_covers_all_record_types() -> None:
     manifests = load_manifests([str(EXAMPLES / "hosted")])
     found = export_zone(manifests, ExportOptions(), 0)
     assert found.skipped == ()
@@ -32,13 +32,13 @@ def test_the_hosted_example_is_one_zone_of_all_seven_types() -> None:
     assert {to_wire(f"{name}.example.com") for name in ("www", "*.app", "lab", "ns1.lab", "ns1")} <= owners
 
 
-def test_the_hosted_example_is_what_an_import_of_its_own_zone_holds() -> None:
+def test_hosted_example_survives_export_and_import() -> None:
     zone = export_zone(load_manifests([str(EXAMPLES / "hosted")]), ExportOptions(), 0).zone
     target = ImportTarget("z", None, NamespacedRef(name="c"), ProviderRef(name="p", version="v"))
     assert import_zone(zone, target).is_exact
 
 
-def test_the_master_file_leaves_out_its_srv_record_only() -> None:
+def test_zone_file_example_skips_only_its_srv_record() -> None:
     path = EXAMPLES / "zonefile" / "example.org.zone"
     assert read_zone_file(path, None).warnings == ()
     result = CliRunner().invoke(build_zone_app(read_zone_objects), ["import", str(path)])
@@ -46,7 +46,7 @@ def test_the_master_file_leaves_out_its_srv_record_only() -> None:
     assert "example.org: 7 record sets imported\nleft out: 1 record set\n" in result.stderr
 
 
-def test_admission_takes_every_object_of_the_hosted_example() -> None:
+def test_hosted_example_passes_admission() -> None:
     provider = parse_provider(provider_manifest())
     version = resolve_version(provider, ProviderRef(name=PROVIDER_NAME, version=PROVIDER_VERSION))
     assert not isinstance(version, UnresolvedVersion)

@@ -1,4 +1,4 @@
-"""`dns-api zone export`: manifests as a master file, and the round trip with import."""
+"""Tests for `dns-api zone export` and its round trip with `import`."""
 
 from __future__ import annotations
 
@@ -60,9 +60,9 @@ def zone_class(**parameters: object) -> dict[str, Any]:
 
 
 def record(
-    name: str, kind: str, body: Mapping[str, Any], of: str = "z", ttl: int = 300, **metadata: str
+    name: str, kind: str, body: Mapping[str, Any], zone_name: str = "z", ttl: int = 300, **metadata: str
 ) -> dict[str, Any]:
-    spec = {"zoneRef": {"name": of}, "provider": PROVIDER, "type": kind, "name": name, "ttl": ttl, kind.lower(): body}
+    spec = {"zoneRef": {"name": zone_name}, "provider": PROVIDER, "type": kind, "name": name, "ttl": ttl, kind.lower(): body}
     return manifest("RecordSet", f"{name.replace('@', 'apex')}-{kind.lower()}", spec, **metadata)
 
 
@@ -70,8 +70,8 @@ def address(name: str, **options: Any) -> dict[str, Any]:
     return record(name, "A", {"addresses": ["192.0.2.1"]}, **options)
 
 
-def exported(*manifests: Manifest, choice: ExportOptions = ExportOptions()) -> dict[tuple[WireName, int], RRset]:  # noqa: B008 - a value
-    return sets_of(export_zone(manifests, choice, 1_900_000_000).zone)
+def exported(*manifests: Manifest, export_options: ExportOptions = ExportOptions()) -> dict[tuple[WireName, int], RRset]:    # noqa: B008 - immutable
+    return sets_of(export_zone(manifests, export_options, 1_900_000_000).zone)
 
 
 def sets_of(data: ZoneData) -> dict[tuple[WireName, int], RRset]:
@@ -83,14 +83,14 @@ def soa_numbers(sets: Mapping[tuple[WireName, int], RRset], domain: str = "examp
     return [int.from_bytes(rdata[at : at + 4], "big") for at in range(len(rdata) - 20, len(rdata), 4)]
 
 
-def refusal(*manifests: Manifest, choice: ExportOptions = ExportOptions()) -> str:  # noqa: B008 - a value
+def export_error(*manifests: Manifest, export_options: ExportOptions = ExportOptions()) -> str:    # noqa: B008 - immutable
     with pytest.raises(ZoneExportError) as caught:
-        export_zone(manifests, choice, 0)
+        export_zone(manifests, export_options, 0)
     return str(caught.value)
 
 
 def comparable(data: ZoneData) -> dict[tuple[WireName, int], tuple[int, frozenset[bytes]]]:
-    """Return a zone's sets, names in record data lowercased as DNS compares them."""
+    """Index a zone's RRsets, lowercasing the names in record data."""
     return {
         (each.owner, each.rdtype): (
             each.ttl_s,
@@ -104,11 +104,11 @@ def assert_round_trip(path: Path) -> None:
     original = read_zone_file(path, None)
     target = ImportTarget("z", None, NamespacedRef(name="c"), ProviderRef.model_validate(PROVIDER), with_class=True)
     found = import_zone(original, target)
-    back = export_zone(found.manifests, ExportOptions(serial=found.apex.serial), 0)
-    assert back.skipped == ()
+    reexported = export_zone(found.manifests, ExportOptions(serial=found.apex.serial), 0)
+    assert reexported.skipped == ()
     reported = {(_owner(each.name, original.origin), each.type) for each in found.skipped}
     reported |= {(_owner(each.name, original.origin), "TXT") for each in found.resplit}
-    assert _without(reported, back.zone) == _without(reported, original)
+    assert _without(reported, reexported.zone) == _without(reported, original)
 
 
 def _without(
@@ -123,19 +123,19 @@ def _owner(name: str, origin: WireName) -> bytes:
 
 
 @pytest.mark.parametrize("name", ["small.zone", "odd.zone"])
-def test_import_and_export_bring_back_everything_that_was_not_reported(name: str) -> None:
+def test_round_trip_preserves_all_supported_records(name: str) -> None:
     assert_round_trip(ZONES / name)
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
-def test_import_and_export_bring_back_real_zones() -> None:
+@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
+def test_round_trip_preserves_real_zones() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
-        if read_zone_file(path, None).origin != b"\0" and "4592" not in path.name:  # whose SOA names no server
+        if read_zone_file(path, None).origin != b"\0" and "4592" not in path.name:  # The RFC 4592 zone has no valid MNAME.
             assert_round_trip(path)
 
 
-def test_the_command_writes_what_the_manifests_say(tmp_path: Path) -> None:
+def test_export_command_prints_a_zone_file(tmp_path: Path) -> None:
     manifests = tmp_path / "zone.yaml"
     imported = CliRunner().invoke(
         APP, ["import", str(ZONES / "small.zone"), "--with-zone-class", "--output", str(manifests)]
@@ -152,7 +152,7 @@ def test_the_command_writes_what_the_manifests_say(tmp_path: Path) -> None:
     assert comparable(parse_zone_text(text, None, "x")) == comparable(read_zone_file(ZONES / "small.zone", None))
 
 
-def test_manifests_come_from_files_folders_and_standard_input(tmp_path: Path) -> None:
+def test_export_reads_files_directories_and_stdin(tmp_path: Path) -> None:
     (tmp_path / "1.yaml").write_text(yaml.safe_dump_all([zone_class(), zone()]))
     (tmp_path / "2.json").write_text('{"apiVersion": "v1", "kind": "List", "items": []}')
     (tmp_path / "notes.txt").write_text("no manifest")
@@ -163,7 +163,7 @@ def test_manifests_come_from_files_folders_and_standard_input(tmp_path: Path) ->
     assert "www 300 IN A 192.0.2.1\n" in output.read_text()
 
 
-def test_the_apex_comes_from_the_class() -> None:
+def test_soa_and_ns_come_from_the_zone_class() -> None:
     soa = {"mname": "hidden.example.net", "rname": "dns.example.net", "refresh": 1, "retry": 2, "expire": 3, "ttl": 4}
     sets = exported(zone_class(soa=soa, negativeTTL=5), zone())
     assert soa_numbers(sets) == [1_900_000_000, 1, 2, 3, 5]
@@ -171,14 +171,14 @@ def test_the_apex_comes_from_the_class() -> None:
     assert sets[to_wire("example.com"), NS_TYPE].rdatas == (to_wire("ns1.example.net"),)
 
 
-def test_absent_soa_parameters_have_defaults() -> None:
+def test_missing_soa_parameters_use_defaults() -> None:
     sets = exported(zone_class(), zone())
     (rdata,) = sets[to_wire("example.com"), SOA_TYPE].rdatas
     assert rdata.startswith(to_wire("ns1.example.net") + to_wire("hostmaster.example.com"))
     assert soa_numbers(sets)[1:] == [7200, 900, 1209600, 300]
 
 
-def test_what_is_served_comes_before_what_the_class_says() -> None:
+def test_hosted_zone_overrides_the_zone_class() -> None:
     soa = SOA(mname="served.example.net", rname="h.example.net")
     spec = HostedZoneSpec(
         domain_name="example.com", serial=77, soa=soa, name_servers=(NameServer(name="ns9.example.net"),)
@@ -189,7 +189,7 @@ def test_what_is_served_comes_before_what_the_class_says() -> None:
     assert sets[to_wire("example.com"), NS_TYPE].rdatas == (to_wire("ns9.example.net"),)
 
 
-def test_zones_of_other_providers_have_the_servers_of_their_status() -> None:
+def test_other_providers_use_status_name_servers() -> None:
     claimed = zone() | {"status": {"nameServers": ["ns-1.example.org", "ns-2.example.net"]}}
     other = manifest("ZoneClass", "c", {"provider": PROVIDER, "parameters": {"zoneCreationPolicy": "Deny"}})
     sets = exported(other, claimed)
@@ -199,19 +199,19 @@ def test_zones_of_other_providers_have_the_servers_of_their_status() -> None:
     }
 
 
-def test_name_servers_and_serial_can_be_given() -> None:
-    choice = ExportOptions(server_names=("a.example.net", "b.example.net"), serial=5)
-    sets = exported(zone_class(), zone(), choice=choice)
+def test_options_override_name_servers_and_serial() -> None:
+    export_options = ExportOptions(server_names=("a.example.net", "b.example.net"), serial=5)
+    sets = exported(zone_class(), zone(), export_options=export_options)
     assert soa_numbers(sets)[0] == 5
     assert len(sets[to_wire("example.com"), NS_TYPE].rdatas) == 2
 
 
-def test_addresses_of_name_servers_inside_the_zone_are_written() -> None:
+def test_in_zone_name_server_addresses_are_exported() -> None:
     inside = [{"name": "ns1.example.com", "addresses": ["192.0.2.53"]}]
     assert (to_wire("ns1.example.com"), 1) in exported(zone_class(nameServers=inside), zone())
 
 
-def test_only_the_record_sets_of_the_zone_are_written_and_the_others_named() -> None:
+def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
     refused = address("c") | {
         "status": {"conditions": [{"type": "Accepted", "status": "False", "reason": "RecordSetConflict"}]}
     }
@@ -220,7 +220,7 @@ def test_only_the_record_sets_of_the_zone_are_written_and_the_others_named() -> 
             zone_class(),
             zone(),
             address("a"),
-            address("b", of="other"),
+            address("b", zone_name="other"),
             refused,
             address("d", deletionTimestamp="2030-01-01T00:00:00Z"),
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}},
@@ -238,41 +238,41 @@ def test_only_the_record_sets_of_the_zone_are_written_and_the_others_named() -> 
     )
 
 
-def test_left_out_objects_are_told_by_the_exit_code() -> None:
-    text = yaml.safe_dump_all([zone_class(), zone(), address("b", of="other")])
+def test_skipped_objects_exit_with_code_3() -> None:
+    text = yaml.safe_dump_all([zone_class(), zone(), address("b", zone_name="other")])
     result = run("-", stdin=text)
     assert result.exit_code == 3
     assert "left out: RecordSet b-a: belongs to the Zone other\n" in result.stderr
 
 
-def test_record_sets_of_other_namespaces_belong_by_their_reference() -> None:
+def test_cross_namespace_record_sets_are_matched_by_zone_ref() -> None:
     far = address("far", namespace="team")
     far["spec"]["zoneRef"]["namespace"] = "dns"
     near = address("near", namespace="dns")
-    stranger = address("stranger", namespace="team")
+    unrelated = address("stranger", namespace="team")
     found = export_zone(
-        [zone(namespace="dns"), far, near, stranger], ExportOptions(server_names=("ns1.example.net",)), 0
+        [zone(namespace="dns"), far, near, unrelated], ExportOptions(server_names=("ns1.example.net",)), 0
     )
     assert found.record_sets == 2
     assert found.skipped == ("RecordSet team/stranger-a: belongs to the Zone z",)
 
 
-def test_one_of_several_zones_must_be_chosen() -> None:
+def test_export_requires_selecting_exactly_one_zone() -> None:
     zones = [zone_class(), zone("one"), zone("two", "example.org"), zone("two", "example.net", namespace="n")]
-    assert "wanted one Zone, the manifests hold: Zone n/two, Zone one, Zone two; choose one" in refusal(*zones)
-    assert "wanted the Zone three" in refusal(*zones, choice=ExportOptions("three"))
-    assert "the manifests hold: none" in refusal()
-    assert (to_wire("example.com"), SOA_TYPE) in exported(*zones, choice=ExportOptions("one"))
-    chosen = exported(*zones, choice=ExportOptions("two", "n", ("ns.example.org",)))
+    assert "wanted one Zone, the manifests hold: Zone n/two, Zone one, Zone two; choose one" in export_error(*zones)
+    assert "wanted the Zone three" in export_error(*zones, export_options=ExportOptions("three"))
+    assert "the manifests hold: none" in export_error()
+    assert (to_wire("example.com"), SOA_TYPE) in exported(*zones, export_options=ExportOptions("one"))
+    chosen = exported(*zones, export_options=ExportOptions("two", "n", ("ns.example.org",)))
     assert (to_wire("example.net"), SOA_TYPE) in chosen
 
 
-def test_every_fault_of_every_claim_is_named() -> None:
+def test_export_reports_all_record_set_errors() -> None:
     wrong = address("WWW", ttl=0)
     wrong["spec"]["a"] = {"addresses": ["x"]}
     unknown = manifest("RecordSet", "s", {"zoneRef": {"name": "z"}, "type": "SRV", "name": "s", "ttl": 1})
-    faults = refusal(zone_class(), zone(), wrong, unknown).splitlines()
-    assert [line.partition(": found")[0] for line in faults] == [
+    faults = export_error(zone_class(), zone(), wrong, unknown).splitlines()
+    assert [": ".join(line.split(": ")[:2]) for line in faults] == [
         "RecordSet WWW-a: spec.name",
         "RecordSet WWW-a: spec.ttl",
         "RecordSet WWW-a: spec.a.addresses[0]",
@@ -283,14 +283,14 @@ def test_every_fault_of_every_claim_is_named() -> None:
 @pytest.mark.parametrize(
     "second", [address("www") | {"metadata": {"name": "again"}}, record("www", "TXT", {"values": ["x"]})]
 )
-def test_claims_that_contradict_one_another_are_refused(second: Manifest) -> None:
+def test_conflicting_record_sets_are_rejected(second: Manifest) -> None:
     first = address("www") if second["spec"]["type"] == "A" else record("www", "CNAME", {"target": "a.example.net"})
-    assert "contradict one another" in refusal(zone_class(), zone(), first, second)
+    assert "contradict one another" in export_error(zone_class(), zone(), first, second)
 
 
-def test_names_that_do_not_fit_in_the_zone_are_refused() -> None:
+def test_overlong_names_are_rejected() -> None:
     long = ".".join(["a" * 63] * 3)
-    assert "allowed are 255" in refusal(
+    assert "allowed are 255" in export_error(
         zone_class(), zone(domain="b" * 62), address(long) | {"metadata": {"name": "long"}}
     )
 
@@ -307,8 +307,8 @@ def test_names_that_do_not_fit_in_the_zone_are_refused() -> None:
         ),
     ],
 )
-def test_an_apex_that_cannot_be_made_is_refused(manifests: list[dict[str, Any]], message: str) -> None:
-    assert message in refusal(*manifests)
+def test_invalid_domain_or_apex_is_rejected(manifests: list[dict[str, Any]], message: str) -> None:
+    assert message in export_error(*manifests)
 
 
 @pytest.mark.parametrize(
@@ -320,33 +320,33 @@ def test_an_apex_that_cannot_be_made_is_refused(manifests: list[dict[str, Any]],
         ("kind: Zone\n1: x\n", "standard input, document 1: holds what JSON cannot"),
     ],
 )
-def test_texts_without_manifests_are_refused(text: str, message: str) -> None:
+def test_malformed_input_is_rejected(text: str, message: str) -> None:
     result = run("-", stdin=text)
     assert result.exit_code == 1
     assert message in result.stderr
 
 
-def test_missing_files_and_missing_sources_are_named(tmp_path: Path) -> None:
+def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
     assert run(tmp_path / "absent").stderr == f"error: cannot read {tmp_path / 'absent'}: No such file or directory\n"
     assert "or --zone to read from the API" in " ".join(run().stderr.replace("│", " ").split())
     assert run().exit_code == 2
 
 
-def test_the_api_is_read_for_the_zone_that_is_named() -> None:
-    asked: list[ZoneQuery] = []
+def test_zone_flag_reads_from_the_api() -> None:
+    queries: list[ZoneQuery] = []
 
     def read(query: ZoneQuery) -> Sequence[Manifest]:
-        asked.append(query)
+        queries.append(query)
         return [zone_class(), zone(), address("www")]
 
     result = CliRunner().invoke(
         build_zone_app(read), ["export", "--zone", "z", "--serial", "1", "--kubeconfig", "config"]
     )
     assert "www 300 IN A 192.0.2.1\n" in result.stdout
-    assert asked == [ZoneQuery("z", None, Path("config"))]
+    assert queries == [ZoneQuery("z", None, Path("config"))]
 
 
-def test_an_api_that_cannot_be_read_is_an_error_with_its_words() -> None:
+def test_api_read_error_is_printed() -> None:
     def read(query: ZoneQuery) -> Sequence[Manifest]:
         raise ManifestError("the API at https://127.0.0.1:1 does not answer")
 
@@ -354,16 +354,16 @@ def test_an_api_that_cannot_be_read_is_an_error_with_its_words() -> None:
     assert (result.exit_code, result.stderr) == (1, "error: the API at https://127.0.0.1:1 does not answer\n")
 
 
-def test_an_api_that_is_not_configured_is_named(tmp_path: Path) -> None:
+def test_missing_kubeconfig_is_reported(tmp_path: Path) -> None:
     result = run("--zone", "z", "--kubeconfig", tmp_path / "absent")
     assert result.exit_code == 1
     assert "error: --kubeconfig: found no file at" in result.stderr
 
 
-async def test_the_objects_of_a_zone_are_found_in_every_namespace(tmp_path: Path) -> None:
+async def test_gather_finds_record_sets_in_all_namespaces(tmp_path: Path) -> None:
     far = address("far", namespace="team")
     far["spec"]["zoneRef"]["namespace"] = "default"
-    others = [address("other", of="y", namespace="default"), address("stranger", namespace="team")]
+    others = [address("other", zone_name="y", namespace="default"), address("stranger", namespace="team")]
     manifests = [zone(namespace="default"), address("near", namespace="default"), far, *others]
     manifests.append(zone_class() | {"metadata": {"name": "c", "namespace": "default"}})
     async with InsecureApiServer(tmp_path) as server, Client(ClientConfig(url=server.url)) as client:

@@ -1,4 +1,4 @@
-"""`dns-api zone import`: what becomes of each record of a master file."""
+"""Tests for `dns-api zone import`."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def reasons(found: ZoneImport) -> dict[tuple[str, str], SkipReason]:
     return {(each.name, each.type): each.reason for each in found.skipped}
 
 
-def test_a_zone_of_the_seven_types_is_held_whole() -> None:
+def test_import_supports_all_record_types() -> None:
     result = run(ZONES / "small.zone")
     assert result.exit_code == 0
     assert "left out" not in result.stderr
@@ -66,7 +66,7 @@ def test_a_zone_of_the_seven_types_is_held_whole() -> None:
     assert len({each["metadata"]["name"] for each in record_sets}) == len(record_sets)
 
 
-def test_manifests_have_the_fields_of_the_api() -> None:
+def test_imported_manifests_match_the_api_models() -> None:
     zone, *record_sets = documents(run(ZONES / "small.zone"))
     assert ZoneSpec.model_validate(zone["spec"]).domain_name == "small.example"
     for each in record_sets:
@@ -75,7 +75,7 @@ def test_manifests_have_the_fields_of_the_api() -> None:
         assert spec.zone_ref == NamespacedRef(name="small.example")
 
 
-def test_bodies_are_spelled_as_people_write_them() -> None:
+def test_record_data_is_converted_to_spec_fields() -> None:
     by_name = {each["metadata"]["name"]: each["spec"] for each in documents(run(ZONES / "small.zone"))[1:]}
     assert by_name["apex-a.small.example"]["a"] == {"addresses": ["192.0.2.10", "192.0.2.11"]}
     assert by_name["ns1-aaaa.small.example"]["aaaa"] == {"addresses": ["2001:db8::53"]}
@@ -97,11 +97,11 @@ def test_bodies_are_spelled_as_people_write_them() -> None:
     assert dkim["txt"]["values"] == ["x" * 255 + "tail"]
 
 
-def test_texts_that_look_like_numbers_stay_texts_for_every_yaml_reader() -> None:
+def test_numeric_looking_strings_are_quoted() -> None:
     assert '- "1e3"\n' in run(ZONES / "small.zone").stdout
 
 
-def test_soa_and_apex_ns_are_reported_as_parameters_of_the_class() -> None:
+def test_soa_and_apex_ns_are_printed_as_zone_class_parameters() -> None:
     result = run(ZONES / "small.zone")
     comment = "".join(line[2:] + "\n" for line in result.stdout.splitlines() if line.startswith("# "))
     parameters = yaml.safe_load(comment[comment.index("  parameters:") :])["parameters"]
@@ -124,7 +124,7 @@ def test_soa_and_apex_ns_are_reported_as_parameters_of_the_class() -> None:
     assert "name: ns1.small.example" in result.stderr
 
 
-def test_the_class_is_written_when_it_is_asked_for() -> None:
+def test_with_zone_class_generates_a_zone_class() -> None:
     zone_class, zone, *_ = documents(
         run(ZONES / "small.zone", "--with-zone-class", "--zone-class", "ours", "-n", "dns")
     )
@@ -135,20 +135,20 @@ def test_the_class_is_written_when_it_is_asked_for() -> None:
     assert zone["spec"]["zoneClassRef"] == {"name": "ours"}
 
 
-def test_a_class_is_not_made_up_for_other_providers() -> None:
+def test_with_zone_class_requires_the_hosted_provider() -> None:
     result = run(ZONES / "small.zone", "--with-zone-class", "--provider", "route53.dns.appthrust.io/v1alpha1")
     assert result.exit_code == 1
     assert "not for route53.dns.appthrust.io" in result.stderr
 
 
-def test_a_class_is_not_made_from_an_apex_that_a_class_cannot_have(tmp_path: Path) -> None:
+def test_with_zone_class_rejects_an_invalid_apex(tmp_path: Path) -> None:
     (tmp_path / "bare.zone").write_text("t.example. 1 SOA . . 1 2 3 4 5\n")
     result = run(tmp_path / "bare.zone", "--with-zone-class")
     assert result.exit_code == 1
     assert "SOA and NS of t.example make no ZoneClass: spec.parameters.nameServers: found" in result.stderr
 
 
-def test_options_say_what_manifests_refer_to() -> None:
+def test_flags_set_names_and_references() -> None:
     options = ("-n", "team", "--name", "mine", "--zone-class", "c", "--zone-class-namespace", "infra")
     zone, first, *_ = documents(run(ZONES / "small.zone", *options, "--provider", "p.example/v2"))
     assert zone["metadata"] == {"name": "mine", "namespace": "team"}
@@ -158,7 +158,7 @@ def test_options_say_what_manifests_refer_to() -> None:
     assert first["spec"]["provider"] == zone["spec"]["provider"] == {"name": "p.example", "version": "v2"}
 
 
-def test_every_record_set_is_either_held_or_left_out_with_its_reason() -> None:
+def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
     zone = read_zone_file(ZONES / "odd.zone", None)
     found = import_zone(zone, TARGET)
     assert reasons(found) == {
@@ -184,7 +184,7 @@ def test_every_record_set_is_either_held_or_left_out_with_its_reason() -> None:
         ("caa", "CAA"): SkipReason.VALUE,
         ("novalue", "CAA"): SkipReason.VALUE,
     }
-    held = {(spec["name"], spec["type"]) for spec in specs(found)}
+    imported_keys = {(spec["name"], spec["type"]) for spec in specs(found)}
     expected = {
         ("kept", "A"),
         ("child", "NS"),
@@ -193,12 +193,12 @@ def test_every_record_set_is_either_held_or_left_out_with_its_reason() -> None:
         ("signed", "CNAME"),
         ("joined", "TXT"),
     }
-    assert held == expected
+    assert imported_keys == expected
     apex_sets = 2
-    assert len(zone.rrsets) == len(held) + len(found.skipped) + apex_sets
+    assert len(zone.rrsets) == len(imported_keys) + len(found.skipped) + apex_sets
 
 
-def test_what_is_left_out_is_listed_counted_and_told_by_the_exit_code() -> None:
+def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     result = run(ZONES / "odd.zone")
     assert result.exit_code == 3
     assert (
@@ -213,20 +213,20 @@ def test_what_is_left_out_is_listed_counted_and_told_by_the_exit_code() -> None:
     assert len(documents(result)) == 7
 
 
-def test_a_cname_at_the_apex_is_left_out() -> None:
+def test_apex_cname_is_skipped() -> None:
     assert reasons(import_zone(read_zone_file(ZONES / "apex-cname.zone", None), TARGET)) == {
         ("@", "CNAME"): SkipReason.APEX_CNAME
     }
 
 
-def test_texts_split_elsewhere_are_held_and_reported() -> None:
+def test_changed_txt_string_boundaries_are_reported() -> None:
     found = imported('a TXT "one" "two"\nb TXT "plain"\n')
     assert [spec["txt"]["values"] for spec in specs(found)] == [["onetwo"], ["plain"]]
     assert [each.name for each in found.resplit] == ["a"]
     assert not found.is_exact
 
 
-def test_a_text_of_4000_octets_is_held_and_a_longer_one_is_not() -> None:
+def test_txt_over_4000_bytes_is_skipped() -> None:
     def text(octets: int) -> str:
         return " ".join('"' + "x" * min(255, octets - at) + '"' for at in range(0, octets, 255))
 
@@ -236,7 +236,7 @@ def test_a_text_of_4000_octets_is_held_and_a_longer_one_is_not() -> None:
     assert found.resplit == ()
 
 
-def test_glue_is_held_wherever_a_delegation_needs_it() -> None:
+def test_glue_records_are_imported() -> None:
     found = imported("a NS ns.b\na NS ns.a\nb NS ns.b\nns.b A 192.0.2.1\nns.a AAAA 2001:db8::1\na A 192.0.2.2\n")
     assert {(spec["name"], spec["type"]) for spec in specs(found)} == {
         ("a", "NS"),
@@ -247,7 +247,7 @@ def test_glue_is_held_wherever_a_delegation_needs_it() -> None:
     assert reasons(found) == {("a", "A"): SkipReason.OCCLUDED}
 
 
-def test_a_limit_takes_the_first_and_counts_the_rest() -> None:
+def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
     found = imported("c A 192.0.2.1\nb A 192.0.2.1\na SRV 1 1 1 x\na A 192.0.2.1\n", limit=2)
     assert [spec["name"] for spec in specs(found)] == ["c", "b"]
     assert found.over_limit == 1
@@ -257,7 +257,7 @@ def test_a_limit_takes_the_first_and_counts_the_rest() -> None:
     assert "not taken because of --limit: 15 record sets" in result.stderr
 
 
-def test_strict_writes_nothing_unless_everything_is_held(tmp_path: Path) -> None:
+def test_strict_writes_nothing_when_records_are_skipped(tmp_path: Path) -> None:
     output = tmp_path / "manifests.yaml"
     result = run(ZONES / "odd.zone", "--strict", "--output", output)
     assert (result.exit_code, result.stdout, output.exists()) == (3, "", False)
@@ -266,13 +266,13 @@ def test_strict_writes_nothing_unless_everything_is_held(tmp_path: Path) -> None
     assert len(list(yaml.safe_load_all(output.read_text()))) == 19
 
 
-def test_json_is_one_list_that_kubectl_takes() -> None:
+def test_json_output_is_a_kubernetes_list() -> None:
     written = json.loads(run(ZONES / "small.zone", "-o", "json").stdout)
     assert (written["apiVersion"], written["kind"]) == ("v1", "List")
     assert written["items"] == documents(run(ZONES / "small.zone"))
 
 
-def test_the_same_file_gives_the_same_manifests() -> None:
+def test_import_is_deterministic() -> None:
     assert run(ZONES / "small.zone").stdout == run(ZONES / "small.zone").stdout
 
 
@@ -285,7 +285,7 @@ def test_the_same_file_gives_the_same_manifests() -> None:
         (HEAD + "a A x", "bad.zone:5: found 'a A x'"),
     ],
 )
-def test_refused_files_say_why(tmp_path: Path, text: str, message: str) -> None:
+def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) -> None:
     (tmp_path / "bad.zone").write_text(text)
     result = run(tmp_path / "bad.zone")
     assert (result.exit_code, result.stdout) == (1, "")
@@ -303,27 +303,27 @@ def test_refused_files_say_why(tmp_path: Path, text: str, message: str) -> None:
         (("-o", "xml"), "xml"),
     ],
 )
-def test_wrong_options_say_what_is_allowed(options: tuple[str, str], message: str) -> None:
+def test_invalid_flag_error_states_the_expected_value(options: tuple[str, str], message: str) -> None:
     result = run(ZONES / "small.zone", *options)
     assert result.exit_code == 2
     assert message in " ".join(result.stderr.replace("│", " ").split())
 
 
-def test_a_wrong_origin_is_refused() -> None:
+def test_invalid_origin_is_rejected() -> None:
     result = run(ZONES / "small.zone", "--origin", "a..b")
     assert result.exit_code == 1
     assert "found the origin 'a..b'" in result.stderr
 
 
-def test_a_missing_file_is_named() -> None:
+def test_missing_file_is_reported() -> None:
     result = run(ZONES / "absent.zone")
     assert result.exit_code == 1
     assert "absent.zone: No such file or directory" in result.stderr
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
-def test_real_zones_are_imported_or_refused_for_their_name() -> None:
+@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
+def test_real_zones_are_imported_except_the_root() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
         zone = read_zone_file(path, None)
         if zone.origin == b"\0":

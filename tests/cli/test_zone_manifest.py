@@ -1,4 +1,4 @@
-"""Manifests as text: nothing changes on the way out and in, for no YAML reader."""
+"""Tests for manifest serialization."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MANIFESTS = st.builds(lambda value: {"kind": "Zone", "spec": {"value": value}}, 
 
 @settings(deadline=None)
 @given(st.lists(MANIFESTS, max_size=4), st.sampled_from(ManifestFormat))
-def test_manifests_survive_their_text(manifests: list[Manifest], form: ManifestFormat) -> None:
+def test_dump_and_load_round_trip(manifests: list[Manifest], form: ManifestFormat) -> None:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "manifests"
         path.write_text(dump_manifests(manifests, form, "# a comment\n"), encoding="utf-8")
@@ -34,7 +34,7 @@ def test_manifests_survive_their_text(manifests: list[Manifest], form: ManifestF
 
 @settings(deadline=None)
 @given(st.lists(MANIFESTS, max_size=4))
-def test_other_readers_see_the_same(manifests: list[Manifest]) -> None:
+def test_standard_parsers_read_the_same_values(manifests: list[Manifest]) -> None:
     assert list(yaml.safe_load_all(dump_manifests(manifests, ManifestFormat.YAML))) == manifests
     assert orjson.loads(dump_manifests(manifests, ManifestFormat.JSON))["items"] == manifests
 
@@ -42,18 +42,18 @@ def test_other_readers_see_the_same(manifests: list[Manifest]) -> None:
 @pytest.mark.parametrize(
     "text", ["1e3", "1E-3", "y", "N", "0o17", "0x1f", "1_000", "+1", ".5", "12:30:45", "2030-01-01"]
 )
-def test_texts_that_some_reader_takes_for_something_else_are_quoted(text: str) -> None:
+def test_ambiguous_strings_are_quoted(text: str) -> None:
     assert f'value: "{text}"\n' in dump_manifests([{"kind": "Zone", "value": text}], ManifestFormat.YAML)
 
 
-def test_plain_texts_stay_plain() -> None:
+def test_unambiguous_strings_are_not_quoted() -> None:
     values = ["192.0.2.1", "www.example.com", "v=spf1 -all"]
     assert dump_manifests([{"kind": "Zone", "values": values}], ManifestFormat.YAML) == (
         "---\nkind: Zone\nvalues:\n- 192.0.2.1\n- www.example.com\n- v=spf1 -all\n"
     )
 
 
-def test_dates_are_texts() -> None:
+def test_dates_are_loaded_as_strings() -> None:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "z.yaml"
         path.write_text("kind: Zone\nvalue: 2030-01-01\n", encoding="utf-8")

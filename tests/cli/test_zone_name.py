@@ -1,4 +1,4 @@
-"""Names of imported objects: readable where they can be, unique always."""
+"""Tests for the generated names of imported objects."""
 
 import re
 
@@ -37,12 +37,12 @@ KEYS = st.tuples(NAMES, OWNERS, st.sampled_from(RecordType))
         ("db-a.eu", RecordType.NS, "db-a.eu-ns-0a4b1f6c.example.com"),
     ],
 )
-def test_plain_records_have_readable_names(owner: str, record_type: RecordType, name: str) -> None:
+def test_record_set_names_include_owner_type_and_zone(owner: str, record_type: RecordType, name: str) -> None:
     found = record_set_object_name("example.com", OwnerName(owner), record_type)
     assert re.sub(r"-[0-9a-f]{8}\.", "-0a4b1f6c.", found) == name
 
 
-def test_rewritten_owners_keep_their_readable_part() -> None:
+def test_sanitized_owner_gets_a_stable_digest() -> None:
     found = record_set_object_name("example.com", OwnerName("_dmarc"), RecordType.TXT)
     assert re.fullmatch(r"dmarc-txt-[0-9a-f]{8}\.example\.com", found)
     assert found == record_set_object_name("example.com", OwnerName("_dmarc"), RecordType.TXT)
@@ -50,14 +50,14 @@ def test_rewritten_owners_keep_their_readable_part() -> None:
 
 @settings(deadline=None)
 @given(KEYS, KEYS)
-def test_two_records_never_share_a_name(one: tuple[str, str, RecordType], other: tuple[str, str, RecordType]) -> None:
+def test_record_set_names_are_unique(one: tuple[str, str, RecordType], other: tuple[str, str, RecordType]) -> None:
     def name(key: tuple[str, str, RecordType]) -> str:
         return record_set_object_name(key[0], OwnerName(key[1]), key[2])
 
     assert (name(one) == name(other)) == (one == other)
 
 
-def test_a_record_of_a_parent_and_one_of_its_child_zone_differ() -> None:
+def test_same_record_in_parent_and_child_zone_gets_different_names() -> None:
     parent = record_set_object_name("example.com", OwnerName("ns.sub"), RecordType.A)
     child = record_set_object_name("sub.example.com", OwnerName("ns"), RecordType.A)
     assert parent != child
@@ -65,7 +65,7 @@ def test_a_record_of_a_parent_and_one_of_its_child_zone_differ() -> None:
 
 @settings(deadline=None)
 @given(st.lists(LABELS, min_size=1, max_size=8).map(".".join).filter(lambda name: len(name) <= 253))
-def test_every_name_is_an_object_name(domain: str) -> None:
+def test_generated_names_are_valid_object_names(domain: str) -> None:
     zone = zone_object_name(Fqdn(domain))
     assert SUBDOMAIN.fullmatch(zone)
     assert len(zone) <= MAX_ZONE_NAME
@@ -76,7 +76,7 @@ def test_every_name_is_an_object_name(domain: str) -> None:
 
 
 @pytest.mark.parametrize("length", range(1, MAX_ZONE_NAME + 1))
-def test_an_owner_may_be_cut_anywhere(length: int) -> None:
+def test_truncated_names_are_valid_at_any_length(length: int) -> None:
     zone = "a" * length if length <= 63 else ".".join(["z" * 20] * 9)[:length].rstrip(".")
     for owner in (".".join(["a" * 63] * 3), ".".join(["b" * 31] * 7)):
         name = record_set_object_name(zone, OwnerName(owner), RecordType.CNAME)
@@ -84,7 +84,7 @@ def test_an_owner_may_be_cut_anywhere(length: int) -> None:
         assert len(name) <= MAX_OBJECT_NAME
 
 
-def test_zones_are_named_by_their_domain() -> None:
+def test_zone_name_is_the_domain_unless_reserved() -> None:
     assert zone_object_name(Fqdn("example.com")) == "example.com"
     part = zone_object_name(Fqdn("example.part-1"))
     assert re.fullmatch(r"example\.part-1-[0-9a-f]{8}", part)

@@ -1,4 +1,4 @@
-"""The fake API, a client of it, and a clock that need not be waited for."""
+"""Fixtures for the fake API server. Tests run in virtual time unless listed in REAL_TIME."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""A small stateful API server of one process and one resource tree, with faults on demand.
+"""An in-process fake API server with error injection.
 
-Real HTTP on a free port. It knows just enough of the API conventions for a client: lists in pages, watches with history,
-resourceVersions, preconditions, merge patches. Every request is kept in `requests`.
+It serves real HTTP and supports pagination, watch history, resourceVersions, preconditions and merge patches.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ Interceptor = Callable[["Request"], web.StreamResponse | None]
 
 @dataclass(frozen=True)
 class Request:
-    """What arrived."""
+    """A recorded request."""
 
     method: str
     path: str
@@ -65,7 +64,9 @@ def error_response(
 
 
 class FakeApi:
-    """Use it in `async with`; objects live under their collection path, such as `/apis/x.io/v1/things`."""
+    """The fake server, used as an async context manager. Objects are stored by collection path, such as
+    `/apis/x.io/v1/things`.
+    """
 
     def __init__(self) -> None:
         self.requests: list[Request] = []
@@ -101,7 +102,7 @@ class FakeApi:
     async def stop(self) -> None:
         self.end_watches()
         if self._runner is not None:
-            await _drain_event_loop()  # connections that are being accepted become known to the runner
+            await _drain_event_loop()  # Let the runner register pending connections.
             await self._runner.cleanup()
             await _drain_event_loop()
             self._runner = None
@@ -110,7 +111,7 @@ class FakeApi:
     def port(self) -> int:
         return int(self.url.rsplit(":", 1)[1])
 
-    # state, as another client would change it
+    # Direct access to the stored objects
 
     def put(self, collection: str, obj: Json) -> Json:
         """Create or replace an object."""
@@ -138,17 +139,17 @@ class FakeApi:
         return list(self._objects.get(collection, {}).values())
 
     def wipe(self) -> None:
-        """Begin again with low versions, as after the loss of the data directory."""
+        """Simulate data loss by deleting all objects and resetting the resourceVersion."""
         self._objects.clear()
         self._history.clear()
         self._version = 1
         self._compacted = 0
         self._snapshots.clear()
 
-    # faults
+    # Error injection
 
     def intercept(self, interceptor: Interceptor) -> Callable[[], None]:
-        """Let `fault` answer requests before the server does; the result takes it away again."""
+        """Let `interceptor` handle requests first. Return a function that removes it."""
         self._interceptors.append(interceptor)
         return lambda: self._interceptors.remove(interceptor)
 
@@ -164,13 +165,13 @@ class FakeApi:
         self._interceptors.append(interceptor)
 
     def compact(self) -> None:
-        """Forget the history: watches from older versions are answered 410."""
+        """Discard the history, so that watches from older versions get 410 Gone."""
         self._compacted = self._version
         self._history.clear()
         self._snapshots.clear()
 
     def send(self, kind: str, obj: Json) -> None:
-        """Put an event into every open watch."""
+        """Send an event to every open watch."""
         self.send_raw(_encode_event(kind, obj))
 
     def send_raw(self, line: bytes) -> None:
@@ -184,7 +185,7 @@ class FakeApi:
         self.send("ERROR", status(410, "Expired", "too old resource version"))
 
     def end_watches(self) -> None:
-        """End every open watch as its timeout would."""
+        """Close every open watch cleanly, as a timeout would."""
         for watcher in self._watchers:
             watcher.lines.put_nowait(None)
 
@@ -198,7 +199,7 @@ class FakeApi:
     def watch_count(self) -> int:
         return len(self._watchers)
 
-    # serving
+    # Request handling
 
     def _record(self, kind: str, collection: str, obj: Json) -> None:
         self._history.append((self._version, collection, {"type": kind, "object": obj}))
@@ -307,7 +308,7 @@ def _encode_event(kind: str, obj: Json) -> bytes:
 
 
 def _split_path(path: str) -> tuple[str, str, str]:
-    """Collection without namespace, namespace, name."""
+    """Split a URL path into (collection, namespace, name)."""
     parts = path.strip("/").split("/")
     head = 3 if parts[0] == "apis" else 2
     prefix, rest = parts[:head], parts[head:]

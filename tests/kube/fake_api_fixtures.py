@@ -1,4 +1,4 @@
-"""A fake API and a client of it, as fixtures: name both in a conftest or a test module that wants them."""
+"""The `api` and `client` fixtures, for import into conftest files and test modules."""
 
 from __future__ import annotations
 

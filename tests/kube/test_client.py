@@ -40,7 +40,7 @@ def thing(name: str, **spec: Any) -> dict[str, Any]:
     }
 
 
-async def test_objects_live_from_create_to_delete(api: FakeApi, client: Client) -> None:
+async def test_client_creates_reads_updates_and_deletes(api: FakeApi, client: Client) -> None:
     created = await client.create(THINGS, thing("a", size=1))
     assert await client.get(THINGS, namespace="ns", name="a") == created
     updated = await client.update(THINGS, created | {"spec": {"size": 2}})
@@ -52,7 +52,7 @@ async def test_objects_live_from_create_to_delete(api: FakeApi, client: Client) 
         await client.get(THINGS, namespace="ns", name="a")
 
 
-async def test_refusals_carry_their_class(api: FakeApi, client: Client) -> None:
+async def test_rejected_writes_raise_specific_errors(api: FakeApi, client: Client) -> None:
     created = await client.create(THINGS, thing("a"))
     with pytest.raises(AlreadyExists):
         await client.create(THINGS, thing("a"))
@@ -63,7 +63,7 @@ async def test_refusals_carry_their_class(api: FakeApi, client: Client) -> None:
         await client.delete(THINGS, namespace="ns", name="a", uid="another")
 
 
-async def test_writes_say_who_writes_and_how(api: FakeApi, client: Client) -> None:
+async def test_writes_send_the_expected_path_query_and_content_type(api: FakeApi, client: Client) -> None:
     await client.create(THINGS, thing("a"), dry_run=True, field_validation="Strict")
     await client.update(THINGS, thing("a"), field_manager="other")
     await client.patch_merge(THINGS, {"spec": {}}, namespace="ns", name="a")
@@ -133,7 +133,7 @@ async def test_writes_say_who_writes_and_how(api: FakeApi, client: Client) -> No
     ]
 
 
-async def test_list_gathers_all_pages_of_one_version(api: FakeApi, client: Client) -> None:
+async def test_list_fetches_all_pages(api: FakeApi, client: Client) -> None:
     for number in range(7):
         api.put(COLLECTION, thing(f"t{number}"))
     listing = await client.list(THINGS, limit=3, label_selector="a=b", field_selector="metadata.name!=x")
@@ -144,7 +144,7 @@ async def test_list_gathers_all_pages_of_one_version(api: FakeApi, client: Clien
     assert {request.query["fieldSelector"] for request in api.requests} == {"metadata.name!=x"}
 
 
-async def test_list_is_narrowed_to_a_namespace(api: FakeApi, client: Client) -> None:
+async def test_list_filters_by_namespace(api: FakeApi, client: Client) -> None:
     api.put(COLLECTION, thing("a"))
     other = thing("b")
     other["metadata"]["namespace"] = "other"
@@ -153,7 +153,7 @@ async def test_list_is_narrowed_to_a_namespace(api: FakeApi, client: Client) -> 
     assert [item["metadata"]["name"] for item in (await client.list(THINGS, namespace="other")).items] == ["b"]
 
 
-async def test_a_listing_that_expires_between_pages_is_no_result(api: FakeApi, client: Client) -> None:
+async def test_expired_continue_token_raises_gone(api: FakeApi, client: Client) -> None:
     for number in range(3):
         api.put(COLLECTION, thing(f"t{number}"))
     pages = client.list_pages(THINGS, limit=2)
@@ -164,7 +164,7 @@ async def test_a_listing_that_expires_between_pages_is_no_result(api: FakeApi, c
             await anext(pages)
 
 
-async def test_server_messages_and_delays_reach_the_caller(api: FakeApi, client: Client) -> None:
+async def test_errors_include_the_server_message_and_retry_after(api: FakeApi, client: Client) -> None:
     api.fail_next(lambda: error_response(429, "TooManyRequests", "slow down", headers={"Retry-After": "9"}))
     with pytest.raises(TooManyRequests, match="slow down") as caught:
         await client.list(THINGS)
@@ -175,7 +175,7 @@ async def test_server_messages_and_delays_reach_the_caller(api: FakeApi, client:
 
 
 @pytest.mark.parametrize("text", ["<html>", "[]", "", "null"])
-async def test_success_without_an_object_is_a_failure(api: FakeApi, client: Client, text: str) -> None:
+async def test_non_object_response_raises_unavailable(api: FakeApi, client: Client, text: str) -> None:
     api.fail_next(lambda: web.Response(text=text))
     with pytest.raises(Unavailable):
         await client.get(THINGS, namespace="ns", name="a")
@@ -188,23 +188,22 @@ async def test_redirects_are_not_followed(api: FakeApi, client: Client) -> None:
     assert len(api.requests) == 1
 
 
-async def test_no_server_is_unavailable_and_says_where(api: FakeApi, client: Client) -> None:
+async def test_connection_error_includes_the_url(api: FakeApi, client: Client) -> None:
     await api.stop()
     with pytest.raises(Unavailable, match=f"GET {api.url}/apis/x.io/v1/things: "):
         await client.list(THINGS)
 
 
-async def test_a_silent_server_is_given_up(api: FakeApi, client: Client) -> None:
-    async with Client(ClientConfig(api.url), timeout_s=5) as hasty:
-        api.intercept(lambda request: Never())
+async def test_request_times_out_when_the_server_hangs(api: FakeApi, client: Client) -> None:
+    async with Client(ClientConfig(api.url), timeout_s=5) as short_timeout_client:
+        api.intercept(lambda request: HangingResponse())
         before = asyncio.get_running_loop().time()
         with pytest.raises(Unavailable, match="no answer in time"):
-            await hasty.list(THINGS)
+            await short_timeout_client.list(THINGS)
         assert 4 < asyncio.get_running_loop().time() - before < 7
 
 
-class Never(web.StreamResponse):
-    """A response that begins only when nobody waits for it any more."""
+class HangingResponse(web.StreamResponse):
 
     async def prepare(self, request: web.BaseRequest) -> None:
         await asyncio.sleep(3600)
@@ -225,17 +224,17 @@ async def test_many_requests_run_in_parallel(api: FakeApi, client: Client) -> No
     assert 1 < api.connections <= 64
 
 
-async def test_warnings_of_the_server_do_not_disturb(api: FakeApi, client: Client) -> None:
+async def test_warning_header_does_not_fail_the_request(api: FakeApi, client: Client) -> None:
     api.fail_next(lambda: web.json_response(thing("a"), headers={"Warning": '299 - "x.io/v1 Thing is deprecated"'}))
     assert await client.get(THINGS, namespace="ns", name="a") == thing("a")
 
 
-async def test_a_client_is_used_inside_async_with(api: FakeApi) -> None:
+async def test_unopened_client_raises(api: FakeApi) -> None:
     with pytest.raises(RuntimeError, match="async with"):
         await Client(ClientConfig(api.url)).list(THINGS)
 
 
-async def test_a_client_is_opened_once(client: Client) -> None:
+async def test_opening_a_client_twice_raises(client: Client) -> None:
     with pytest.raises(RuntimeError, match="open already"):
         await client.__aenter__()
 
@@ -251,8 +250,8 @@ async def test_token_is_sent_with_every_request(api: FakeApi) -> None:
     assert api.requests[0].path == COLLECTION
 
 
-class Rotating:
-    """Credentials that must be renewed before the server takes them."""
+class RotatingCredentials:
+    """Credentials that the server rejects until they are renewed."""
 
     def __init__(self, api: FakeApi) -> None:
         self.renewals = 0
@@ -271,32 +270,32 @@ class Rotating:
         return True
 
 
-async def test_refused_credentials_are_renewed_once_for_all_requests(api: FakeApi) -> None:
-    rotating = Rotating(api)
-    access = ClientConfig(api.url, authorization=rotating.authorization, renew=rotating.renew)
-    async with Client(access) as client:
+async def test_concurrent_401s_share_one_credential_refresh(api: FakeApi) -> None:
+    rotating = RotatingCredentials(api)
+    config = ClientConfig(api.url, authorization=rotating.authorization, renew=rotating.renew)
+    async with Client(config) as client:
         await asyncio.gather(*(client.list(THINGS) for _ in range(10)))
         assert rotating.renewals == 1
 
 
-async def test_credentials_that_stay_refused_are_an_error(api: FakeApi, client: Client) -> None:
+async def test_401_without_new_credentials_raises_unauthorized(api: FakeApi, client: Client) -> None:
     api.intercept(lambda request: error_response(401, "Unauthorized", "who are you"))
     with pytest.raises(Unauthorized, match="who are you"):
         await client.list(THINGS)
     assert len(api.requests) == 1
 
 
-async def test_what_was_refused_is_not_sent_again_for_a_leader_whose_time_is_up(api: FakeApi) -> None:
-    leads = True
-    rotating = Rotating(api)
+async def test_write_is_not_retried_after_leadership_is_lost(api: FakeApi) -> None:
+    is_leader = True
+    rotating = RotatingCredentials(api)
 
     async def renew() -> bool:
-        nonlocal leads
-        leads = False
+        nonlocal is_leader
+        is_leader = False
         return await rotating.renew()
 
     async def lead() -> None:
-        set_leader_check(lambda: leads)
+        set_leader_check(lambda: is_leader)
         await client.create(THINGS, thing("a"))
 
     async with Client(ClientConfig(api.url, authorization=rotating.authorization, renew=renew)) as client:
@@ -305,35 +304,35 @@ async def test_what_was_refused_is_not_sent_again_for_a_leader_whose_time_is_up(
     assert [each.method for each in api.requests] == ["POST"]
 
 
-async def test_a_write_that_gets_its_connection_when_the_time_is_up_does_not_go_out(api: FakeApi) -> None:
-    leads = True
+async def test_write_is_cancelled_when_leadership_is_lost_while_queued(api: FakeApi) -> None:
+    is_leader = True
 
-    async def follow() -> None:
+    async def watch() -> None:
         async for _ in client.watch(THINGS, resource_version="100", timeout_s=60, idle_timeout_s=20):
             pass
 
     async def lead(write: Awaitable[object]) -> None:
-        set_leader_check(lambda: leads)
+        set_leader_check(lambda: is_leader)
         await write
 
     async with Client(ClientConfig(api.url), connections=1) as client:
-        busy = asyncio.create_task(follow())
+        busy = asyncio.create_task(watch())
         await eventually(lambda: api.watch_count == 1)
         waiting = [
             asyncio.create_task(lead(client.create(THINGS, thing("a")))),
             asyncio.create_task(lead(client.list(THINGS))),
         ]
         await asyncio.sleep(0)
-        leads = False
+        is_leader = False
         busy.cancel()
         written, read = await asyncio.gather(*waiting, return_exceptions=True)
         assert isinstance(written, asyncio.CancelledError)
         assert read is None
-        await client.create(THINGS, thing("b"))  # the one connection is not lost
+        await client.create(THINGS, thing("b"))  # The connection was not leaked.
     assert [each.method for each in api.requests if not each.is_watch] == ["GET", "POST"]
 
 
-async def test_a_failing_renewal_is_an_error_of_ours(api: FakeApi) -> None:
+async def test_credential_refresh_error_propagates(api: FakeApi) -> None:
     async def renew() -> bool:
         raise ConfigError("the credential plugin failed")
 
@@ -345,7 +344,7 @@ async def test_a_failing_renewal_is_an_error_of_ours(api: FakeApi) -> None:
     assert api.connections == 1
 
 
-async def test_access_may_be_found_out_when_the_client_opens(api: FakeApi) -> None:
+async def test_config_loader_runs_when_the_client_opens(api: FakeApi) -> None:
     async def source() -> ClientConfig:
         return ClientConfig(api.url)
 
@@ -363,7 +362,7 @@ async def events(api: FakeApi, client: Client) -> AsyncIterator[AsyncGenerator[W
         yield stream
 
 
-async def test_watch_tells_what_happens_after_the_version(api: FakeApi, events: AsyncGenerator[WatchEvent]) -> None:
+async def test_watch_yields_events_after_the_resource_version(api: FakeApi, events: AsyncGenerator[WatchEvent]) -> None:
     api.put(COLLECTION, thing("a", size=1))
     added = await anext(events)
     assert (added.type, added.object["spec"]) == (WatchEventType.ADDED, {"size": 1})
@@ -383,12 +382,12 @@ async def test_watch_tells_what_happens_after_the_version(api: FakeApi, events: 
     }
 
 
-async def test_watch_ends_quietly_with_its_timeout(api: FakeApi, client: Client) -> None:
+async def test_watch_ends_without_error_on_timeout(api: FakeApi, client: Client) -> None:
     async with aclosing(client.watch(THINGS, resource_version="100", timeout_s=60)) as stream:
         assert [event async for event in stream] == []
 
 
-async def test_expired_history_is_gone_by_status_and_in_the_stream(
+async def test_watch_raises_gone_for_410_response_and_error_event(
     api: FakeApi, client: Client, events: AsyncGenerator[WatchEvent]
 ) -> None:
     api.put(COLLECTION, thing("a"))
@@ -402,7 +401,7 @@ async def test_expired_history_is_gone_by_status_and_in_the_stream(
             await anext(stream)
 
 
-async def test_cut_connection_and_silence_are_unavailable(
+async def test_watch_raises_unavailable_on_disconnect_and_idle_timeout(
     api: FakeApi, client: Client, events: AsyncGenerator[WatchEvent]
 ) -> None:
     api.put(COLLECTION, thing("a"))
@@ -417,12 +416,12 @@ async def test_cut_connection_and_silence_are_unavailable(
     assert 19 < asyncio.get_running_loop().time() - before < 25
 
 
-async def test_large_events_pass(api: FakeApi, events: AsyncGenerator[WatchEvent]) -> None:
+async def test_watch_handles_large_events(api: FakeApi, events: AsyncGenerator[WatchEvent]) -> None:
     api.put(COLLECTION, thing("a", text="x" * 3_000_000))
     assert len((await anext(events)).object["spec"]["text"]) == 3_000_000
 
 
-async def test_leaving_a_watch_closes_its_connection(api: FakeApi, client: Client) -> None:
+async def test_closing_a_watch_closes_its_connection(api: FakeApi, client: Client) -> None:
     api.put(COLLECTION, thing("a"))
     async with aclosing(client.watch(THINGS, resource_version="100")) as stream:
         await anext(stream)
@@ -430,7 +429,7 @@ async def test_leaving_a_watch_closes_its_connection(api: FakeApi, client: Clien
     await eventually(lambda: api.watch_count == 0)
 
 
-async def test_the_watcher_learns_when_the_server_has_accepted(api: FakeApi, client: Client) -> None:
+async def test_on_open_is_called_when_the_watch_is_accepted(api: FakeApi, client: Client) -> None:
     accepted = asyncio.Event()
     async with aclosing(client.watch(THINGS, resource_version="100", on_open=accepted.set)) as stream:
         waiting = asyncio.ensure_future(anext(stream))

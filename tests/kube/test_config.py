@@ -1,4 +1,4 @@
-"""Finding the API server, with real TLS where it matters."""
+"""Tests for kubeconfig lookup, credentials and TLS settings."""
 
 from __future__ import annotations
 
@@ -44,16 +44,16 @@ def kubeconfig(path: Path, server: str, user: dict[str, Any] | None = None, **cl
 
 
 async def seen(api: FakeApi, **options: Any) -> Request:
-    """What the server sees of a connected client."""
+    """Connect, send one request, and return it as the server received it."""
     async with connect(**options) as client:
         await client.list(THINGS)
     return api.requests[-1]
 
 
-# which source
+# source precedence
 
 
-def test_the_named_file_comes_first(tmp_path: Path) -> None:
+def test_explicit_kubeconfig_takes_precedence(tmp_path: Path) -> None:
     named = kubeconfig(tmp_path / "named", "http://x")
     other = kubeconfig(tmp_path / "other", "http://y")
     found = find_files(
@@ -62,7 +62,7 @@ def test_the_named_file_comes_first(tmp_path: Path) -> None:
     assert found == KubeconfigFiles((named,), str(named))
 
 
-def test_then_the_environment_then_the_pod_then_home(tmp_path: Path) -> None:
+def test_fallback_order_is_environment_then_in_cluster_then_home(tmp_path: Path) -> None:
     (tmp_path / ".kube").mkdir()
     home = kubeconfig(tmp_path / ".kube" / "config", "http://x")
     listed = kubeconfig(tmp_path / "listed", "http://y")
@@ -74,12 +74,12 @@ def test_then_the_environment_then_the_pod_then_home(tmp_path: Path) -> None:
     assert find_files(None, {"HOME": str(tmp_path)}) == KubeconfigFiles((home,), str(home))
 
 
-def test_without_any_source_the_error_says_what_was_tried(tmp_path: Path) -> None:
+def test_missing_config_error_lists_the_sources_tried(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="KUBECONFIG is not set"):
         connect(environ={"HOME": str(tmp_path)})
 
 
-def test_a_named_file_that_is_missing_is_not_passed_over(tmp_path: Path) -> None:
+def test_missing_explicit_kubeconfig_raises(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="found no file at /"):
         connect(tmp_path / "absent")
 
@@ -87,13 +87,13 @@ def test_a_named_file_that_is_missing_is_not_passed_over(tmp_path: Path) -> None
 # kubeconfig files
 
 
-async def test_token_user(api: FakeApi, tmp_path: Path) -> None:
+async def test_token_is_sent_as_bearer_auth(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", api.url, {"token": "secret"})
     request = await seen(api, kubeconfig=file)
     assert request.headers["Authorization"] == "Bearer secret"
 
 
-async def test_context_chooses_the_user(api: FakeApi, tmp_path: Path) -> None:
+async def test_context_selects_the_user(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", api.url, {"token": "secret"})
     request = await seen(api, kubeconfig=file, context="anonymous")
     assert "Authorization" not in request.headers
@@ -123,13 +123,13 @@ async def test_rejected_token_is_reloaded_only_for_the_same_server(api: FakeApi,
         await client.list(THINGS)
 
 
-async def test_password_user(api: FakeApi, tmp_path: Path) -> None:
+async def test_password_is_sent_as_basic_auth(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", api.url, {"username": "me", "password": "pw"})
     request = await seen(api, kubeconfig=file)
     assert request.headers["Authorization"] == "Basic " + base64.b64encode(b"me:pw").decode()
 
 
-async def test_files_of_the_environment_are_merged(api: FakeApi, tmp_path: Path) -> None:
+async def test_kubeconfig_env_files_are_merged(api: FakeApi, tmp_path: Path) -> None:
     first = tmp_path / "first"
     first.write_text(
         yaml.safe_dump(
@@ -144,7 +144,7 @@ async def test_files_of_the_environment_are_merged(api: FakeApi, tmp_path: Path)
     assert request.headers["Authorization"] == "Bearer secret"
 
 
-async def test_proxy_of_the_cluster(api: FakeApi, tmp_path: Path) -> None:
+async def test_requests_use_the_cluster_proxy_url(api: FakeApi, tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", "http://api.invalid:8080", {"token": "secret"}, **{"proxy-url": api.url})
     request = await seen(api, kubeconfig=file)
     assert (request.headers["Host"], request.path) == ("api.invalid:8080", "/apis/x.io/v1/things")
@@ -166,7 +166,7 @@ async def test_proxy_of_the_cluster(api: FakeApi, tmp_path: Path) -> None:
         "{current-context: a, contexts: [{name: a}], clusters: [{name: c}], users: []}",
     ],
 )
-async def test_broken_files_are_named(tmp_path: Path, text: str) -> None:
+async def test_invalid_kubeconfig_error_names_the_file(tmp_path: Path, text: str) -> None:
     file = tmp_path / "broken"
     file.write_text(text)
     with pytest.raises(ConfigError, match=f"kubeconfig {file}: "):
@@ -174,14 +174,14 @@ async def test_broken_files_are_named(tmp_path: Path, text: str) -> None:
             pass
 
 
-async def test_an_unknown_context_is_named(tmp_path: Path) -> None:
+async def test_unknown_context_raises(tmp_path: Path) -> None:
     file = kubeconfig(tmp_path / "config", "http://x")
     with pytest.raises(ConfigError, match="other"):
         async with connect(file, "other"):
             pass
 
 
-def test_a_context_makes_no_sense_in_a_pod() -> None:
+def test_context_is_rejected_with_in_cluster_config() -> None:
     with pytest.raises(ConfigError, match="Context 'main'"):
         connect(context="main", environ={"KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"})
 
@@ -202,7 +202,7 @@ def plugin(tmp_path: Path, body: str) -> dict[str, Any]:
     }
 
 
-async def test_plugin_tokens_are_used_and_renewed_when_refused(api: FakeApi, tmp_path: Path) -> None:
+async def test_plugin_token_is_refreshed_after_401(api: FakeApi, tmp_path: Path) -> None:
     body = f"""
 import json, pathlib
 counter = pathlib.Path({str(tmp_path / "counter")!r})
@@ -227,7 +227,7 @@ print(json.dumps({{"apiVersion": "client.authentication.k8s.io/v1", "kind": "Exe
 
 
 @pytest.mark.parametrize("body", ["import sys; sys.exit('no session')", "print('{}')", "print('nonsense')"])
-async def test_a_plugin_that_fails_is_no_anonymous_access(api: FakeApi, tmp_path: Path, body: str) -> None:
+async def test_failing_plugin_does_not_fall_back_to_anonymous(api: FakeApi, tmp_path: Path, body: str) -> None:
     file = kubeconfig(tmp_path / "config", api.url, plugin(tmp_path, body))
     with pytest.raises(ConfigError, match="credential plugin"):
         async with connect(file):
@@ -240,7 +240,7 @@ async def test_a_plugin_that_fails_is_no_anonymous_access(api: FakeApi, tmp_path
 
 @dataclass(frozen=True)
 class Tls:
-    """A certificate authority, a certificate for 127.0.0.1 and one for a client."""
+    """A CA and one certificate that both the server and the client use."""
 
     ca: Path
     cert: Path
@@ -287,7 +287,7 @@ def tls(tmp_path_factory: pytest.TempPathFactory) -> Tls:
 
 @pytest.fixture
 async def tls_url(tls: Tls) -> Any:
-    """A server that wants a client certificate of the same authority."""
+    """The URL of a server that requires a client certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_verify_locations(tls.ca)
     context.load_cert_chain(tls.cert, tls.key)
@@ -309,7 +309,7 @@ def data(path: Path) -> str:
     return base64.b64encode(path.read_bytes()).decode()
 
 
-async def test_client_certificates_and_authorities_by_file_and_by_value(tls_url: str, tls: Tls, tmp_path: Path) -> None:
+async def test_certificates_load_from_files_and_inline_data(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     by_file = kubeconfig(
         tmp_path / "files",
         tls_url,
@@ -327,14 +327,14 @@ async def test_client_certificates_and_authorities_by_file_and_by_value(tls_url:
             assert (await client.list(THINGS)).items == []
 
 
-async def test_an_unknown_authority_is_refused(tls_url: str, tls: Tls, tmp_path: Path) -> None:
+async def test_untrusted_ca_is_rejected(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     user = {"client-certificate": str(tls.cert), "client-key": str(tls.key)}
     async with connect(kubeconfig(tmp_path / "config", tls_url, user)) as client:
         with pytest.raises(Unavailable, match="certificate"):
             await client.list(THINGS)
 
 
-async def test_a_wrong_server_name_is_refused(tls_url: str, tls: Tls, tmp_path: Path) -> None:
+async def test_wrong_server_name_is_rejected(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     user = {"client-certificate": str(tls.cert), "client-key": str(tls.key)}
     cluster: dict[str, Any] = {"certificate-authority": str(tls.ca), "tls-server-name": "other.example"}
     async with connect(kubeconfig(tmp_path / "config", tls_url, user, **cluster)) as client:
@@ -342,7 +342,7 @@ async def test_a_wrong_server_name_is_refused(tls_url: str, tls: Tls, tmp_path: 
             await client.list(THINGS)
 
 
-async def test_missing_and_broken_certificate_files_are_named(tls: Tls, tmp_path: Path) -> None:
+async def test_missing_or_invalid_ca_file_raises_config_error(tls: Tls, tmp_path: Path) -> None:
     broken = tmp_path / "broken.pem"
     broken.write_text("nonsense")
     for path in (tmp_path / "absent.pem", broken):
@@ -353,10 +353,10 @@ async def test_missing_and_broken_certificate_files_are_named(tls: Tls, tmp_path
                 pass
 
 
-# in a pod
+# in-cluster configuration
 
 
-async def test_service_account_of_the_pod(
+async def test_in_cluster_config_requires_the_service_account_token(
     api: FakeApi, tls: Tls, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     token = tmp_path / "token"
@@ -373,10 +373,10 @@ async def test_service_account_of_the_pod(
             pass
 
 
-async def test_a_token_that_was_exchanged_is_read_again_when_the_old_one_is_refused(
+async def test_rotated_service_account_token_is_reloaded_after_401(
     tls: Tls, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """At once, whatever a clock says that was set back since the old one was read."""
+    """The reload must not wait for the library's clock-based expiry."""
     seen: list[str] = []
     accepted = "bearer first"
 

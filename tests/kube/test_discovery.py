@@ -39,14 +39,14 @@ def served(api: FakeApi) -> dict[str, Any]:
     return documents
 
 
-async def test_the_server_says_which_resource_a_kind_is(served: dict[str, Any], client: Client) -> None:
+async def test_resolve_kind_returns_the_resource(served: dict[str, Any], client: Client) -> None:
     discovery = Discovery(client)
     thing = await discovery.resolve_kind("x.io/v1", "Thing")
     assert thing == ResourceRef("x.io", "v1", "things", "Thing", namespaced=False)
     assert await discovery.resolve_kind("v1", "ConfigMap") == ResourceRef("", "v1", "configmaps", "ConfigMap")
 
 
-async def test_a_kind_is_asked_for_again_when_it_was_not_there(
+async def test_cache_is_refreshed_only_on_a_miss(
     api: FakeApi, served: dict[str, Any], client: Client
 ) -> None:
     discovery = Discovery(client)
@@ -54,17 +54,17 @@ async def test_a_kind_is_asked_for_again_when_it_was_not_there(
         await discovery.resolve_kind("x.io/v1", "Other")
     served["/apis/x.io/v1"]["resources"].append(entry("others", "Other"))
     assert (await discovery.resolve_kind("x.io/v1", "Other")).plural == "others"
-    asked = len(api.requests)
+    request_count = len(api.requests)
     await discovery.resolve_kind("x.io/v1", "Other")
-    assert len(api.requests) == asked
+    assert len(api.requests) == request_count
 
 
-async def test_an_unknown_group_is_not_served(served: dict[str, Any], client: Client) -> None:
+async def test_unknown_group_raises_resource_not_served(served: dict[str, Any], client: Client) -> None:
     with pytest.raises(ResourceNotServed, match=r"kind 'Thing' in 'y\.io/v1'"):
         await Discovery(client).resolve_kind("y.io/v1", "Thing")
 
 
-async def test_the_versions_that_have_the_kind_are_named(served: dict[str, Any], client: Client) -> None:
+async def test_unserved_version_error_lists_available_versions(served: dict[str, Any], client: Client) -> None:
     served["/apis/x.io"] = {"versions": [{"groupVersion": f"x.io/{version}"} for version in ("v2", "v1", "v0")]}
     served["/apis/x.io/v2"] = {"resources": [entry("others", "Other")]}
     with pytest.raises(ResourceNotServed) as refused:
@@ -72,8 +72,8 @@ async def test_the_versions_that_have_the_kind_are_named(served: dict[str, Any],
     assert refused.value.message == "the server does not serve kind 'Thing' in 'x.io/v3'; it serves it in 'x.io/v1'"
 
 
-async def test_everything_is_listed_core_first_without_subresources(served: dict[str, Any], client: Client) -> None:
-    del served["/apis/x.io/v1"]  # a group that went away meanwhile
+async def test_preferred_resources_list_core_first_without_subresources(served: dict[str, Any], client: Client) -> None:
+    del served["/apis/x.io/v1"]  # Simulate a group that is removed during discovery.
     served["/api"] = {"kind": "APIVersions", "versions": ["v1"]}
     found = await Discovery(client).list_preferred_resources()
     assert [resource.ref.plural for resource in found] == ["configmaps", "deployments"]

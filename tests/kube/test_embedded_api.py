@@ -1,4 +1,4 @@
-"""Client, informer, elector and recorder against the embedded API server: the fake of the other tests is held to it."""
+"""Integration tests for the client library against the embedded API server."""
 
 from __future__ import annotations
 
@@ -83,14 +83,14 @@ async def client(server: ApiServer) -> AsyncIterator[Client]:
 
 @pytest.fixture
 async def things(client: Client) -> Client:
-    """A client of a server that serves things."""
+    """A client for a server with the Thing CRD installed."""
     await client.create(DEFINITIONS, DEFINITION)
     await until(lambda: client.list(THINGS))
     return client
 
 
 async def until(attempt: Callable[[], Any]) -> Any:
-    """Repeat until it raises no KubeError and its result is not False."""
+    """Retry until the call neither raises KubeError nor returns False."""
     async with asyncio.timeout(30):
         while True:
             try:
@@ -126,7 +126,7 @@ async def background(work: Any) -> AsyncIterator[asyncio.Task[None]]:
             await task
 
 
-async def test_verbs(client: Client) -> None:
+async def test_client_creates_updates_patches_and_deletes(client: Client) -> None:
     created = await client.create(CONFIG_MAPS, config("a", x="1"))
     with pytest.raises(AlreadyExists):
         await client.create(CONFIG_MAPS, config("a"))
@@ -155,7 +155,7 @@ async def test_dry_run_stores_nothing(client: Client) -> None:
         await client.get(CONFIG_MAPS, namespace="default", name="a")
 
 
-async def test_server_side_apply(things: Client) -> None:
+async def test_server_side_apply_merges_fields_and_detects_conflicts(things: Client) -> None:
     await things.apply(THINGS, thing("a", size=1), manager="one")
     merged = await things.apply(THINGS, thing("a", colour="red"), manager="two")
     assert merged["spec"] == {"size": 1, "colour": "red"}
@@ -170,7 +170,7 @@ async def test_server_side_apply(things: Client) -> None:
     assert (with_status["spec"], with_status["status"]) == ({"size": 2}, {"seen": 1})
 
 
-async def test_refusals_name_their_fields(things: Client) -> None:
+async def test_invalid_and_oversized_objects_are_rejected(things: Client) -> None:
     with pytest.raises(Invalid) as caught:
         await things.create(THINGS, thing("a", size=0))
     assert [cause.field for cause in caught.value.causes] == ["spec.size"]
@@ -182,7 +182,7 @@ async def test_refusals_name_their_fields(things: Client) -> None:
     assert len(large["spec"]["colour"]) == 1_400_000
 
 
-async def test_missing_resources_are_not_missing_objects(client: Client) -> None:
+async def test_unserved_resource_is_distinct_from_not_found(client: Client) -> None:
     for attempt in (
         client.list(THINGS),
         client.get(THINGS, namespace="default", name="a"),
@@ -195,14 +195,14 @@ async def test_missing_resources_are_not_missing_objects(client: Client) -> None
         await client.create(CONFIG_MAPS, config("a") | {"metadata": {"namespace": "nowhere", "name": "a"}})
 
 
-async def test_pages(client: Client) -> None:
+async def test_list_fetches_all_pages(client: Client) -> None:
     for number in range(7):
         await client.create(CONFIG_MAPS, config(f"c{number}"))
     listing = await client.list(CONFIG_MAPS, namespace="default", limit=3)
     assert [ObjectKey.parse(item).name for item in listing.items] == [f"c{number}" for number in range(7)]
 
 
-async def test_watch(client: Client) -> None:
+async def test_watch_yields_added_event(client: Client) -> None:
     version = (await client.list(CONFIG_MAPS)).resource_version
     async with aclosing(client.watch(CONFIG_MAPS, resource_version=version, timeout_s=5)) as events:
         created = await client.create(CONFIG_MAPS, config("a"))
@@ -210,7 +210,7 @@ async def test_watch(client: Client) -> None:
         assert (event.type, event.object) == (WatchEventType.ADDED, created)
 
 
-async def test_informer_follows_through_a_restart(tmp_path: Path) -> None:
+async def test_informer_survives_a_server_restart(tmp_path: Path) -> None:
     first = InsecureApiServer(tmp_path)
     await first.start()
     port = first.port
@@ -219,23 +219,23 @@ async def test_informer_follows_through_a_restart(tmp_path: Path) -> None:
         async with background(informer.run()):
             await client.create(CONFIG_MAPS, config("a"))
             await client.create(CONFIG_MAPS, config("b"))
-            await until(lambda: holds(lambda: len(informer) == 2))
+            await until(lambda: evaluate(lambda: len(informer) == 2))
             await first.stop()
             async with InsecureApiServer(tmp_path, port=port):
                 await until(lambda: client.create(CONFIG_MAPS, config("c")))
                 await client.delete(CONFIG_MAPS, namespace="default", name="a")
-                await until(lambda: holds(lambda: {key.name for key, _ in informer.items()} == {"b", "c"}))
+                await until(lambda: evaluate(lambda: {key.name for key, _ in informer.items()} == {"b", "c"}))
                 assert informer.contact_age_s() < 10
 
 
-async def holds(condition: Callable[[], bool]) -> bool:
+async def evaluate(condition: Callable[[], bool]) -> bool:
     return condition()
 
 
-async def test_a_finalizer_holds_the_object_until_it_is_removed(things: Client) -> None:
-    held = thing("a", size=1)
-    held["metadata"]["finalizers"] = ["x.io/held"]
-    await things.create(THINGS, held)
+async def test_finalizer_blocks_deletion_until_removed(things: Client) -> None:
+    obj = thing("a", size=1)
+    obj["metadata"]["finalizers"] = ["x.io/held"]
+    await things.create(THINGS, obj)
     deleting = await things.delete(THINGS, namespace="default", name="a")
     assert ObjectMeta.parse(deleting).deleting
     await things.patch_merge(THINGS, {"metadata": {"finalizers": None}}, namespace="default", name="a")
@@ -243,7 +243,7 @@ async def test_a_finalizer_holds_the_object_until_it_is_removed(things: Client) 
         await things.get(THINGS, namespace="default", name="a")
 
 
-async def test_lease_passes_from_one_process_to_another(client: Client) -> None:
+async def test_lease_is_handed_over_when_the_leader_stops(client: Client) -> None:
     leaders: list[str] = []
 
     def contender(name: str) -> Any:
@@ -257,25 +257,25 @@ async def test_lease_passes_from_one_process_to_another(client: Client) -> None:
         return elector.run(body)
 
     async with background(contender("a")):
-        await until(lambda: holds(lambda: leaders == ["a"]))
+        await until(lambda: evaluate(lambda: leaders == ["a"]))
         async with background(contender("b")) as b:
             await client.patch_merge(LEASES, {"metadata": {"labels": {"x": "y"}}}, namespace="default", name="manager")
-            await until(lambda: holds(lambda: not b.done()))
+            await until(lambda: evaluate(lambda: not b.done()))
         assert leaders == ["a"]
     async with background(contender("c")):
-        await until(lambda: holds(lambda: leaders == ["a", "c"]))
+        await until(lambda: evaluate(lambda: leaders == ["a", "c"]))
         lease = await client.get(LEASES, namespace="default", name="manager")
         assert (lease["spec"]["holderIdentity"], lease["spec"]["leaseTransitions"]) == ("c", 1)
 
 
-async def test_events_are_found_by_what_they_are_about(client: Client) -> None:
+async def test_recorded_events_are_selectable_by_involved_object(client: Client) -> None:
     created = await client.create(CONFIG_MAPS, config("a"))
     regarding = ObjectReference.from_meta(CONFIG_MAPS, ObjectMeta.parse(created))
     recorder = EventRecorder(client, "composer")
     async with background(recorder.run()):
         for _ in range(2):
             recorder.event(regarding, EventType.NORMAL, "Programmed", "served")
-            await until(lambda: holds(lambda: recorder.pending == 0))
+            await until(lambda: evaluate(lambda: recorder.pending == 0))
 
         async def counted() -> bool:
             found = await client.list(

@@ -36,7 +36,7 @@ def body(code: int, reason: str, message: str = "m", **details: Any) -> bytes:
         (504, "Timeout", errors.ServerTimeout),
     ],
 )
-def test_each_answer_has_its_class(code: int, reason: str, expected: type[KubeError]) -> None:
+def test_status_maps_to_the_error_class(code: int, reason: str, expected: type[KubeError]) -> None:
     error = errors.from_response(code, body(code, reason, "what the server says"))
     assert type(error) is expected
     assert (error.code, error.reason, error.message, str(error)) == (
@@ -47,14 +47,14 @@ def test_each_answer_has_its_class(code: int, reason: str, expected: type[KubeEr
     )
 
 
-def test_missing_object_and_missing_resource_are_told_apart() -> None:
+def test_404_distinguishes_missing_object_from_unserved_resource() -> None:
     assert type(errors.from_response(404, body(404, "NotFound", name="www"))) is errors.NotFound
     assert type(errors.from_response(404, body(404, "NotFound"))) is errors.ResourceNotServed
     assert type(errors.from_response(404, b"404 page not found\n")) is errors.ResourceNotServed
     assert not issubclass(errors.ResourceNotServed, errors.NotFound)
 
 
-def test_causes_of_a_refusal_are_kept() -> None:
+def test_status_causes_are_preserved() -> None:
     cause = {"field": "spec.ttl", "reason": "FieldValueInvalid", "message": "must be positive"}
     error = errors.from_response(422, body(422, "Invalid", causes=[cause, {"field": "spec.name"}]))
     assert error.causes == (
@@ -67,34 +67,34 @@ def test_causes_of_a_refusal_are_kept() -> None:
     ("header", "details", "expected"),
     [("7", {}, 7.0), (None, {"retryAfterSeconds": 3}, 3.0), (None, {}, 1.0), ("soon", {}, 1.0), ("-1", {}, 1.0)],
 )
-def test_throttling_always_says_how_long(header: str | None, details: dict[str, Any], expected: float) -> None:
+def test_429_always_has_retry_after(header: str | None, details: dict[str, Any], expected: float) -> None:
     error = errors.from_response(429, body(429, "TooManyRequests", **details), header)
     assert error.retry_after_s == expected
     assert errors.from_response(429, b"", header).retry_after_s == (7.0 if header == "7" else 1.0)
 
 
-def test_size_limit_of_etcd_is_recognised_behind_a_500() -> None:
+def test_etcd_size_error_maps_to_too_large() -> None:
     error = errors.from_response(500, body(500, "", "rpc error: etcdserver: request is too large"))
     assert type(error) is errors.TooLarge
 
 
 @pytest.mark.parametrize("text", [b"", b"<html>bad gateway</html>", b"[1]", b'"x"', b"\xff\xfe"])
-def test_answers_without_a_status_object_are_still_judged_by_their_code(text: bytes) -> None:
+def test_non_status_body_is_classified_by_http_code(text: bytes) -> None:
     error = errors.from_response(502, text)
     assert type(error) is errors.Unavailable
     assert error.message
 
 
-def test_long_answers_are_cut() -> None:
+def test_long_error_body_is_truncated() -> None:
     assert len(errors.from_response(500, b"x" * 100_000).message) == 300
 
 
-def test_a_status_object_with_broken_parts_is_no_crash() -> None:
+def test_malformed_status_is_tolerated() -> None:
     broken = orjson.dumps({"kind": "Status", "code": "x", "details": [1], "message": 3})
     assert type(errors.from_response(409, broken)) is errors.Conflict
 
 
-def test_retryable_errors_are_exactly_those_without_a_verdict() -> None:
+def test_only_transient_errors_are_retryable() -> None:
     retryable = {
         kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, errors.RetryableError)
     }

@@ -71,13 +71,13 @@ class Harness:
 
 @pytest.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
-    made = Harness(tmp_path)
-    await made.listener.listen("127.0.0.1", 0)
-    yield made
-    made.end_watches.set()
-    for writer in made.writers:
+    instance = Harness(tmp_path)
+    await instance.listener.listen("127.0.0.1", 0)
+    yield instance
+    instance.end_watches.set()
+    for writer in instance.writers:
         writer.transport.abort()
-    await made.listener.stop()
+    await instance.listener.stop()
 
 
 STALLED = {
@@ -110,12 +110,12 @@ async def test_bodies_are_freed_without_garbage_collection(harness: Harness, mis
             if not missing_bytes:
                 assert await status(stream) == 200
         await until(lambda: harness.listener.evictions >= 11 * missing_bytes)
-        held = tracemalloc.take_snapshot().filter_traces([tracemalloc.Filter(True, "*/aiohttp/*")])
+        retained = tracemalloc.take_snapshot().filter_traces([tracemalloc.Filter(True, "*/aiohttp/*")])
     finally:
         tracemalloc.stop()
         gc.enable()
 
-    assert sum(trace.size for trace in held.traces) < 3 * LIMITS.buffered_bytes
+    assert sum(trace.size for trace in retained.traces) < 3 * LIMITS.buffered_bytes
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Moments and delays in HTTP headers."""
+"""Tests for parsing HTTP dates and Retry-After."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ NOW = datetime(2030, 1, 2, 3, 4, 5, tzinfo=UTC)
         ("Wed, 02 Jan 2030 03:04:15 +99999999999999", None),
     ],
 )
-def test_it_is_read_in_both_forms_and_bounded(value: object, seconds: float | None) -> None:
+def test_retry_after_parses_seconds_and_dates_with_a_cap(value: object, seconds: float | None) -> None:
     assert parse_retry_after(value, NOW) == seconds
 
 
 @given(st.text())
-def test_whatever_stands_there_is_read_or_left(text: str) -> None:
+def test_retry_after_tolerates_arbitrary_input(text: str) -> None:
     found = parse_retry_after(text, NOW)
     assert found is None or 0.0 <= found <= MAX_RETRY_AFTER_S
 
@@ -52,7 +52,7 @@ def test_whatever_stands_there_is_read_or_left(text: str) -> None:
 @pytest.mark.parametrize(
     "text", ["Wed, 02 Jan 2030 03:04:05 GMT", "Wed, 02 Jan 2030 03:04:05 -0000", "Wed, 02 Jan 2030 04:04:05 +0100"]
 )
-def test_a_date_always_has_its_zone(text: str) -> None:
+def test_http_date_is_timezone_aware(text: str) -> None:
     found = parse_http_date(text)
     assert found is not None
     assert found.tzinfo is not None
@@ -60,5 +60,5 @@ def test_a_date_always_has_its_zone(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "now", "2030-01-02T03:04:05Z", "Wed, 02 Jan 2030 25:04:05 GMT"])
-def test_what_is_no_date_is_none(text: str) -> None:
+def test_invalid_http_date_returns_none(text: str) -> None:
     assert parse_http_date(text) is None

@@ -26,61 +26,61 @@ def store() -> Indexer[Value]:
     return empty
 
 
-def entry(of: Indexer[Value], value: Value) -> CacheEntry[Value]:
-    return of.build_entry(value, ObjectVersion("uid", f"{value[0]}{value[1]}"))
+def entry(indexer: Indexer[Value], value: Value) -> CacheEntry[Value]:
+    return indexer.build_entry(value, ObjectVersion("uid", f"{value[0]}{value[1]}"))
 
 
-def check(found: Indexer[Value], model: dict[ObjectKey, Value]) -> None:
-    assert dict(found.items()) == model
-    assert len(found) == len(model)
+def check(indexer: Indexer[Value], model: dict[ObjectKey, Value]) -> None:
+    assert dict(indexer.items()) == model
+    assert len(indexer) == len(model)
     for letter in "xyz":
-        assert sorted(found.keys_by_index("letter", letter)) == sorted(k for k, v in model.items() if v[0] == letter)
+        assert sorted(indexer.keys_by_index("letter", letter)) == sorted(k for k, v in model.items() if v[0] == letter)
     for number in range(4):
-        assert sorted(found.by_index("numbers", number)) == sorted(v for v in model.values() if number < v[1])
+        assert sorted(indexer.by_index("numbers", number)) == sorted(v for v in model.values() if number < v[1])
 
 
 @given(st.lists(st.one_of(PUT, REMOVE, REPLACE), max_size=20))
-def test_store_and_indexes_agree_with_a_plain_dictionary(steps: list[tuple[str, object, Value | None]]) -> None:
-    found = store()
+def test_indexer_matches_a_dict_model(steps: list[tuple[str, object, Value | None]]) -> None:
+    indexer = store()
     model: dict[ObjectKey, Value] = {}
-    for step, what, value in steps:
-        if step == "put" and isinstance(what, str) and value is not None:
-            assert found.put(key(what), entry(found, value)) == Change(key(what), model.get(key(what)), value)
-            model[key(what)] = value
-        elif step == "remove" and isinstance(what, str):
-            old = model.pop(key(what), None)
-            assert found.remove(key(what)) == (None if old is None else Change(key(what), old, None))
-        elif isinstance(what, dict):
-            listing = {key(name): None if new is None else entry(found, new) for name, new in what.items()}
-            changes = found.replace(listing)
+    for step, argument, value in steps:
+        if step == "put" and isinstance(argument, str) and value is not None:
+            assert indexer.put(key(argument), entry(indexer, value)) == Change(key(argument), model.get(key(argument)), value)
+            model[key(argument)] = value
+        elif step == "remove" and isinstance(argument, str):
+            old = model.pop(key(argument), None)
+            assert indexer.remove(key(argument)) == (None if old is None else Change(key(argument), old, None))
+        elif isinstance(argument, dict):
+            listing = {key(name): None if new is None else entry(indexer, new) for name, new in argument.items()}
+            changes = indexer.replace(listing)
             after = {k: v for k, v in model.items() if k in listing}
-            after |= {key(name): new for name, new in what.items() if new is not None}
+            after |= {key(name): new for name, new in argument.items() if new is not None}
             differing = [k for k in model.keys() | after.keys() if model.get(k) != after.get(k)]
             assert sorted(change.key for change in changes) == sorted(differing)
             assert all(change == Change(change.key, model.get(change.key), after.get(change.key)) for change in changes)
             model = after
-        check(found, model)
+        check(indexer, model)
 
 
-def test_the_same_number_with_another_uid_is_another_object() -> None:
-    found = store()
-    found.put(key("a"), found.build_entry(("x", 1), ObjectVersion("old", "5")))
-    changes = found.replace({key("a"): found.build_entry(("y", 1), ObjectVersion("new", "5"))})
+def test_new_uid_with_the_same_resource_version_is_a_change() -> None:
+    indexer = store()
+    indexer.put(key("a"), indexer.build_entry(("x", 1), ObjectVersion("old", "5")))
+    changes = indexer.replace({key("a"): indexer.build_entry(("y", 1), ObjectVersion("new", "5"))})
     assert changes == [Change(key("a"), ("x", 1), ("y", 1))]
 
 
-def test_indexes_come_before_objects() -> None:
-    found = store()
+def test_add_index_rejects_duplicate_and_late_indexes() -> None:
+    indexer = store()
     with pytest.raises(ValueError, match="exists already"):
-        found.add_index("letter", lambda value: [value])
-    found.put(key("a"), entry(found, ("x", 1)))
+        indexer.add_index("letter", lambda value: [value])
+    indexer.put(key("a"), entry(indexer, ("x", 1)))
     with pytest.raises(ValueError, match="before the first object"):
-        found.add_index("other", lambda value: [value])
+        indexer.add_index("other", lambda value: [value])
 
 
-def test_a_failing_index_function_leaves_the_store_as_it_was() -> None:
-    found = store()
-    found.put(key("a"), entry(found, ("x", 1)))
+def test_failing_index_function_leaves_the_store_unchanged() -> None:
+    indexer = store()
+    indexer.put(key("a"), entry(indexer, ("x", 1)))
     with pytest.raises(TypeError):
-        found.build_entry(("x", "not a number"), ObjectVersion("", "2"))  # type: ignore[arg-type]  # a broken value on purpose
-    check(found, {key("a"): ("x", 1)})
+        indexer.build_entry(("x", "not a number"), ObjectVersion("", "2"))    # type: ignore[arg-type]  # Deliberately invalid.
+    check(indexer, {key("a"): ("x", 1)})

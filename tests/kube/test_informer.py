@@ -1,5 +1,4 @@
-"""The informer against a server that forgets, breaks, stalls and restarts (Kubernetes API concepts, "Efficient
-detection of changes" and "410 Gone responses")."""
+"""Tests for informer recovery from compaction, disconnects, stalls and restarts."""
 
 from __future__ import annotations
 
@@ -49,22 +48,22 @@ def decode(obj: Mapping[str, Any]) -> int:
 
 
 @dataclass
-class Follower:
-    """An informer and everything it ever told."""
+class Recorder:
+    """An informer and the changes that it has delivered."""
 
     informer: Informer[int]
     changes: list[Change[int]] = field(default_factory=list)
     sizes_seen: set[int] = field(default_factory=set)
 
-    def note(self, change: Change[int]) -> None:
+    def record(self, change: Change[int]) -> None:
         self.changes.append(change)
         self.sizes_seen.add(len(self.informer))
 
-    def taken(self) -> list[tuple[str, int | None, int | None]]:
-        """What was told since the last call: name, old, new."""
-        told = [(change.key.name, change.old, change.new) for change in self.changes]
+    def drain(self) -> list[tuple[str, int | None, int | None]]:
+        """Return and clear the recorded (name, old, new) changes."""
+        entries = [(change.key.name, change.old, change.new) for change in self.changes]
         self.changes.clear()
-        return told
+        return entries
 
     @property
     def state(self) -> dict[str, int]:
@@ -72,18 +71,18 @@ class Follower:
 
 
 @asynccontextmanager
-async def following(client: Client, *, wait: bool = True, **options: Any) -> AsyncIterator[Follower]:
-    follower = Follower(Informer(client, THINGS, decode, policy=POLICY, **options))
-    follower.informer.add_index("parity", lambda size: ["odd" if size % 2 else "even"])
-    follower.informer.subscribe(follower.note)
-    task = asyncio.create_task(follower.informer.run())
+async def run_informer(client: Client, *, wait: bool = True, **options: Any) -> AsyncIterator[Recorder]:
+    recorder = Recorder(Informer(client, THINGS, decode, policy=POLICY, **options))
+    recorder.informer.add_index("parity", lambda size: ["odd" if size % 2 else "even"])
+    recorder.informer.subscribe(recorder.record)
+    task = asyncio.create_task(recorder.informer.run())
     try:
         if wait:
             await asyncio.wait(
-                {task, asyncio.create_task(follower.informer.synced.wait())}, return_when="FIRST_COMPLETED"
+                {task, asyncio.create_task(recorder.informer.synced.wait())}, return_when="FIRST_COMPLETED"
             )
             assert not task.done()
-        yield follower
+        yield recorder
     finally:
         task.cancel()
         with suppress(asyncio.CancelledError):
@@ -91,17 +90,17 @@ async def following(client: Client, *, wait: bool = True, **options: Any) -> Asy
 
 
 @pytest.fixture
-async def follower(api: FakeApi, client: Client) -> AsyncIterator[Follower]:
-    """Follows a, b and c from a list at some version, with a watch open."""
+async def recorder(api: FakeApi, client: Client) -> AsyncIterator[Recorder]:
+    """A synced informer with the objects a, b and c and an open watch."""
     for name in "abc":
         api.put(COLLECTION, thing(name))
-    async with following(client) as found:
+    async with run_informer(client) as found:
         await eventually(lambda: api.watch_count == 1)
-        found.taken()
+        found.drain()
         yield found
 
 
-def lists(api: FakeApi) -> int:
+def list_count(api: FakeApi) -> int:
     return sum(request.is_list and "continue" not in request.query for request in api.requests)
 
 
@@ -109,43 +108,43 @@ def watch_versions(api: FakeApi) -> list[str]:
     return [request.query["resourceVersion"] for request in api.requests if request.is_watch]
 
 
-async def test_first_listing_is_stored_and_told_before_synced(api: FakeApi, client: Client) -> None:
+async def test_initial_list_is_delivered_before_synced(api: FakeApi, client: Client) -> None:
     for number in range(7):
         api.put(COLLECTION, thing(f"t{number}", number))
-    async with following(client) as follower:
-        assert sorted(follower.taken()) == [(f"t{number}", None, number) for number in range(7)]
-        assert follower.informer.get(key("t3")) == 3
-        assert follower.informer.get(key("none")) is None
-        assert follower.sizes_seen == {7}  # whoever is told sees all of it
-        assert sorted(follower.informer.by_index("parity", "odd")) == [1, 3, 5]
-        assert sorted(follower.informer.keys_by_index("parity", "even"))[0] == key("t0")
-        assert follower.informer.by_index("parity", "neither") == []
+    async with run_informer(client) as recorder:
+        assert sorted(recorder.drain()) == [(f"t{number}", None, number) for number in range(7)]
+        assert recorder.informer.get(key("t3")) == 3
+        assert recorder.informer.get(key("none")) is None
+        assert recorder.sizes_seen == {7}  # Handlers never see a partial cache.
+        assert sorted(recorder.informer.by_index("parity", "odd")) == [1, 3, 5]
+        assert sorted(recorder.informer.keys_by_index("parity", "even"))[0] == key("t0")
+        assert recorder.informer.by_index("parity", "neither") == []
 
 
-async def test_a_first_listing_that_fails_is_told(api: FakeApi, client: Client) -> None:
+async def test_failed_initial_list_sets_attempted_but_not_synced(api: FakeApi, client: Client) -> None:
     back = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
-    async with following(client, wait=False) as follower:
-        await follower.informer.attempted.wait()
-        assert not follower.informer.synced.is_set()
+    async with run_informer(client, wait=False) as recorder:
+        await recorder.informer.attempted.wait()
+        assert not recorder.informer.synced.is_set()
         back()
-        await follower.informer.synced.wait()
+        await recorder.informer.synced.wait()
 
 
-async def test_an_empty_resource_is_synced_too(api: FakeApi, client: Client) -> None:
-    async with following(client) as follower:
-        assert follower.state == {}
-        assert follower.taken() == []
+async def test_empty_list_sets_synced(api: FakeApi, client: Client) -> None:
+    async with run_informer(client) as recorder:
+        assert recorder.state == {}
+        assert recorder.drain() == []
 
 
-async def test_changes_are_followed(api: FakeApi, follower: Follower) -> None:
+async def test_watch_events_update_the_cache(api: FakeApi, recorder: Recorder) -> None:
     api.put(COLLECTION, thing("d", 4))
     api.put(COLLECTION, thing("a", 2))
     api.remove(COLLECTION, "ns", "b")
-    await eventually(lambda: len(follower.changes) == 3)
-    assert follower.taken() == [("d", None, 4), ("a", 1, 2), ("b", 1, None)]
-    assert follower.state == {"a": 2, "c": 1, "d": 4}
-    assert sorted(follower.informer.keys_by_index("parity", "even")) == [key("a"), key("d")]
-    assert lists(api) == 1
+    await eventually(lambda: len(recorder.changes) == 3)
+    assert recorder.drain() == [("d", None, 4), ("a", 1, 2), ("b", 1, None)]
+    assert recorder.state == {"a": 2, "c": 1, "d": 4}
+    assert sorted(recorder.informer.keys_by_index("parity", "even")) == [key("a"), key("d")]
+    assert list_count(api) == 1
 
 
 Expiry = Callable[[FakeApi], None]
@@ -157,83 +156,83 @@ def expire_in_stream(api: FakeApi) -> None:
 
 
 def expire_by_status(api: FakeApi) -> None:
-    api.put("/apis/x.io/v1/others", thing("z"))  # the history goes on without an event of ours
+    api.put("/apis/x.io/v1/others", thing("z"))  # Advance the version through another resource.
     api.compact()
     api.abort_watches()
 
 
 @pytest.mark.parametrize("expire", [expire_in_stream, expire_by_status])
-async def test_expired_history_is_bridged_by_a_diff(api: FakeApi, follower: Follower, expire: Expiry) -> None:
+async def test_relist_after_410_delivers_only_differences(api: FakeApi, recorder: Recorder, expire: Expiry) -> None:
     undo = api.intercept(lambda request: web.Response(status=500) if request.is_list else None)
     version_before = watch_versions(api)[-1]
     expire(api)
-    await eventually(lambda: lists(api) > 1)
-    # nothing of this is seen: the listing that would replace the history fails for a while
+    await eventually(lambda: list_count(api) > 1)
+    # The informer misses these changes because the relist keeps failing.
     api.remove(COLLECTION, "ns", "b")
     api.put(COLLECTION, thing("c", 3))
     api.put(COLLECTION, thing("d", 4))
     api.compact()
-    await eventually(lambda: lists(api) > 3)
-    assert follower.state == {"a": 1, "b": 1, "c": 1}
+    await eventually(lambda: list_count(api) > 3)
+    assert recorder.state == {"a": 1, "b": 1, "c": 1}
     undo()
-    await eventually(lambda: len(follower.changes) == 3)
-    assert follower.taken() == [("b", 1, None), ("c", 1, 3), ("d", None, 4)]
-    assert follower.sizes_seen == {3}
+    await eventually(lambda: len(recorder.changes) == 3)
+    assert recorder.drain() == [("b", 1, None), ("c", 1, 3), ("d", None, 4)]
+    assert recorder.sizes_seen == {3}
     await eventually(lambda: watch_versions(api)[-1] > version_before and api.watch_count == 1)
     assert watch_versions(api)[-1] == api.stored(COLLECTION, "ns", "d")["metadata"]["resourceVersion"]
     api.put(COLLECTION, thing("a", 9))
-    await eventually(lambda: follower.taken() == [("a", 1, 9)])
+    await eventually(lambda: recorder.drain() == [("a", 1, 9)])
 
 
-async def test_a_history_that_always_expires_is_no_hot_loop(api: FakeApi, client: Client) -> None:
+async def test_repeated_410_is_retried_with_backoff(api: FakeApi, client: Client) -> None:
     api.put(COLLECTION, thing("a"))
     api.intercept(lambda request: error_response(410, "Expired") if request.is_watch else None)
-    async with following(client) as follower:
+    async with run_informer(client) as recorder:
         await asyncio.sleep(600)
-        assert 30 < lists(api) < 130
-        assert follower.taken() == [("a", None, 1)]
+        assert 30 < list_count(api) < 130
+        assert recorder.drain() == [("a", None, 1)]
 
 
-async def test_a_server_that_ends_watches_at_once_is_no_hot_loop(api: FakeApi, client: Client) -> None:
+async def test_immediately_closed_watches_are_retried_with_backoff(api: FakeApi, client: Client) -> None:
     api.intercept(lambda request: web.Response() if request.is_watch else None)
-    async with following(client):
+    async with run_informer(client):
         await asyncio.sleep(600)
         assert 30 < len(watch_versions(api)) < 130
-        assert lists(api) == 1
+        assert list_count(api) == 1
 
 
-async def test_a_cut_watch_goes_on_where_it_was(api: FakeApi, follower: Follower) -> None:
+async def test_disconnected_watch_resumes_from_the_last_version(api: FakeApi, recorder: Recorder) -> None:
     api.put(COLLECTION, thing("a", 2))
-    await eventually(lambda: follower.taken() == [("a", 1, 2)])
+    await eventually(lambda: recorder.drain() == [("a", 1, 2)])
     api.abort_watches()
     api.put(COLLECTION, thing("b", 5))
-    await eventually(lambda: follower.taken() == [("b", 1, 5)])
-    assert lists(api) == 1
+    await eventually(lambda: recorder.drain() == [("b", 1, 5)])
+    assert list_count(api) == 1
     assert watch_versions(api)[-1] == api.stored(COLLECTION, "ns", "a")["metadata"]["resourceVersion"]
 
 
-async def test_silence_is_ended_by_its_timeout_without_a_new_listing(api: FakeApi, follower: Follower) -> None:
+async def test_idle_watch_reconnects_without_relisting(api: FakeApi, recorder: Recorder) -> None:
     loop = asyncio.get_running_loop()
     before = loop.time()
     await eventually(lambda: len(watch_versions(api)) == 2, timeout_s=200)
     assert 95 < loop.time() - before < 110
     api.put(COLLECTION, thing("a", 2))
-    await eventually(lambda: follower.taken() == [("a", 1, 2)])
-    assert lists(api) == 1
+    await eventually(lambda: recorder.drain() == [("a", 1, 2)])
+    assert list_count(api) == 1
 
 
-async def test_bookmarks_move_the_point_to_resume_from(api: FakeApi, follower: Follower) -> None:
-    api.put("/apis/x.io/v1/others", thing("z"))  # moves the version without an event of ours
+async def test_bookmarks_advance_the_resume_version(api: FakeApi, recorder: Recorder) -> None:
+    api.put("/apis/x.io/v1/others", thing("z"))  # Advance the version through another resource.
     api.compact()
     api.bookmark()
     await asyncio.sleep(1)
     api.abort_watches()
     await eventually(lambda: len(watch_versions(api)) == 2 and api.watch_count == 1)
-    assert lists(api) == 1
-    assert follower.taken() == []
+    assert list_count(api) == 1
+    assert recorder.drain() == []
 
 
-async def test_watches_are_renewed_for_ever(api: FakeApi, follower: Follower) -> None:
+async def test_watch_is_renewed_after_each_timeout(api: FakeApi, recorder: Recorder) -> None:
     for _ in range(40):
         await asyncio.sleep(50)
         api.bookmark()
@@ -241,103 +240,103 @@ async def test_watches_are_renewed_for_ever(api: FakeApi, follower: Follower) ->
     assert {int(request.query["timeoutSeconds"]) for request in api.requests if request.is_watch} <= set(
         range(300, 401)
     )
-    assert lists(api) == 1
+    assert list_count(api) == 1
 
 
-async def test_an_absent_server_is_waited_for_with_back_off(api: FakeApi, follower: Follower) -> None:
+async def test_informer_recovers_after_a_long_outage(api: FakeApi, recorder: Recorder) -> None:
     port = api.port
     await api.stop()
     await asyncio.sleep(3600)
-    assert follower.informer.contact_age_s() > 3590
-    assert follower.state == {"a": 1, "b": 1, "c": 1}
+    assert recorder.informer.contact_age_s() > 3590
+    assert recorder.state == {"a": 1, "b": 1, "c": 1}
     api.put(COLLECTION, thing("a", 2))
     await api.start(port)
     back = asyncio.get_running_loop().time()
-    await eventually(lambda: follower.taken() == [("a", 1, 2)])
+    await eventually(lambda: recorder.drain() == [("a", 1, 2)])
     assert asyncio.get_running_loop().time() - back < 11
-    assert follower.informer.contact_age_s() < 1
+    assert recorder.informer.contact_age_s() < 1
 
 
-async def test_contact_age_tells_how_current_the_copy_is(api: FakeApi, client: Client) -> None:
-    silent = api.intercept(lambda request: web.Response(status=503))
-    async with following(client, wait=False) as follower:
+async def test_contact_age_measures_time_since_the_last_event(api: FakeApi, client: Client) -> None:
+    undo = api.intercept(lambda request: web.Response(status=503))
+    async with run_informer(client, wait=False) as recorder:
         await asyncio.sleep(30)
-        assert follower.informer.contact_age_s() == math.inf
-        silent()
-        await follower.informer.synced.wait()
+        assert recorder.informer.contact_age_s() == math.inf
+        undo()
+        await recorder.informer.synced.wait()
         await asyncio.sleep(40)
-        assert 39 < follower.informer.contact_age_s() < 41
+        assert 39 < recorder.informer.contact_age_s() < 41
         api.bookmark()
         await asyncio.sleep(1)
-        assert 0.9 < follower.informer.contact_age_s() < 1.1
+        assert 0.9 < recorder.informer.contact_age_s() < 1.1
 
 
-async def test_retry_after_is_obeyed(api: FakeApi, client: Client) -> None:
+async def test_informer_honors_retry_after(api: FakeApi, client: Client) -> None:
     api.fail_next(lambda: error_response(429, "TooManyRequests", headers={"Retry-After": "120"}))
-    async with following(client, wait=False) as follower:
+    async with run_informer(client, wait=False) as recorder:
         await asyncio.sleep(115)
         assert len(api.requests) == 1
-        await follower.informer.synced.wait()
+        await recorder.informer.synced.wait()
 
 
-async def test_a_listing_that_fails_half_way_changes_nothing(api: FakeApi, follower: Follower) -> None:
+async def test_partial_list_leaves_the_cache_unchanged(api: FakeApi, recorder: Recorder) -> None:
     api.put(COLLECTION, thing("d", 4))
     api.put(COLLECTION, thing("e", 5))
-    await eventually(lambda: len(follower.changes) == 2)
-    follower.taken()
+    await eventually(lambda: len(recorder.changes) == 2)
+    recorder.drain()
     undo = api.intercept(lambda request: web.Response(status=502) if "continue" in request.query else None)
     expire_in_stream(api)
-    await eventually(lambda: lists(api) > 4)
-    assert follower.taken() == []
-    assert len(follower.state) == 5
+    await eventually(lambda: list_count(api) > 4)
+    assert recorder.drain() == []
+    assert len(recorder.state) == 5
     undo()
     await eventually(lambda: api.watch_count == 1)
-    assert follower.taken() == []
+    assert recorder.drain() == []
 
 
-async def test_a_listing_that_expires_between_pages_is_made_in_one_piece(api: FakeApi, client: Client) -> None:
+async def test_expired_continue_token_falls_back_to_an_unpaginated_list(api: FakeApi, client: Client) -> None:
     for number in range(7):
         api.put(COLLECTION, thing(f"t{number}", number))
     api.intercept(lambda request: error_response(410, "Expired") if "continue" in request.query else None)
-    async with following(client) as follower:
-        assert len(follower.state) == 7
+    async with run_informer(client) as recorder:
+        assert len(recorder.state) == 7
         assert [request.query.get("limit") for request in api.requests if request.is_list] == ["3", "3", None]
 
 
-def shown_undecodable() -> float | None:
+def undecodable_gauge() -> float | None:
     return REGISTRY.get_sample_value("dns_api_informer_undecodable_objects", {"resource": "things.x.io"})
 
 
-async def test_what_cannot_be_decoded_is_unknown_but_not_gone(api: FakeApi, follower: Follower) -> None:
+async def test_undecodable_object_keeps_its_last_valid_version(api: FakeApi, recorder: Recorder) -> None:
     api.put(COLLECTION, thing("a", "broken"))
     api.put(COLLECTION, thing("n", "broken"))
     api.put(COLLECTION, thing("b", 2))
-    await eventually(lambda: follower.taken() == [("b", 1, 2)])
+    await eventually(lambda: recorder.drain() == [("b", 1, 2)])
     fault = "spec.size: found 'broken', an integer is required"
-    assert follower.informer.undecodable == {key("a"): fault, key("n"): fault}
-    assert shown_undecodable() == 2
-    assert follower.state == {"a": 1, "b": 2, "c": 1}
+    assert recorder.informer.undecodable == {key("a"): fault, key("n"): fault}
+    assert undecodable_gauge() == 2
+    assert recorder.state == {"a": 1, "b": 2, "c": 1}
 
     expire_in_stream(api)
-    await eventually(lambda: lists(api) == 2 and api.watch_count == 1)
-    assert follower.taken() == []
-    assert follower.informer.undecodable == {key("a"): fault, key("n"): fault}
-    assert shown_undecodable() == 2
+    await eventually(lambda: list_count(api) == 2 and api.watch_count == 1)
+    assert recorder.drain() == []
+    assert recorder.informer.undecodable == {key("a"): fault, key("n"): fault}
+    assert undecodable_gauge() == 2
 
     api.put(COLLECTION, thing("a", 3))
     api.remove(COLLECTION, "ns", "n")
-    await eventually(lambda: follower.taken() == [("a", 1, 3)])
-    await eventually(lambda: not follower.informer.undecodable)
-    assert shown_undecodable() == 0
+    await eventually(lambda: recorder.drain() == [("a", 1, 3)])
+    await eventually(lambda: not recorder.informer.undecodable)
+    assert undecodable_gauge() == 0
 
 
-async def test_an_undecodable_object_that_is_deleted_is_gone(api: FakeApi, follower: Follower) -> None:
+async def test_deleted_undecodable_object_is_removed(api: FakeApi, recorder: Recorder) -> None:
     api.put(COLLECTION, thing("a", "broken"))
     api.remove(COLLECTION, "ns", "a")
-    await eventually(lambda: follower.taken() == [("a", 1, None)])
+    await eventually(lambda: recorder.drain() == [("a", 1, None)])
 
 
-async def test_a_recreated_object_is_a_change(api: FakeApi, follower: Follower) -> None:
+async def test_recreated_object_is_delivered_as_an_update(api: FakeApi, recorder: Recorder) -> None:
     undo = api.intercept(lambda request: web.Response(status=500) if request.is_watch else None)
     api.abort_watches()
     await eventually(lambda: api.watch_count == 0)
@@ -345,81 +344,81 @@ async def test_a_recreated_object_is_a_change(api: FakeApi, follower: Follower) 
     api.put(COLLECTION, thing("a", 7))
     api.compact()
     undo()
-    await eventually(lambda: follower.taken() == [("a", 1, 7)])
+    await eventually(lambda: recorder.drain() == [("a", 1, 7)])
 
 
-async def test_doubled_events_are_told_once(api: FakeApi, follower: Follower) -> None:
+async def test_duplicate_events_are_delivered_once(api: FakeApi, recorder: Recorder) -> None:
     stored = api.put(COLLECTION, thing("a", 2))
     api.send("MODIFIED", stored)
     api.send("ADDED", stored)
     api.put(COLLECTION, thing("b", 2))
-    await eventually(lambda: len(follower.changes) == 2)
-    assert follower.taken() == [("a", 1, 2), ("b", 1, 2)]
+    await eventually(lambda: len(recorder.changes) == 2)
+    assert recorder.drain() == [("a", 1, 2), ("b", 1, 2)]
 
 
-async def test_a_server_that_lost_its_data_is_read_anew(api: FakeApi, follower: Follower) -> None:
+async def test_informer_relists_when_resource_version_goes_backwards(api: FakeApi, recorder: Recorder) -> None:
     port = api.port
     await api.stop()
     api.wipe()
     api.put(COLLECTION, thing("a", 8))
     await api.start(port)
     await eventually(lambda: api.watch_count == 1)
-    api.bookmark()  # its version is lower than where the watch began
-    await eventually(lambda: len(follower.changes) == 3)
-    assert follower.taken() == [("b", 1, None), ("c", 1, None), ("a", 1, 8)]
+    api.bookmark()  # The bookmark's version is lower than the watch's starting version.
+    await eventually(lambda: len(recorder.changes) == 3)
+    assert recorder.drain() == [("b", 1, None), ("c", 1, None), ("a", 1, 8)]
 
 
-async def test_objects_without_identity_break_the_watch_and_nothing_else(api: FakeApi, follower: Follower) -> None:
+async def test_malformed_events_restart_the_watch_without_relisting(api: FakeApi, recorder: Recorder) -> None:
     api.send("ADDED", {"metadata": {"resourceVersion": "999"}})
     await eventually(lambda: len(watch_versions(api)) == 2 and api.watch_count == 1)
     api.send_raw(b"not json\n")
     await eventually(lambda: len(watch_versions(api)) == 3 and api.watch_count == 1)
     api.put(COLLECTION, thing("a", 2))
-    await eventually(lambda: follower.taken() == [("a", 1, 2)])
-    assert lists(api) == 1
+    await eventually(lambda: recorder.drain() == [("a", 1, 2)])
+    assert list_count(api) == 1
 
 
-async def test_a_failing_subscriber_does_not_keep_the_others_from_following(api: FakeApi, follower: Follower) -> None:
+async def test_failing_handler_does_not_affect_other_handlers(api: FakeApi, recorder: Recorder) -> None:
     def failing(change: Change[int]) -> None:
-        raise RuntimeError("a fault of the subscriber")
+        raise RuntimeError("handler failed")
 
-    follower.informer.subscribe(failing)
-    late = Follower(follower.informer)
-    follower.informer.subscribe(late.note)
-    assert sorted(late.taken()) == [("a", None, 1), ("b", None, 1), ("c", None, 1)]
+    recorder.informer.subscribe(failing)
+    late = Recorder(recorder.informer)
+    recorder.informer.subscribe(late.record)
+    assert sorted(late.drain()) == [("a", None, 1), ("b", None, 1), ("c", None, 1)]
     api.put(COLLECTION, thing("a", 2))
-    await eventually(lambda: late.taken() == [("a", 1, 2)])
-    assert follower.taken() == [("a", 1, 2)]
+    await eventually(lambda: late.drain() == [("a", 1, 2)])
+    assert recorder.drain() == [("a", 1, 2)]
 
 
-async def test_scope_is_passed_on_to_every_request(api: FakeApi, client: Client) -> None:
-    async with following(client, namespace="ns", label_selector="a=b", field_selector="metadata.name=a"):
+async def test_namespace_and_selectors_are_sent_with_every_request(api: FakeApi, client: Client) -> None:
+    async with run_informer(client, namespace="ns", label_selector="a=b", field_selector="metadata.name=a"):
         await eventually(lambda: api.watch_count == 1)
     assert [request.path for request in api.requests] == ["/apis/x.io/v1/namespaces/ns/things"] * 2
     assert [request.query["labelSelector"] for request in api.requests] == ["a=b"] * 2
     assert [request.query["fieldSelector"] for request in api.requests] == ["metadata.name=a"] * 2
 
 
-async def test_indexes_are_added_before_it_runs(api: FakeApi, follower: Follower) -> None:
+async def test_add_index_raises_after_sync(api: FakeApi, recorder: Recorder) -> None:
     with pytest.raises(ValueError, match="before the informer runs"):
-        follower.informer.add_index("late", lambda size: [size])
+        recorder.informer.add_index("late", lambda size: [size])
 
 
-async def test_a_stopped_informer_can_go_on_later(api: FakeApi, client: Client) -> None:
+async def test_restarted_informer_resumes_without_relisting(api: FakeApi, client: Client) -> None:
     api.put(COLLECTION, thing("a"))
     informer = Informer(client, THINGS, decode, policy=POLICY)
     for expected in (1, 2):
         task = asyncio.create_task(informer.run())
         await informer.synced.wait()
-        await eventually(lambda size=expected: informer.get(key("a")) == size)  # type: ignore[misc]  # mypy infers no lambda defaults
+        await eventually(lambda size=expected: informer.get(key("a")) == size)    # type: ignore[misc]  # mypy cannot infer lambda defaults.
         task.cancel()
         with suppress(asyncio.CancelledError):
             await task
         api.put(COLLECTION, thing("a", 2))
-    assert lists(api) == 1
+    assert list_count(api) == 1
 
 
-async def test_only_what_differs_is_decoded_again(api: FakeApi, client: Client) -> None:
+async def test_relist_decodes_only_changed_objects(api: FakeApi, client: Client) -> None:
     decoded: list[str] = []
 
     def counting(obj: Mapping[str, Any]) -> int:
@@ -445,30 +444,30 @@ async def test_only_what_differs_is_decoded_again(api: FakeApi, client: Client) 
         await task
 
 
-async def test_an_outage_is_told_once_by_all_then_rarely_and_when_it_is_over(api: FakeApi, client: Client) -> None:
+async def test_outage_logs_are_deduplicated_across_informers(api: FakeApi, client: Client) -> None:
     port = api.port
     with capture_logs() as logs:
 
-        def told() -> list[tuple[str, str]]:
+        def entries() -> list[tuple[str, str]]:
             return [(each["log_level"], each["event"]) for each in logs if each["log_level"] != "debug"]
 
-        async with following(client), following(client):
+        async with run_informer(client), run_informer(client):
             await api.stop()
             await asyncio.sleep(599)
-            assert told() == [("warning", "following failed, will retry")]
+            assert entries() == [("warning", "following failed, will retry")]
             await asyncio.sleep(30)
-            assert told() == [("warning", "following failed, will retry")] * 2
+            assert entries() == [("warning", "following failed, will retry")] * 2
             await api.start(port)
             await eventually(lambda: api.watch_count == 2)
-            assert told()[2:] == [("info", "the api answers again")]
+            assert entries()[2:] == [("info", "the api answers again")]
             assert len([each for each in logs if each["log_level"] == "debug"]) > 50
 
 
-async def test_a_resource_that_is_refused_is_told_for_itself(api: FakeApi, client: Client) -> None:
+async def test_forbidden_errors_are_logged_per_resource(api: FakeApi, client: Client) -> None:
     api.intercept(lambda request: error_response(403, "Forbidden", request.path))
     with capture_logs() as logs:
         other = Informer(client, ResourceRef("x.io", "v1", "others", "Other"), decode, policy=POLICY)
-        async with following(client, wait=False), asyncio.TaskGroup() as group:
+        async with run_informer(client, wait=False), asyncio.TaskGroup() as group:
             task = group.create_task(other.run())
             await asyncio.sleep(60)
             task.cancel()

@@ -1,4 +1,4 @@
-"""Whatever happens between server and informer, in the end the copy equals the server and the told changes add up."""
+"""A property test that runs an informer through random writes and server failures."""
 
 from __future__ import annotations
 
@@ -47,13 +47,13 @@ def decode(obj: Mapping[str, Any]) -> int:
     return int(obj["spec"]["size"])
 
 
-class Ledger:
-    """What a subscriber believes, from nothing but the changes it was told."""
+class Replica:
+    """State rebuilt only from the changes delivered to a handler."""
 
     def __init__(self) -> None:
         self.state: dict[ObjectKey, int] = {}
 
-    def note(self, change: Change[int]) -> None:
+    def record(self, change: Change[int]) -> None:
         assert change.old == self.state.get(change.key)
         if change.new is None:
             del self.state[change.key]
@@ -85,9 +85,8 @@ class Scenario:
             if name == "lose data":
                 api.wipe()
             await api.start(port)
-            if (
-                name == "lose data"
-            ):  # nobody can tell a history that has come as far as the lost one before he looks again
+            # Data loss is undetectable if the resourceVersion catches up before the informer reconnects.
+            if name == "lose data":
                 await eventually(lambda: api.watch_count > 0)
         elif name == "fail list":
             api.fail_next(lambda: error_response(500, "InternalError"), when=lambda request: request.is_list)
@@ -107,19 +106,19 @@ async def play(steps: list[tuple[str, str]]) -> None:
     async with FakeApi() as api, Client(ClientConfig(api.url)) as client:
         informer = Informer(client, THINGS, decode, policy=POLICY)
         informer.add_index("parity", lambda size: [size % 2])
-        ledger = Ledger()
-        informer.subscribe(ledger.note)
+        replica = Replica()
+        informer.subscribe(replica.record)
         task = asyncio.create_task(informer.run())
         scenario = Scenario(api)
         for name, argument in steps:
             await scenario.step(name, argument)
 
-        def settled() -> bool:
+        def converged() -> bool:
             api.bookmark()
             return dict(informer.items()) == scenario.expected() and api.watch_count > 0
 
-        await eventually(settled)
-        assert ledger.state == scenario.expected()
+        await eventually(converged)
+        assert replica.state == scenario.expected()
         for parity in (0, 1):
             indexed = {key for key, size in scenario.expected().items() if size % 2 == parity}
             assert set(informer.keys_by_index("parity", parity)) == indexed
@@ -132,6 +131,6 @@ async def play(steps: list[tuple[str, str]]) -> None:
 @settings(max_examples=effort(15, full=60), deadline=None)
 @example([("lose data", ""), *[("put", "a")] * 3, ("wait", "1"), ("lose data", ""), *[("put", "a")] * 3])
 @given(st.lists(STEP, max_size=30))
-def test_the_copy_converges_and_the_changes_add_up(steps: list[tuple[str, str]]) -> None:
+def test_cache_and_handlers_converge_on_the_server_state(steps: list[tuple[str, str]]) -> None:
     with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         runner.run(play(steps))

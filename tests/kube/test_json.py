@@ -16,13 +16,13 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_values_survive(value: object) -> None:
+def test_json_round_trip(value: object) -> None:
     assert parse_json(dump_json(value)) == value
 
 
 @pytest.mark.parametrize("enabled", [True, False])
 @pytest.mark.parametrize("body", [b'"%s"' % (b"x" * 100_000), b'["%s"' % (b"x" * 100_000)])
-def test_large_bodies_leave_the_collector_as_it_was(body: bytes, enabled: bool) -> None:
+def test_parsing_a_large_body_restores_the_gc_state(body: bytes, enabled: bool) -> None:
     (gc.enable if enabled else gc.disable)()
     try:
         if body.startswith(b"["):

@@ -23,12 +23,12 @@ MICRO_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z")
 
 
 def local_clock() -> datetime:
-    """A clock that shows local time, in a zone far from UTC."""
+    """Return a fixed time in a non-UTC time zone."""
     return datetime(2024, 5, 1, 23, 30, tzinfo=timezone(timedelta(hours=9)))
 
 
-class Contender:
-    """An elector with a body that only waits; counts how it is started and stopped."""
+class Candidate:
+    """An elector with an idle callback that counts its starts and stops."""
 
     def __init__(self, client: Client, identity: str, *, slow_stop_s: float = 0.0, **options: Any) -> None:
         self.elector = LeaderElector(client, "system", "manager", identity, **options)
@@ -61,22 +61,22 @@ class Contender:
             await self.task
 
 
-Enter = Callable[..., Contender]
+CandidateFactory = Callable[..., Candidate]
 
 
 @pytest.fixture
-async def enter(client: Client) -> AsyncIterator[Enter]:
-    """Let a contender compete; all of them are stopped in the end."""
-    contenders: list[Contender] = []
+async def start_candidate(client: Client) -> AsyncIterator[CandidateFactory]:
+    """A factory for candidates, which are stopped at teardown."""
+    candidates: list[Candidate] = []
 
-    def start(identity: str, **options: Any) -> Contender:
-        contenders.append(Contender(client, identity, **options))
-        return contenders[-1]
+    def start(identity: str, **options: Any) -> Candidate:
+        candidates.append(Candidate(client, identity, **options))
+        return candidates[-1]
 
     yield start
-    for contender in contenders:
+    for candidate in candidates:
         with suppress(RuntimeError):
-            await contender.stop()
+            await candidate.stop()
 
 
 def spec(api: FakeApi) -> dict[str, Any]:
@@ -85,8 +85,8 @@ def spec(api: FakeApi) -> dict[str, Any]:
     return found
 
 
-async def test_the_only_contender_leads_and_renews(api: FakeApi, enter: Enter) -> None:
-    a = enter("a", clock=local_clock)
+async def test_single_candidate_acquires_and_renews_the_lease(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a", clock=local_clock)
     await eventually(lambda: a.active)
     assert a.elector.leading
     assert a.elector.leader == "a"
@@ -103,15 +103,15 @@ async def test_the_only_contender_leads_and_renews(api: FakeApi, enter: Enter) -
     assert (a.started, a.stopped) == (1, 0)
 
 
-RARELY: dict[str, Any] = {"lease_duration_s": 300.0, "renew_deadline_s": 200.0, "renew_period_s": 100.0}
+LONG_LEASE: dict[str, Any] = {"lease_duration_s": 300.0, "renew_deadline_s": 200.0, "renew_period_s": 100.0}
 
 
-async def test_who_renews_rarely_leads_on_and_sees_at_once_what_becomes_of_the_lease(
-    api: FakeApi, enter: Enter
+async def test_long_renew_period_reduces_writes_but_detects_takeover_quickly(
+    api: FakeApi, start_candidate: CandidateFactory
 ) -> None:
-    a = enter("a", **RARELY)
+    a = start_candidate("a", **LONG_LEASE)
     await eventually(lambda: a.active)
-    b = enter("b", **RARELY)
+    b = start_candidate("b", **LONG_LEASE)
     await asyncio.sleep(990)
     written = [request for request in api.requests if request.method in ("PUT", "POST")]
     assert len(written) == 10
@@ -121,33 +121,33 @@ async def test_who_renews_rarely_leads_on_and_sees_at_once_what_becomes_of_the_l
     await eventually(lambda: not a.active, timeout_s=4)
 
 
-async def test_who_renews_rarely_hands_over_at_once(enter: Enter) -> None:
-    a = enter("a", **RARELY)
+async def test_long_renew_period_does_not_delay_handover(start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a", **LONG_LEASE)
     await eventually(lambda: a.active)
-    b = enter("b", **RARELY)
+    b = start_candidate("b", **LONG_LEASE)
     await asyncio.sleep(30)
     await a.stop()
     await eventually(lambda: b.active, timeout_s=4)
 
 
-async def test_the_times_of_a_renewal_do_not_depend_on_those_of_looks(api: FakeApi, enter: Enter) -> None:
-    enter("a", renew_period_s=5.0)
+async def test_renew_period_is_independent_of_retry_period(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    start_candidate("a", renew_period_s=5.0)
     await asyncio.sleep(99)
     assert len([request for request in api.requests if request.method == "PUT"]) == 19
 
 
-async def test_a_renewal_that_fails_is_tried_again_soon(api: FakeApi, enter: Enter) -> None:
-    a = enter("a", **RARELY)
+async def test_failed_renewal_is_retried_before_the_deadline(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a", **LONG_LEASE)
     await eventually(lambda: a.active)
-    heal = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
+    undo = api.intercept(lambda request: error_response(503, "ServiceUnavailable"))
     await asyncio.sleep(190)
-    heal()
+    undo()
     await asyncio.sleep(100)
     assert (a.started, a.stopped) == (1, 0)
 
 
-async def test_times_are_micro_times_in_utc(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_lease_timestamps_are_utc_micro_time(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     before = datetime.now(UTC)
     for name in ("acquireTime", "renewTime"):
@@ -156,19 +156,19 @@ async def test_times_are_micro_times_in_utc(api: FakeApi, enter: Enter) -> None:
         assert abs(datetime.fromisoformat(text) - before) < timedelta(minutes=1)
 
 
-async def test_one_of_many_leads(enter: Enter) -> None:
-    contenders = [enter(name) for name in "abcde"]
+async def test_exactly_one_candidate_leads(start_candidate: CandidateFactory) -> None:
+    candidates = [start_candidate(name) for name in "abcde"]
     for _ in range(20):
         await asyncio.sleep(5)
-        assert sum(contender.active for contender in contenders) == 1
-    assert sum(contender.started for contender in contenders) == 1
-    assert len({contender.elector.leader for contender in contenders}) == 1
+        assert sum(candidate.active for candidate in candidates) == 1
+    assert sum(candidate.started for candidate in candidates) == 1
+    assert len({candidate.elector.leader for candidate in candidates}) == 1
 
 
-async def test_a_stopped_leader_hands_over_at_once(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_stopped_leader_hands_over_immediately(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
-    b = enter("b")
+    b = start_candidate("b")
     await asyncio.sleep(10)
     assert not b.active
     before = asyncio.get_running_loop().time()
@@ -180,30 +180,30 @@ async def test_a_stopped_leader_hands_over_at_once(api: FakeApi, enter: Enter) -
     assert spec(api)["leaseTransitions"] == 1
 
 
-async def test_a_vanished_leader_is_followed_after_the_lease_duration(api: FakeApi, enter: Enter) -> None:
+async def test_abandoned_lease_is_acquired_after_its_duration(api: FakeApi, start_candidate: CandidateFactory) -> None:
     manifest = {
         "metadata": {"namespace": "system", "name": "manager"},
         "spec": {
             "holderIdentity": "gone",
             "leaseDurationSeconds": 40,
             "leaseTransitions": 7,
-            "renewTime": "2001-01-01T00:00:00.000000Z",  # its clock counts for nothing
+            "renewTime": "2001-01-01T00:00:00.000000Z",  # The holder's clock must be ignored.
         },
     }
     api.put(LEASES, manifest)
     before = asyncio.get_running_loop().time()
-    a = enter("a")
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     assert 40 <= asyncio.get_running_loop().time() - before < 43
     assert spec(api)["leaseTransitions"] == 8
 
 
-async def test_a_leader_that_cannot_renew_stops_before_anybody_else_starts(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_leader_that_cannot_renew_stops_before_the_next_starts(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
-    b = enter("b")
+    b = start_candidate("b")
     await eventually(lambda: b.elector.leader == "a")
-    heal = api.intercept(
+    undo = api.intercept(
         lambda request: error_response(503, "ServiceUnavailable") if written_by(request, "a") else None
     )
     before = asyncio.get_running_loop().time()
@@ -213,7 +213,7 @@ async def test_a_leader_that_cannot_renew_stops_before_anybody_else_starts(api: 
     assert not a.elector.leading
     await eventually(lambda: b.active)
     assert asyncio.get_running_loop().time() - before <= 18
-    heal()
+    undo()
     await asyncio.sleep(30)
     assert (a.active, b.active) == (False, True)
 
@@ -222,33 +222,33 @@ def written_by(request: Request, identity: str) -> bool:
     return request.method in ("PUT", "POST") and request.body["spec"]["holderIdentity"] == identity
 
 
-async def test_a_renewal_without_an_answer_ends_leadership_in_time(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_hanging_renewal_ends_leadership_by_the_deadline(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
-    api.intercept(lambda request: Never())
+    api.intercept(lambda request: HangingResponse())
     before = asyncio.get_running_loop().time()
     await eventually(lambda: not a.active)
     assert a.stopped_at - before <= 10.01
 
 
-class Never(web.StreamResponse):
+class HangingResponse(web.StreamResponse):
     async def prepare(self, request: web.BaseRequest) -> None:
         await asyncio.sleep(3600)
 
 
-async def test_short_faults_do_not_end_leadership(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_brief_api_errors_do_not_end_leadership(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     for _ in range(10):
-        heal = api.intercept(lambda request: error_response(500, "InternalError"))
+        undo = api.intercept(lambda request: error_response(500, "InternalError"))
         await asyncio.sleep(5)
-        heal()
+        undo()
         await asyncio.sleep(5)
     assert (a.started, a.stopped) == (1, 0)
 
 
-async def test_foreign_writes_to_the_lease_are_met_by_another_look(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_renewal_preserves_concurrent_metadata_changes(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     for _ in range(5):
         await asyncio.sleep(3)
@@ -259,26 +259,26 @@ async def test_foreign_writes_to_the_lease_are_met_by_another_look(api: FakeApi,
     assert api.stored(LEASES, "system", "manager")["metadata"]["labels"] == {"touched": "yes"}
 
 
-async def test_a_taken_lease_ends_leadership_at_once(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_holder_change_ends_leadership_immediately(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     stored = api.stored(LEASES, "system", "manager")
     api.put(LEASES, stored | {"spec": stored["spec"] | {"holderIdentity": "thief"}})
     await eventually(lambda: not a.active, timeout_s=4)
-    await eventually(lambda: a.active, timeout_s=20)  # the thief never renews
+    await eventually(lambda: a.active, timeout_s=20)  # The other holder never renews.
     assert a.started == 2
 
 
-async def test_a_deleted_lease_is_made_again(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_deleted_lease_is_recreated(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     api.remove(LEASES, "system", "manager")
     await eventually(lambda: bool(api.all(LEASES)))
     assert (a.started, a.stopped) == (1, 0)
 
 
-async def test_a_body_that_ends_by_itself_releases(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_lease_is_released_when_the_callback_returns(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
     a.finish.set()
     await a.task
@@ -286,18 +286,18 @@ async def test_a_body_that_ends_by_itself_releases(api: FakeApi, enter: Enter) -
     assert not a.elector.leading
 
 
-async def test_a_failing_body_releases_and_fails_the_elector(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_callback_error_releases_the_lease_and_propagates(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
-    a.failure = RuntimeError("a fault of the body")
+    a.failure = RuntimeError("callback failed")
     a.finish.set()
-    with pytest.raises(RuntimeError, match="a fault of the body"):
+    with pytest.raises(RuntimeError, match="callback failed"):
         await a.task
     assert spec(api)["holderIdentity"] == ""
 
 
-async def test_the_lease_is_released_only_after_the_body_has_stopped(api: FakeApi, enter: Enter) -> None:
-    a = enter("a", slow_stop_s=2.0)
+async def test_lease_is_released_only_after_the_callback_stops(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a", slow_stop_s=2.0)
     await eventually(lambda: a.active)
     stop = asyncio.create_task(a.stop())
     await asyncio.sleep(1.5)
@@ -306,8 +306,8 @@ async def test_the_lease_is_released_only_after_the_body_has_stopped(api: FakeAp
     assert spec(api)["holderIdentity"] == ""
 
 
-async def test_an_impatient_stop_still_stops_the_body(api: FakeApi, enter: Enter) -> None:
-    a = enter("a", slow_stop_s=2.0)
+async def test_repeated_cancellation_still_stops_the_callback(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a", slow_stop_s=2.0)
     await eventually(lambda: a.active)
     for _ in range(2):
         a.task.cancel()
@@ -315,18 +315,18 @@ async def test_an_impatient_stop_still_stops_the_body(api: FakeApi, enter: Enter
     await eventually(lambda: a.stopped == 1, timeout_s=3)
 
 
-async def test_stopping_does_not_wait_for_an_absent_server(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
+async def test_shutdown_does_not_hang_on_an_unresponsive_server(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
     await eventually(lambda: a.active)
-    api.intercept(lambda request: Never())
+    api.intercept(lambda request: HangingResponse())
     before = asyncio.get_running_loop().time()
     await a.stop()
     assert asyncio.get_running_loop().time() - before < 3
 
 
-async def test_another_processs_lease_is_not_released(api: FakeApi, enter: Enter) -> None:
-    a = enter("a")
-    b = enter("b")
+async def test_non_leader_does_not_release_the_lease(api: FakeApi, start_candidate: CandidateFactory) -> None:
+    a = start_candidate("a")
+    b = start_candidate("b")
     await eventually(lambda: a.active or b.active)
     leader, other = (a, b) if a.active else (b, a)
     await other.stop()
@@ -345,19 +345,18 @@ async def test_another_processs_lease_is_not_released(api: FakeApi, enter: Enter
         ({"renew_period_s": -1}, "renew_period_s >= 0"),
     ],
 )
-async def test_times_that_do_not_fit_are_refused(client: Client, options: dict[str, float], message: str) -> None:
+async def test_inconsistent_durations_are_rejected(client: Client, options: dict[str, float], message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        LeaderElector(client, "system", "manager", "a", **options)  # type: ignore[arg-type]  # mypy checks ** against all
+        LeaderElector(client, "system", "manager", "a", **options)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="identity"):
         LeaderElector(client, "system", "manager", "")
 
 
-async def test_what_was_due_when_the_time_ran_out_does_not_go_out(
+async def test_write_is_fenced_after_a_stall_past_the_deadline(
     api: FakeApi, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The process was held up: its loop has not noticed yet, and somebody else may lead."""
     written: list[str] = []
-    wakes = asyncio.Event()
+    resume = asyncio.Event()
 
     async def write(name: str) -> None:
         await client.create(SECRETS, {"metadata": {"name": f"{name}-{len(written)}", "namespace": "system"}})
@@ -365,20 +364,20 @@ async def test_what_was_due_when_the_time_ran_out_does_not_go_out(
 
     async def body() -> None:
         await write("in-time")
-        await wakes.wait()
+        await resume.wait()
         await write("once-awake")
 
     elector = LeaderElector(client, "system", "manager", "a")
     task = asyncio.create_task(elector.run(body))
     await eventually(lambda: written == ["in-time"])
-    pass_by(monkeypatch, 15.0)
-    wakes.set()
-    await task  # it competes again, and leads as long as it has something to do
+    simulate_stall(monkeypatch, 15.0)
+    resume.set()
+    await task  # The elector reacquires the Lease and reruns the callback.
     assert written == ["in-time", "in-time", "once-awake"]
 
 
-def pass_by(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
-    """Let time go by, asleep or held up, that the loop does not notice."""
+def simulate_stall(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    """Advance the boot clock but not the event loop clock, as a system suspend would."""
     monkeypatch.setattr("kube.leader_election.boot_time_s", lambda: time.monotonic() + seconds)
 
 
@@ -386,7 +385,7 @@ async def write(client: Client, name: str) -> None:
     await client.create(SECRETS, {"metadata": {"name": name, "namespace": "system"}})
 
 
-async def test_a_leadership_in_which_something_was_held_back_ends_though_the_lease_is_renewed(
+async def test_fenced_write_ends_the_term_even_if_the_lease_is_renewed(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     terms = 0
@@ -395,11 +394,11 @@ async def test_a_leadership_in_which_something_was_held_back_ends_though_the_lea
         nonlocal terms
         terms += 1
         if terms == 1:
-            pass_by(monkeypatch, 15.0)
+            simulate_stall(monkeypatch, 15.0)
             async with asyncio.TaskGroup() as tasks:
-                held_back = tasks.create_task(write(client, "late"))
-            assert held_back.cancelled(), "which the group does not mind"
-            pass_by(monkeypatch, 0.0)
+                fenced = tasks.create_task(write(client, "late"))
+            assert fenced.cancelled(), "the write must be cancelled without failing the task group"
+            simulate_stall(monkeypatch, 0.0)
             await asyncio.Event().wait()
 
     elector = LeaderElector(client, "system", "manager", "a")
@@ -408,25 +407,25 @@ async def test_a_leadership_in_which_something_was_held_back_ends_though_the_lea
     assert terms == 2
 
 
-async def test_what_a_former_leadership_has_left_running_is_held_back_in_the_next(client: Client) -> None:
-    wakes, left = asyncio.Event(), list[asyncio.Task[None]]()
+async def test_tasks_from_a_previous_term_stay_fenced(client: Client) -> None:
+    resume, leaked = asyncio.Event(), list[asyncio.Task[None]]()
 
     async def late() -> None:
-        await wakes.wait()
+        await resume.wait()
         await write(client, "late")
 
     async def body() -> None:
-        if not left:
-            left.append(asyncio.create_task(late()))
+        if not leaked:
+            leaked.append(asyncio.create_task(late()))
             raise asyncio.CancelledError
-        wakes.set()
-        await asyncio.wait(left)
+        resume.set()
+        await asyncio.wait(leaked)
 
     await LeaderElector(client, "system", "manager", "a").run(body)
-    assert left[0].cancelled()
+    assert leaked[0].cancelled()
 
 
-async def test_who_has_slept_renews_before_leading_again(
+async def test_leader_renews_after_suspend_before_writing(
     api: FakeApi, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     started = 0
@@ -435,20 +434,20 @@ async def test_who_has_slept_renews_before_leading_again(
         nonlocal started
         started += 1
         if started == 1:
-            pass_by(monkeypatch, 3600.0)
+            simulate_stall(monkeypatch, 3600.0)
         await write(client, f"secret-{started}")
 
-    await LeaderElector(client, "system", "manager", "a", **RARELY).run(body)
+    await LeaderElector(client, "system", "manager", "a", **LONG_LEASE).run(body)
     assert started == 2
     assert len([each for each in api.requests if each.path.endswith("/manager") and each.method == "PUT"]) == 2
 
 
-async def test_who_has_slept_does_not_go_on_as_if_nothing_had_been(
-    api: FakeApi, enter: Enter, monkeypatch: pytest.MonkeyPatch
+async def test_callback_restarts_after_suspend(
+    api: FakeApi, start_candidate: CandidateFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody else may have led and gone by then."""
-    a = enter("a", **RARELY)
+    """Another candidate may have been the leader during the suspend."""
+    a = start_candidate("a", **LONG_LEASE)
     await eventually(lambda: a.active)
-    pass_by(monkeypatch, 3600.0)
+    simulate_stall(monkeypatch, 3600.0)
     await eventually(lambda: a.started == 2, timeout_s=8)
     assert a.stopped == 1

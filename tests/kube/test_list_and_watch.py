@@ -1,4 +1,4 @@
-"""Following objects through everything that can happen to a connection."""
+"""Tests for the `list_and_watch` iterator."""
 
 from __future__ import annotations
 
@@ -37,50 +37,50 @@ def put(fake: FakeApi, name: str, **spec: int) -> None:
 
 async def until_watched(fake: FakeApi) -> None:
     async with asyncio.timeout(60):
-        while not fake.watch_count:  # noqa: ASYNC110 - the fake server tells only when it is asked
+        while not fake.watch_count:    # noqa: ASYNC110 - the fake server has no event to wait for
             await asyncio.sleep(0)
 
 
-async def seen(steps: AsyncGenerator[list[ObjectChange]]) -> list[tuple[str, object]]:
-    """The next changes that are any: names and specs, None for what is gone."""
+async def next_changes(steps: AsyncGenerator[list[ObjectChange]]) -> list[tuple[str, object]]:
+    """Return the next non-empty batch as (name, spec) pairs. The spec is None for a deletion."""
     async with asyncio.timeout(60):
         while not (changes := await anext(steps)):
             pass
     return [(change.key.name, change.obj and change.obj["spec"]) for change in changes]
 
 
-async def test_a_listing_then_changes(fake: FakeApi, client: Client) -> None:
+async def test_initial_list_is_followed_by_changes(fake: FakeApi, client: Client) -> None:
     put(fake, "a")
     put(fake, "b")
     async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"))) as steps:
-        assert await seen(steps) == [("a", {}), ("b", {})]
+        assert await next_changes(steps) == [("a", {}), ("b", {})]
         put(fake, "c", size=1)
-        assert await seen(steps) == [("c", {"size": 1})]
+        assert await next_changes(steps) == [("c", {"size": 1})]
         fake.remove(COLLECTION, "ns", "a")
-        assert await seen(steps) == [("a", None)]
+        assert await next_changes(steps) == [("a", None)]
 
 
-async def test_an_ended_watch_goes_on(fake: FakeApi, client: Client) -> None:
+async def test_closed_watch_resumes_without_relisting(fake: FakeApi, client: Client) -> None:
     async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"))) as steps:
         assert await anext(steps) == []
         put(fake, "a")
-        assert await seen(steps) == [("a", {})]
+        assert await next_changes(steps) == [("a", {})]
         fake.end_watches()
         put(fake, "b")
-        assert await seen(steps) == [("b", {})]
+        assert await next_changes(steps) == [("b", {})]
     assert sum(request.is_list for request in fake.requests) == 1
 
 
 @pytest.mark.parametrize("how", ["cut", "gone", "restart"])
-async def test_only_what_differs_is_told_after_a_break(fake: FakeApi, client: Client, how: str) -> None:
+async def test_only_differences_are_yielded_after_an_interruption(fake: FakeApi, client: Client, how: str) -> None:
     for name in ("a", "b", "c"):
         put(fake, name)
     failed = asyncio.Event()
     async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"), lambda _: failed.set())) as steps:
-        assert len(await seen(steps)) == 3
+        assert len(await next_changes(steps)) == 3
         put(fake, "d")
-        assert await seen(steps) == [("d", {})]
-        following = asyncio.create_task(seen(steps))
+        assert await next_changes(steps) == [("d", {})]
+        pending = asyncio.create_task(next_changes(steps))
         await until_watched(fake)
         if how == "restart":
             port = fake.port
@@ -97,21 +97,21 @@ async def test_only_what_differs_is_told_after_a_break(fake: FakeApi, client: Cl
                 fake.compact()
                 await failed.wait()
                 await fake.start(port)
-        told = dict(await following)
-        while len(told) < 2:
-            told |= dict(await seen(steps))
-        assert told == {"b": {"size": 2}, "a": None}
+        received = dict(await pending)
+        while len(received) < 2:
+            received |= dict(await next_changes(steps))
+        assert received == {"b": {"size": 2}, "a": None}
     assert failed.is_set() is (how != "gone")
 
 
-async def test_the_first_listing_must_work(client: Client, fake: FakeApi) -> None:
+async def test_initial_list_error_is_raised(client: Client, fake: FakeApi) -> None:
     await fake.stop()
     async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns"))) as steps:
         with pytest.raises(Unavailable):
             await anext(steps)
 
 
-async def test_selectors_reach_the_server(fake: FakeApi, client: Client) -> None:
+async def test_selectors_are_sent_to_the_server(fake: FakeApi, client: Client) -> None:
     put(fake, "a")
     async with aclosing(list_and_watch(client, WatchScope(THINGS, "ns", "a", "x=y"))) as steps:
         await anext(steps)

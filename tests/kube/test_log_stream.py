@@ -1,4 +1,4 @@
-"""The log of the long-running commands: nothing waits for whoever reads it."""
+"""Tests for the non-blocking log stream."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ import pytest
 from kube.log_stream import NonBlockingStream
 
 
-def test_lines_that_nobody_takes_are_left_out_and_counted() -> None:
+def test_lines_are_dropped_and_counted_when_the_pipe_is_full() -> None:
     reading, writing = os.pipe()
     stream, lines = NonBlockingStream(writing), [f"{number:05} {'x' * 90}\n" for number in range(2000)]
     for line in lines:
         stream.write(line)
-    taken = os.read(reading, 1_000_000).decode().splitlines(keepends=True)
-    assert 0 < len(taken) < len(lines)
-    assert taken == lines[: len(taken)]
+    received = os.read(reading, 1_000_000).decode().splitlines(keepends=True)
+    assert 0 < len(received) < len(lines)
+    assert received == lines[: len(received)]
     stream.write("again\n")
-    assert os.read(reading, 1000).decode() == f"{len(lines) - len(taken)} lines of the log were left out\nagain\n"
+    assert os.read(reading, 1000).decode() == f"{len(lines) - len(received)} lines of the log were left out\nagain\n"
     os.close(reading)
-    stream.write("nobody is there\n")
+    stream.write("the reader is closed\n")
     os.close(writing)
 
 
-def test_a_slow_reader_is_not_waited_for_again_and_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_total_wait_for_a_slow_reader_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     reading, writing = os.pipe()
     stream = NonBlockingStream(writing)
     poller, waited_s = stream._poller, 0.0
@@ -46,7 +46,7 @@ def test_a_slow_reader_is_not_waited_for_again_and_again(monkeypatch: pytest.Mon
     os.close(writing)
 
 
-def test_a_line_that_is_cut_short_ends_before_the_next() -> None:
+def test_truncated_line_is_terminated_before_the_next() -> None:
     reading, writing = os.pipe()
     stream = NonBlockingStream(writing)
     stream.write("x" * 1_000_000 + "\n")
@@ -57,7 +57,7 @@ def test_a_line_that_is_cut_short_ends_before_the_next() -> None:
     os.close(writing)
 
 
-def test_a_file_takes_everything(tmp_path: Path) -> None:
+def test_regular_file_receives_all_output(tmp_path: Path) -> None:
     with (tmp_path / "log").open("wb") as file:
         NonBlockingStream(file.fileno()).write("x" * 1_000_000 + "\n")
     assert (tmp_path / "log").stat().st_size == 1_000_001

@@ -23,7 +23,7 @@ MANIFEST: dict[str, Any] = {
 }
 
 
-def test_metadata_is_parsed_whole() -> None:
+def test_all_metadata_fields_are_parsed() -> None:
     meta = ObjectMeta.parse(MANIFEST)
     assert meta == ObjectMeta(
         name="www",
@@ -43,7 +43,7 @@ def test_metadata_is_parsed_whole() -> None:
     assert isinstance(hash(meta), int)
 
 
-def test_absent_metadata_fields_are_zero_values() -> None:
+def test_missing_metadata_fields_get_zero_values() -> None:
     meta = ObjectMeta.parse({"metadata": {"name": "p"}})
     assert meta == ObjectMeta(name="p")
     assert not meta.deleting
@@ -59,18 +59,18 @@ def test_absent_metadata_fields_are_zero_values() -> None:
         ({"metadata": {"name": ""}}, "metadata.name: found ''"),
     ],
 )
-def test_what_has_no_name_is_refused(manifest: dict[str, Any], message: str) -> None:
+def test_object_without_a_name_is_rejected(manifest: dict[str, Any], message: str) -> None:
     for parse in (ObjectMeta.parse, ObjectKey.parse):
         with pytest.raises(ValueError, match=message):
             parse(manifest)
 
 
-def test_keys_read_as_kubectl_prints_them() -> None:
+def test_key_is_formatted_as_namespace_slash_name() -> None:
     assert str(ObjectKey("team-a", "www")) == "team-a/www"
     assert str(ObjectKey("", "route53")) == "route53"
 
 
-def test_reference_leaves_out_what_is_empty() -> None:
+def test_reference_omits_empty_fields() -> None:
     ref = ResourceRef("x.io", "v1", "things", "Thing", namespaced=False)
     reference = ObjectReference.from_meta(ref, ObjectMeta(name="p", uid="u"))
     assert reference.dump() == {"apiVersion": "x.io/v1", "kind": "Thing", "name": "p", "uid": "u"}

@@ -29,7 +29,7 @@ def test_api_version_of_the_core_group_has_no_slash() -> None:
     assert (ZONES.api_version, CORE_EVENTS.api_version) == ("dns.example.io/v1", "v1")
 
 
-def test_parts_that_do_not_fit_are_refused() -> None:
+def test_path_rejects_invalid_combinations() -> None:
     with pytest.raises(ValueError, match="cluster scoped"):
         PROVIDERS.path("team-a")
     with pytest.raises(ValueError, match="namespace: missing"):

@@ -22,7 +22,7 @@ COUNT = 1000
 
 
 def thing(number: int) -> dict[str, Any]:
-    """About 1 KB, like a claim with its status and managed fields."""
+    """Return a 1 KB object that resembles a RecordSet with status and managed fields."""
     return {
         "apiVersion": "x.io/v1",
         "kind": "Thing",
@@ -57,16 +57,16 @@ async def test_listing_does_bounded_work_per_object(api: FakeApi, client: Client
 async def test_the_informer_does_bounded_work_per_event(api: FakeApi, client: Client) -> None:
     informer = Informer(client, THINGS, decode)
     informer.add_index("namespace", lambda value: [value[0].namespace])
-    told = 0
-    all_told = asyncio.Event()
+    delivered = 0
+    all_delivered = asyncio.Event()
 
-    def note(change: Change[tuple[ObjectMeta, str]]) -> None:
-        nonlocal told
-        told += 1
-        if told == COUNT:
-            all_told.set()
+    def record(change: Change[tuple[ObjectMeta, str]]) -> None:
+        nonlocal delivered
+        delivered += 1
+        if delivered == COUNT:
+            all_delivered.set()
 
-    informer.subscribe(note)
+    informer.subscribe(record)
     task = asyncio.create_task(informer.run())
     await eventually(lambda: api.watch_count == 1)
 
@@ -77,7 +77,7 @@ async def test_the_informer_does_bounded_work_per_event(api: FakeApi, client: Cl
         events.append(orjson.dumps({"type": "ADDED", "object": obj}) + b"\n")
     with CallCounter() as counter:
         api.send_raw(b"".join(events))
-        await all_told.wait()
+        await all_delivered.wait()
     assert counter.calls / COUNT < 200
     assert len(informer.by_index("namespace", "team-3")) == COUNT // 5
 

@@ -1,4 +1,4 @@
-"""Connections over TLS."""
+"""Tests for TLS connection cleanup."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ ANSWER = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encodin
 
 
 @pytest.fixture
-def stubborn(tmp_path: Path) -> Iterator[ClientConfig]:
-    """A server that answers with one event and then does not care for what a client says."""
+def unresponsive_server(tmp_path: Path) -> Iterator[ClientConfig]:
+    """A server that sends one event and then ignores the client, including its TLS shutdown."""
     authority, pair = CertificateAuthority(), KeyPairFiles(tmp_path)
     authority.write(pair, 2, "127.0.0.1")
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -50,13 +50,13 @@ def stubborn(tmp_path: Path) -> Iterator[ClientConfig]:
         thread.join(30)
 
 
-def test_a_watch_that_nobody_follows_any_more_leaves_no_connection_behind(stubborn: ClientConfig) -> None:
-    async def see_one() -> str:
-        async with Client(stubborn) as client, aclosing(client.watch(ZONES, resource_version="1")) as events:
+def test_closed_watch_does_not_leak_its_connection(unresponsive_server: ClientConfig) -> None:
+    async def read_first_event() -> str:
+        async with Client(unresponsive_server) as client, aclosing(client.watch(ZONES, resource_version="1")) as events:
             return str((await anext(events)).object["metadata"]["name"])
 
-    with warnings.catch_warnings(record=True) as told:
+    with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", ResourceWarning)
-        assert asyncio.run(see_one()) == "zone"
+        assert asyncio.run(read_first_event()) == "zone"
         gc.collect()
-    assert [str(each.message) for each in told] == []
+    assert [str(each.message) for each in caught] == []

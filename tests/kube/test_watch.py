@@ -14,7 +14,7 @@ LINES = st.lists(st.binary(max_size=20).map(lambda line: line.replace(b"\n", b".
 
 
 @given(LINES, st.lists(st.integers(min_value=0, max_value=300), max_size=8))
-def test_lines_come_out_whole_wherever_the_stream_is_cut(lines: list[bytes], cuts: list[int]) -> None:
+def test_line_splitter_is_independent_of_chunk_boundaries(lines: list[bytes], cuts: list[int]) -> None:
     stream = b"".join(line + b"\n" for line in lines)
     edges = [0, *sorted(cut for cut in cuts if cut <= len(stream)), len(stream)]
     splitter = LineSplitter()
@@ -22,7 +22,7 @@ def test_lines_come_out_whole_wherever_the_stream_is_cut(lines: list[bytes], cut
     assert found == [line for line in lines if line]
 
 
-def test_an_unfinished_line_is_kept_back_and_bounded() -> None:
+def test_partial_line_is_buffered_up_to_the_limit() -> None:
     splitter = LineSplitter(limit_bytes=10)
     assert splitter.feed(b"12345") == []
     assert splitter.feed(b"67890") == []
@@ -42,7 +42,7 @@ def test_events_are_parsed(kind: WatchEventType) -> None:
     assert found.resource_version == "12"
 
 
-def test_an_error_event_becomes_the_error_it_describes() -> None:
+def test_error_event_raises_the_matching_exception() -> None:
     status = {"kind": "Status", "code": 410, "reason": "Expired", "message": "too old resource version: 1 (7)"}
     with pytest.raises(Gone, match="too old resource version"):
         parse_watch_event(event("ERROR", status))
@@ -65,6 +65,6 @@ def test_an_error_event_becomes_the_error_it_describes() -> None:
         b'{"type":"ERROR","object":7}',
     ],
 )
-def test_what_is_no_event_breaks_the_watch_with_a_retryable_error(line: bytes) -> None:
+def test_malformed_event_raises_unavailable(line: bytes) -> None:
     with pytest.raises(Unavailable):
         parse_watch_event(line)

@@ -18,19 +18,19 @@ def now() -> float:
 
 
 async def drain(queue: WorkQueue[str], within_s: float = 0.0) -> list[str]:
-    """Take and finish keys until none is ready for so long."""
-    taken: list[str] = []
+    """Process keys until the queue has been empty for `within_s`."""
+    dequeued: list[str] = []
     while True:
         try:
             async with asyncio.timeout(within_s):
                 key = await queue.get()
         except TimeoutError:
-            return taken
+            return dequeued
         queue.done(key)
-        taken.append(key)
+        dequeued.append(key)
 
 
-async def test_keys_come_once_and_in_order() -> None:
+async def test_queue_is_fifo_and_deduplicates() -> None:
     queue: WorkQueue[str] = WorkQueue()
     for key in "abcab":
         queue.add(key)
@@ -39,7 +39,7 @@ async def test_keys_come_once_and_in_order() -> None:
     assert queue.idle
 
 
-async def test_a_key_in_work_is_not_given_again_until_done() -> None:
+async def test_key_added_during_processing_is_requeued_after_done() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     assert await queue.get() == "a"
@@ -54,7 +54,7 @@ async def test_a_key_in_work_is_not_given_again_until_done() -> None:
     assert await drain(queue) == []
 
 
-async def test_a_waiting_getter_is_woken() -> None:
+async def test_add_wakes_a_blocked_get() -> None:
     queue: WorkQueue[str] = WorkQueue()
     getter = asyncio.create_task(queue.get())
     await asyncio.sleep(1)
@@ -62,7 +62,7 @@ async def test_a_waiting_getter_is_woken() -> None:
     assert await getter == "a"
 
 
-async def test_a_getter_that_gives_up_loses_no_key() -> None:
+async def test_cancelled_get_does_not_lose_a_key() -> None:
     queue: WorkQueue[str] = WorkQueue()
     getters = [asyncio.create_task(queue.get()) for _ in range(2)]
     await asyncio.sleep(0)
@@ -72,7 +72,7 @@ async def test_a_getter_that_gives_up_loses_no_key() -> None:
     assert getters[1].result() == "a"
 
 
-async def test_delays_pass_before_a_key_is_ready() -> None:
+async def test_add_after_delays_the_key() -> None:
     queue: WorkQueue[str] = WorkQueue()
     start = now()
     queue.add_after("late", 60)
@@ -86,7 +86,7 @@ async def test_delays_pass_before_a_key_is_ready() -> None:
     assert 60 <= now() - start < 60.1
 
 
-async def test_the_earliest_delay_counts() -> None:
+async def test_earliest_delay_wins() -> None:
     queue: WorkQueue[str] = WorkQueue()
     start = now()
     for delay_s in (30, 10, 20):
@@ -96,7 +96,7 @@ async def test_the_earliest_delay_counts() -> None:
     assert now() - start < 10 + 100.1
 
 
-async def test_an_event_does_not_cancel_a_later_wake_up() -> None:
+async def test_add_does_not_cancel_a_delayed_add() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add_after("a", 30)
     queue.add("a")
@@ -104,7 +104,7 @@ async def test_an_event_does_not_cancel_a_later_wake_up() -> None:
     assert await drain(queue, 2) == ["a"]
 
 
-async def test_a_delay_that_ends_while_the_key_is_in_work_is_kept() -> None:
+async def test_delay_expiring_during_processing_requeues_the_key() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     await queue.get()
@@ -120,8 +120,8 @@ async def test_retries_back_off_per_key_until_forgotten() -> None:
     delays = [queue.retry("a") for _ in range(12)]
     assert 0.1 <= delays[0] <= 0.2
     for number, delay_s in enumerate(delays[1:]):
-        longest_s = min(2.0**number, 300)
-        assert longest_s / 2 <= delay_s <= longest_s
+        max_delay_s = min(2.0**number, 300)
+        assert max_delay_s / 2 <= delay_s <= max_delay_s
     assert queue.failures("a") == 12
     assert queue.retry("b") <= 0.2
     queue.forget("a")
@@ -129,18 +129,18 @@ async def test_retries_back_off_per_key_until_forgotten() -> None:
     assert queue.retry("a") <= 0.2
 
 
-async def test_retries_are_spread() -> None:
+async def test_retry_delays_are_jittered() -> None:
     queue: WorkQueue[str] = WorkQueue()
     assert len({round(queue.retry(str(number)), 6) for number in range(50)}) > 40
 
 
-async def test_retries_keep_to_the_bounds_of_the_caller() -> None:
+async def test_retry_delay_is_clamped_to_the_given_bounds() -> None:
     queue: WorkQueue[str] = WorkQueue(Backoff(first_s=8, base_s=8, cap_s=8))
     assert queue.retry("a", max_delay_s=0.5) == 0.5
     assert queue.retry("a", min_delay_s=30) == 30
 
 
-async def test_a_resting_key_is_held_back_and_runs_once_after_it() -> None:
+async def test_cooldown_delays_and_coalesces_additions() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     queue.done(await queue.get(), cooldown_s=10)
@@ -170,7 +170,7 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
     async def scenario() -> None:
         queue: WorkQueue[str] = WorkQueue()
         working: set[str] = set()
-        wanted: set[str] = set()
+        pending: set[str] = set()
         unanswered: Counter[str] = Counter()
 
         async def take(within_s: float) -> str | None:
@@ -182,13 +182,13 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
             assert key not in working
             assert unanswered[key] > 0
             unanswered[key] -= 1
-            wanted.discard(key)
+            pending.discard(key)
             return key
 
         for step, key, seconds in steps:
             if step == "take":
-                if (taken := await take(0)) is not None:
-                    working.add(taken)
+                if (dequeued := await take(0)) is not None:
+                    working.add(dequeued)
             elif step == "finish":
                 if key in working:
                     queue.done(key, cooldown_s=seconds)
@@ -196,7 +196,7 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
             elif step == "pass":
                 await asyncio.sleep(seconds)
             else:
-                wanted.add(key)
+                pending.add(key)
                 unanswered[key] += 1
                 if step == "add":
                     queue.add(key)
@@ -207,7 +207,7 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
         for key in working:
             queue.done(key)
         working.clear()
-        while wanted:
+        while pending:
             last = await take(400)
             assert last is not None
             queue.done(last)
@@ -216,7 +216,7 @@ def test_work_never_overlaps_and_no_addition_is_lost(steps: list[tuple[str, str,
         runner.run(scenario())
 
 
-def test_a_delay_that_is_over_when_it_is_set_does_not_break_the_next_one_under_uvloop() -> None:
+def test_already_expired_delays_work_under_uvloop() -> None:
     async def play() -> str:
         queue: WorkQueue[str] = WorkQueue()
         queue.add_after("passed", 1e-9)
