@@ -23,6 +23,7 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
+from server.process import reload_on_request
 from standalone.apiserver.server import ApiServer
 from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
@@ -66,7 +67,7 @@ LEASE_DURATION_S: Final = 900.0
 
 
 async def up(config: UpConfig, console: UpConsole) -> None:
-    """Run until SIGINT or SIGTERM.
+    """Run until SIGINT or SIGTERM. SIGHUP reloads the name server's files.
 
     Raises DataDirError or ListenError, with a message that says what to do, when a part cannot start; a first start then leaves no
     kubeconfig behind.
@@ -75,7 +76,12 @@ async def up(config: UpConfig, console: UpConsole) -> None:
     loop = asyncio.get_running_loop()
     for signum in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(signum, stop.set)
-    async with run_components(config, console):
+    reload_requested = asyncio.Event()
+    loop.add_signal_handler(signal.SIGHUP, reload_requested.set)
+    async with (
+        run_components(config, console) as name_server,
+        _run_in_background(reload_on_request(name_server, reload_requested)),
+    ):
         await stop.wait()
         console.print_stopping()
 

@@ -25,6 +25,7 @@ import yaml
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn
 from tests.cli.conftest import Up
 from tests.cli.manifest import config_map, to_yaml
+from tools.polling import poll_until
 
 ANY_PORTS = ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
 
@@ -213,3 +214,18 @@ def test_up_applies_server_options(tmp_path: Path, environment: dict[str, str]) 
     with running("--data-dir", str(tmp_path / "d"), "--chaos-version", "custom", environment=environment) as process:
         address = process.stdout.read_until("(UDP and TCP)").split()[1]
         assert '"custom"' in Cli({}).ok("query", "version.bind", "CH", "TXT", f"@{address}")
+
+
+def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) -> None:
+    path = tmp_path / "zone"
+    template = "$ORIGIN file.test.\n$TTL 60\n@ SOA ns admin {0} 2 3 4 5\n@ NS ns\nns A 192.0.2.{0}\n"
+    path.write_text(template.format(1))
+    with running("--data-dir", str(tmp_path / "d"), "--zonefile", str(path), environment=environment) as process:
+        address = process.stdout.read_until("(UDP and TCP)").split()[1]
+        query = ("query", "ns.file.test", f"@{address}", "--short")
+        assert Cli({}).ok(*query) == "192.0.2.1\n"
+        path.write_text(template.format(2))
+        process.send_signal(signal.SIGHUP)
+        poll_until(lambda: Cli({}).ok(*query) == "192.0.2.2\n", "the reloaded record")
+        process.send_signal(signal.SIGTERM)
+        assert process.wait() == 0
