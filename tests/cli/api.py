@@ -18,7 +18,6 @@ EVENTS = ResourceRef("", "v1", "events", "Event")
 
 @dataclass(frozen=True, slots=True)
 class ApiClient:
-
     kubeconfig: Path
 
     def apply(self, ref: ResourceRef, manifest: dict[str, Any], *, manager: str = "test") -> None:

@@ -26,7 +26,6 @@ TIMEOUT_S = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Result:
-
     code: int
     stdout: str
     stderr: str
@@ -42,38 +41,38 @@ class Cli:
     def in_namespace(self, namespace: str) -> Cli:
         return replace(self, namespace=namespace)
 
-    def run(self, *words: str, stdin: str | None = None) -> Result:
+    def run(self, *args: str, stdin: str | None = None) -> Result:
         """Run a command in this process."""
-        arguments = self._arguments(words)
-        result = CliRunner().invoke(build_app(words[0]), arguments, input=stdin, env=dict(self.environment))
+        arguments = self._arguments(args)
+        result = CliRunner().invoke(build_app(args[0]), arguments, input=stdin, env=dict(self.environment))
         if result.exception is not None and not isinstance(result.exception, SystemExit):
             raise result.exception
         return Result(result.exit_code, result.stdout, result.stderr)
 
-    def ok(self, *words: str, stdin: str | None = None) -> str:
+    def ok(self, *args: str, stdin: str | None = None) -> str:
         """Assert that the command succeeds and return its stdout."""
-        result = self.run(*words, stdin=stdin)
-        assert result.code == 0, f"{words}: {result}"
+        result = self.run(*args, stdin=stdin)
+        assert result.code == 0, f"{args}: {result}"
         return result.stdout
 
-    def fails(self, *words: str, stdin: str | None = None, code: int = 1) -> str:
+    def fails(self, *args: str, stdin: str | None = None, code: int = 1) -> str:
         """Assert that the command fails without a traceback and return its stderr."""
-        result = self.run(*words, stdin=stdin)
-        assert result.code == code, f"{words}: {result}"
+        result = self.run(*args, stdin=stdin)
+        assert result.code == code, f"{args}: {result}"
         assert "Traceback" not in result.stderr
         return result.stderr
 
-    def object(self, *words: str) -> Any:
+    def object(self, *args: str) -> Any:
         """Return the parsed output of `get … -o yaml`."""
-        return yaml.safe_load(self.ok("get", *words, "-o", "yaml"))
+        return yaml.safe_load(self.ok("get", *args, "-o", "yaml"))
 
     @contextmanager
-    def spawn(self, *words: str) -> Iterator[Process]:
-        with spawn(*self._arguments(words), environment=self.environment) as process:
+    def spawn(self, *args: str) -> Iterator[Process]:
+        with spawn(*self._arguments(args), environment=self.environment) as process:
             yield process
 
-    def _arguments(self, words: tuple[str, ...]) -> list[str]:
-        return [*words, "-n", self.namespace] if self.namespace else list(words)
+    def _arguments(self, args: tuple[str, ...]) -> list[str]:
+        return [*args, "-n", self.namespace] if self.namespace else list(args)
 
 
 class Process:
@@ -156,12 +155,12 @@ class LineReader:
 
 
 @contextmanager
-def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
+def spawn(*args: str, environment: Mapping[str, str], folder: Path = ROOT) -> Iterator[Process]:
     """Start a CLI subprocess and stop it when the context exits."""
     inherited = {name: value for name, value in os.environ.items() if name not in ("KUBECONFIG", "HOME")}
     process = Process(
         ForkedCommand(
-            [sys.executable, "-m", "cli.main", *words],
+            [sys.executable, "-m", "cli.main", *args],
             cwd=folder,
             env={**inherited, "PYTHONPATH": str(ROOT), **environment},
             stdout=subprocess.PIPE,
@@ -174,8 +173,8 @@ def spawn(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> I
         process.stop()
 
 
-def run_process(*words: str, environment: Mapping[str, str], folder: Path = ROOT) -> Result:
+def run_process(*args: str, environment: Mapping[str, str], folder: Path = ROOT) -> Result:
     """Run a CLI subprocess to completion."""
-    with spawn(*words, environment=environment, folder=folder) as process:
+    with spawn(*args, environment=environment, folder=folder) as process:
         code = process.wait()
         return Result(code, process.stdout.read_all(), process.stderr.read_all())

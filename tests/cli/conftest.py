@@ -33,8 +33,8 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
     data_dir = tmp_path_factory.mktemp("up") / "data"
-    words = ["up", "--data-dir", str(data_dir), "--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
-    with spawn(*words, environment={"HOME": str(home)}) as process:
+    args = ["up", "--data-dir", str(data_dir), "--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
+    with spawn(*args, environment={"HOME": str(home)}) as process:
         address = re.search(r"DNS +([\d.]+):(\d+)", process.stdout.read_until("  DNS "))
         assert address is not None
         process.stdout.read_until("Stop with Ctrl-C")
@@ -49,24 +49,24 @@ def api(up: Up) -> ApiClient:
 
 
 @pytest.fixture
-def everywhere(up: Up, home: Path) -> Cli:
+def cluster_cli(up: Up, home: Path) -> Cli:
     """A CLI runner that does not pass `-n`."""
     return Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(home)})
 
 
 @pytest.fixture
-def namespace(everywhere: Cli) -> str:
+def namespace(cluster_cli: Cli) -> str:
     name = f"test-{secrets.token_hex(4)}"
-    everywhere.ok(
+    cluster_cli.ok(
         "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
     )
     return name
 
 
 @pytest.fixture
-def cli(everywhere: Cli, namespace: str) -> Cli:
+def cli(cluster_cli: Cli, namespace: str) -> Cli:
     """A CLI runner for the test's namespace."""
-    return everywhere.in_namespace(namespace)
+    return cluster_cli.in_namespace(namespace)
 
 
 @pytest.fixture

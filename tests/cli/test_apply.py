@@ -20,13 +20,13 @@ def test_apply_reports_created_configured_and_unchanged(cli: Cli, served_zone: s
     assert cli.object("rrset/www")["spec"]["a"]["addresses"] == ["192.0.2.9"]
 
 
-def test_apply_creates_dependencies_first(cli: Cli, everywhere: Cli, namespace: str, domain: str) -> None:
+def test_apply_creates_dependencies_first(cli: Cli, cluster_cli: Cli, namespace: str, domain: str) -> None:
     other = f"{namespace}-other"
     manifests = [record_set("www"), zone(domain), zone_class()]
     for each in manifests:
         each["metadata"]["namespace"] = other
     manifests.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": other}})
-    printed = everywhere.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
+    printed = cluster_cli.ok("apply", "-f", "-", stdin=to_yaml(*manifests))
     assert [line.split("/")[0].split(".")[0] for line in printed.splitlines()] == [
         "namespace",
         "zoneclass",
@@ -53,29 +53,29 @@ def test_apply_reports_all_errors_of_an_invalid_manifest(cli: Cli, served_zone: 
     result = cli.run("apply", "-f", str(path))
     assert result.code == 1
     assert result.stdout == "recordset.dns.appthrust.io/good created\nrecordset.dns.appthrust.io/fine created\n"
-    head, *faults, end = result.stderr.splitlines()
-    assert head == f"refused: {path} (document 2), recordset.dns.appthrust.io/bad"
-    fields = [fault.split(":")[0].strip() for fault in faults]
+    head, *errors, end = result.stderr.splitlines()
+    assert head == f"rejected: {path} (document 2), recordset.dns.appthrust.io/bad"
+    fields = [error.split(":")[0].strip() for error in errors]
     assert fields == ["spec.name", "spec.ttl", "spec.a.addresses[0]", "spec.a.addresses[1]"]
-    assert end == "1 of 3 manifests refused"
+    assert end == "1 of 3 manifests rejected"
 
 
 def test_unknown_fields_do_not_hide_value_errors(cli: Cli, served_zone: str) -> None:
     wrong = record_set("bad", ttl=0)
     wrong["spec"] |= {"tll": 5, "nmae": "x"}
-    complaint = cli.fails("apply", "-f", "-", stdin=to_yaml(wrong))
+    stderr = cli.fails("apply", "-f", "-", stdin=to_yaml(wrong))
     for field in ("spec.tll: ", "spec.nmae: ", "spec.ttl: found 0"):
-        assert complaint.count(field) == 1
-    assert complaint.count("refused: ") == 1
+        assert stderr.count(field) == 1
+    assert stderr.count("rejected: ") == 1
 
 
 def test_duplicate_record_is_admitted_with_a_conflict_condition(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("first", owner="www")))
     cli.ok("wait", "rrset/first")
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("second", owner="www")))
-    complaint = cli.fails("wait", "rrset/second", "--timeout", "1s")
+    stderr = cli.fails("wait", "rrset/second", "--timeout", "1s")
     assert "RecordSetConflict" in cli.ok("describe", "rrset/second")
-    assert "error: recordset.dns.appthrust.io/second is not Programmed" in complaint
+    assert "error: recordset.dns.appthrust.io/second is not Programmed" in stderr
 
 
 def test_apply_continues_after_malformed_documents(cli: Cli, tmp_path: Path) -> None:
@@ -92,15 +92,15 @@ def test_apply_continues_after_malformed_documents(cli: Cli, tmp_path: Path) -> 
     result = cli.run("apply", "-f", str(path), "-f", str(tmp_path / "absent.yaml"))
     assert result.code == 1
     assert result.stdout == "configmap/one created\nconfigmap/two created\n"
-    for number, fault in (
-        (1, "is not YAML: line 3, column 5"),
-        (3, "found a list, a manifest is a mapping"),
-        (4, "apiVersion: found None, allowed are VERSION and GROUP/VERSION\n  metadata: found None"),
-        (5, "line 16, column 1: found the key 'a' twice"),
+    for number, error in (
+        (1, "invalid YAML: line 3, column 5"),
+        (3, "a manifest must be a mapping with apiVersion, kind and metadata, got a list"),
+        (4, "apiVersion: must be VERSION or GROUP/VERSION, got None\n  metadata: must be a mapping"),
+        (5, "line 16, column 1: duplicate key 'a'"),
     ):
-        assert f"{path} (document {number})\n  {fault}" in result.stderr
+        assert f"{path} (document {number})\n  {error}" in result.stderr
     assert "absent.yaml\n  cannot be read: No such file or directory" in result.stderr
-    assert "5 of 7 manifests refused" in result.stderr
+    assert "5 of 7 manifests rejected" in result.stderr
 
 
 def test_apply_reads_directories_json_and_lists(cli: Cli, tmp_path: Path) -> None:
@@ -115,40 +115,40 @@ def test_apply_reads_directories_json_and_lists(cli: Cli, tmp_path: Path) -> Non
 def test_field_manager_conflict_requires_force(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.apply(CONFIG_MAPS, config_map("shared", {"key": "theirs"}, namespace=namespace), manager="gitops")
     mine = to_yaml(config_map("shared", {"key": "mine"}))
-    complaint = cli.fails("apply", "-f", "-", stdin=mine)
-    assert complaint.startswith("refused: standard input (document 1), configmap/shared\n  data.key: ")
-    assert "gitops" in complaint
-    assert "--force" in complaint
+    stderr = cli.fails("apply", "-f", "-", stdin=mine)
+    assert stderr.startswith("rejected: standard input (document 1), configmap/shared\n  data.key: ")
+    assert "gitops" in stderr
+    assert "--force" in stderr
     assert cli.object("cm/shared")["data"] == {"key": "theirs"}
     assert cli.ok("apply", "--force", "-f", "-", stdin=mine) == "configmap/shared configured\n"
     assert cli.object("cm/shared")["data"] == {"key": "mine"}
 
 
 @pytest.mark.parametrize(
-    ("change", "fault"),
+    ("change", "error"),
     [
         ({"kind": "Unheard"}, "the server does not serve kind 'Unheard' in 'v1'"),
-        ({"metadata": {"name": "x", "namespace": "elsewhere"}}, "metadata.namespace: found 'elsewhere'"),
+        ({"metadata": {"name": "x", "namespace": "elsewhere"}}, "metadata.namespace: must match --namespace"),
         ({"metadata": {"name": "Not_A_Name"}}, "metadata.name: "),
         ({"metadata": {"name": "a/b?c"}}, "metadata.name: "),
     ],
 )
-def test_apply_rejects_invalid_kind_or_metadata(cli: Cli, change: dict[str, object], fault: str) -> None:
-    complaint = cli.fails("apply", "-f", "-", stdin=to_yaml({**config_map("x"), **change}))
-    assert complaint.startswith("refused: standard input (document 1)")
-    assert fault in complaint
+def test_apply_rejects_invalid_kind_or_metadata(cli: Cli, change: dict[str, object], error: str) -> None:
+    stderr = cli.fails("apply", "-f", "-", stdin=to_yaml({**config_map("x"), **change}))
+    assert stderr.startswith("rejected: standard input (document 1)")
+    assert error in stderr
 
 
 def test_apply_rejects_duplicate_manifests(cli: Cli) -> None:
     result = cli.run("apply", "-f", "-", stdin=to_yaml(config_map("x", {"a": "1"}), config_map("x", {"a": "2"})))
     assert (result.code, result.stdout) == (1, "configmap/x created\n")
-    assert "describes the same object as standard input (document 1)" in result.stderr
+    assert "defines the same object as standard input (document 1)" in result.stderr
 
 
-def test_missing_namespace_error_suggests_creating_it(everywhere: Cli) -> None:
-    complaint = everywhere.in_namespace("nowhere").fails("apply", "-f", "-", stdin=to_yaml(config_map("x")))
-    assert 'namespaces "nowhere" not found' in complaint
-    assert "kubectl create namespace nowhere" in complaint
+def test_missing_namespace_error_suggests_creating_it(cluster_cli: Cli) -> None:
+    stderr = cluster_cli.in_namespace("nowhere").fails("apply", "-f", "-", stdin=to_yaml(config_map("x")))
+    assert 'namespaces "nowhere" not found' in stderr
+    assert "kubectl create namespace nowhere" in stderr
 
 
 def test_get_output_can_recreate_a_deleted_object(cli: Cli, served_zone: str) -> None:
@@ -162,7 +162,7 @@ def test_get_output_can_recreate_a_deleted_object(cli: Cli, served_zone: str) ->
     assert cli.ok("apply", "-f", "-", stdin=saved) == "recordset.dns.appthrust.io/www unchanged\n"
 
 
-def test_apply_creates_a_crd_and_its_object_in_one_run(cli: Cli, everywhere: Cli, namespace: str) -> None:
+def test_apply_creates_a_crd_and_its_object_in_one_run(cli: Cli, cluster_cli: Cli, namespace: str) -> None:
     group = f"{namespace}.example.com"
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -180,9 +180,9 @@ def test_apply_creates_a_crd_and_its_object_in_one_run(cli: Cli, everywhere: Cli
     gadget = {"apiVersion": f"{group}/v1", "kind": "Gadget", "metadata": {"name": "one"}}
     printed = cli.ok("apply", "-f", "-", stdin=to_yaml(gadget, definition))
     assert printed.splitlines()[1] == f"gadget.{group}/one created"
-    everywhere.ok("delete", f"crd/gadgets.{group}")
+    cluster_cli.ok("delete", f"crd/gadgets.{group}")
 
 
 def test_apply_fails_without_manifests(cli: Cli) -> None:
     assert "--filename" in cli.fails("apply", code=2)
-    assert "holds no manifests" in cli.fails("apply", "-f", "-", stdin="# nothing\n")
+    assert "contains no manifests" in cli.fails("apply", "-f", "-", stdin="# nothing\n")

@@ -12,7 +12,7 @@ from cli.main import build_app
 
 def manager() -> TyperCommand:
     command = typer.main.get_command(build_app("manager"))
-    found = command.commands["manager"]    # type: ignore[attr-defined]  # Typer's group type is private.
+    found = command.commands["manager"]  # type: ignore[attr-defined]  # Typer's group type is private.
     assert isinstance(found, TyperCommand)
     return found
 
@@ -22,8 +22,8 @@ BOOL_FLAGS = [
 ]
 
 
-def parse_args(*words: str) -> dict[str, object]:
-    return manager().make_context("manager", list(words)).params
+def parse_args(*args: str) -> dict[str, object]:
+    return manager().make_context("manager", list(args)).params
 
 
 def test_every_provider_and_source_has_an_enable_flag() -> None:
@@ -38,15 +38,15 @@ def test_every_provider_and_source_has_an_enable_flag() -> None:
     }
 
 
-@pytest.mark.parametrize("switch", BOOL_FLAGS, ids=lambda each: each.opts[0])
-@pytest.mark.parametrize(("value", "meant"), [("true", True), ("false", False), ("1", True), ("F", False)])
+@pytest.mark.parametrize("flag", BOOL_FLAGS, ids=lambda each: each.opts[0])
+@pytest.mark.parametrize(("value", "expected"), [("true", True), ("false", False), ("1", True), ("F", False)])
 def test_boolean_flag_accepts_an_explicit_value(flag: TyperOption, value: str, expected: bool) -> None:
     assert parse_args(f"{flag.opts[0]}={value}")[flag.name] is expected
 
 
 def test_last_occurrence_of_a_flag_wins() -> None:
-    words = ["--hosted-controller-enabled=true", "--no-hosted-controller-enabled", "--external-controller-enabled"]
-    params = parse_args(*words)
+    args = ["--hosted-controller-enabled=true", "--no-hosted-controller-enabled", "--external-controller-enabled"]
+    params = parse_args(*args)
     assert (params["hosted_controller_enabled"], params["external_controller_enabled"]) == (False, True)
 
 
@@ -59,14 +59,14 @@ def test_flag_overrides_environment_variable(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @pytest.mark.parametrize(
-    ("word", "told"),
+    ("arg", "message"),
     [
-        ("--hosted-controller-enabled=maybe", "--hosted-controller-enabled: found 'maybe', allowed are true and false"),
-        ("--hosted-controller-enabled=", "--hosted-controller-enabled: found '', allowed are true and false"),
+        ("--hosted-controller-enabled=maybe", "--hosted-controller-enabled: must be true or false, got 'maybe'"),
+        ("--hosted-controller-enabled=", "--hosted-controller-enabled: must be true or false, got ''"),
         ("--no-hosted-controller-enabled=true", "--no-hosted-controller-enabled"),
     ],
 )
-def test_boolean_flag_rejects_invalid_values(word: str, told: str) -> None:
-    result = CliRunner().invoke(build_app("manager"), ["manager", word])
+def test_boolean_flag_rejects_invalid_values(arg: str, message: str) -> None:
+    result = CliRunner().invoke(build_app("manager"), ["manager", arg])
     assert result.exit_code == 2
-    assert told in " ".join(result.output.split())
+    assert message in " ".join(result.output.split())

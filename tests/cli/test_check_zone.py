@@ -26,8 +26,8 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def check(*words: str) -> tuple[int, list[str]]:
-    result = CliRunner().invoke(build_app("check-zone"), ["check-zone", *words])
+def check(*args: str) -> tuple[int, list[str]]:
+    result = CliRunner().invoke(build_app("check-zone"), ["check-zone", *args])
     return result.exit_code, result.stdout.splitlines()
 
 

@@ -14,15 +14,15 @@ def test_help_contains_no_python_type_names(name: str, capsys: pytest.CaptureFix
     for subcommand in ("", *_subcommands(name)):
         with pytest.raises(SystemExit):
             main([name, *subcommand.split(), "--help"])
-        shown = capsys.readouterr().out
-        assert "Usage: " in shown
-        for word in ("<str", "<list", "<int", "<float", "<path"):
-            assert word not in shown
+        output = capsys.readouterr().out
+        assert "Usage: " in output
+        for arg in ("<str", "<list", "<int", "<float", "<path"):
+            assert arg not in output
 
 
 def _subcommands(name: str) -> list[str]:
     group = get_command(build_app(name))
-    command = group.get_command(typer.Context(group), name)    # type: ignore[attr-defined]  # Typer's group type is private.
+    command = group.get_command(typer.Context(group), name)  # type: ignore[attr-defined]  # Typer's group type is private.
     return [*getattr(command, "commands", ())]
 
 
@@ -48,24 +48,24 @@ def test_shell_completion_offers_commands_flags_and_types(
 
 
 @pytest.mark.parametrize(
-    ("words", "fault"),
+    ("args", "error"),
     [
         (["get", "zones", "-o", "xml"], "'xml' is not one of 'table', 'wide', 'yaml', 'json', 'name'."),
-        (["query", "--timeout", "soon"], "found 'soon', allowed is a number"),
-        (["query", "--tries", "0"], "found '0', allowed is 1 or more"),
-        (["server", "--udp-sockets", "many"], "found 'many', allowed is a whole number"),
+        (["query", "--timeout", "soon"], "must be a number, got 'soon'"),
+        (["query", "--tries", "0"], "must be at least 1, got '0'"),
+        (["server", "--udp-sockets", "many"], "must be an integer, got 'many'"),
         (
             ["wait", "zones", "--timeout", "-1s"],
-            "Invalid value for --timeout: found '-1s', allowed is a length of time",
+            "Invalid value for --timeout: must be a duration, such as 30s, 5m or 1h30m, got '-1s'",
         ),
     ],
 )
 def test_invalid_flag_error_states_the_expected_value(
-    words: list[str], fault: str, capsys: pytest.CaptureFixture[str]
+    args: list[str], error: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(SystemExit) as ended:
-        main(words)
-    assert ended.value.code == 2
+    with pytest.raises(SystemExit) as exc_info:
+        main(args)
+    assert exc_info.value.code == 2
     stderr = capsys.readouterr().err
-    assert fault in stderr
+    assert error in stderr
     assert "Value error" not in stderr

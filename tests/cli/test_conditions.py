@@ -44,7 +44,9 @@ def test_current_condition_reaches_the_goal(obj: dict[str, Any]) -> None:
 def test_stale_condition_does_not_reach_the_goal(obj: dict[str, Any]) -> None:
     state = PROGRAMMED.evaluate(obj)
     assert not state.reached
-    assert state.message == ("generation 2 is not judged yet; of generation 1: Programmed is True (Why): Because.")
+    assert state.message == (
+        "generation 2 has not been reconciled yet; at generation 1: Programmed is True (Why): Because."
+    )
 
 
 @pytest.mark.parametrize(
@@ -52,13 +54,13 @@ def test_stale_condition_does_not_reach_the_goal(obj: dict[str, Any]) -> None:
     [
         (zone(condition(status="False")), "Programmed is False (Why): Because."),
         (zone(condition(status="Unknown", message="")), "Programmed is Unknown (Why)"),
-        (zone(), "no controller has set its condition Programmed yet; does the manager run?"),
-        ({"kind": "Pod", "metadata": {"name": "x"}}, "no controller has set its condition Programmed yet"),
+        (zone(), "condition Programmed is not set yet; is the manager running?"),
+        ({"kind": "Pod", "metadata": {"name": "x"}}, "condition Programmed is not set yet"),
         (
             zone(condition("Accepted", "False")),
-            "it has no condition Programmed yet; Accepted is False (Why): Because.",
+            "condition Programmed is not set yet; Accepted is False (Why): Because.",
         ),
-        (zone(condition("Accepted")), "it has no condition Programmed, it has: Accepted"),
+        (zone(condition("Accepted")), "condition Programmed is not set; available conditions: Accepted"),
     ],
 )
 def test_unmet_goal_explains_the_reason(obj: dict[str, Any], missing: str) -> None:
@@ -66,17 +68,17 @@ def test_unmet_goal_explains_the_reason(obj: dict[str, Any], missing: str) -> No
 
 
 def test_missing_object_is_a_terminal_failure() -> None:
-    assert PROGRAMMED.evaluate(None) == WaitState(False, "it does not exist", terminal=True)
+    assert PROGRAMMED.evaluate(None) == WaitState(False, "not found", terminal=True)
 
 
 def test_deletion_goal_reports_blocking_conditions_and_finalizers() -> None:
     goal = DeletionGoal()
     assert goal.evaluate(None) == WaitState(True)
-    assert goal.evaluate(zone()).message == "nobody has deleted it yet"
+    assert goal.evaluate(zone()).message == "deletion has not been requested"
     deleted: dict[str, Any] = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
     terminating = zone(condition(status="False"), condition("Accepted"), finalizers=["a/b", "c/d"], **deleted)
-    assert goal.evaluate(terminating).message == "Programmed is False (Why): Because; held by finalizers a/b, c/d"
-    assert goal.evaluate(zone(**deleted)).message == "the API is about to remove it"
+    assert goal.evaluate(terminating).message == "Programmed is False (Why): Because; blocked by finalizers a/b, c/d"
+    assert goal.evaluate(zone(**deleted)).message == "deletion is in progress"
     namespace = {
         "kind": "Namespace",
         "metadata": {"name": "x", **deleted},
@@ -86,7 +88,7 @@ def test_deletion_goal_reports_blocking_conditions_and_finalizers() -> None:
         },
     }
     assert goal.evaluate(namespace).message == (
-        "NamespaceContentRemaining is True (Why): Because; held by finalizer kubernetes"
+        "NamespaceContentRemaining is True (Why): Because; blocked by finalizer kubernetes"
     )
 
 
@@ -95,7 +97,7 @@ def test_pending_reasons_explain_why_an_object_is_not_ready() -> None:
     assert pending_reasons(zone(condition(status="False"), condition("Accepted"))) == [
         "Programmed is False (Why): Because."
     ]
-    assert pending_reasons(zone()) == ["no controller has judged it yet; does the manager run?"]
+    assert pending_reasons(zone()) == ["not reconciled yet; is the manager running?"]
     assert pending_reasons({"kind": "ConfigMap", "metadata": {"name": "x"}}) == []
     deleted = zone(condition(), condition("Accepted"), deletionTimestamp="2026-01-01T00:00:00Z", finalizers=["a/b"])
-    assert pending_reasons(deleted) == ["it is being deleted: held by finalizer a/b"]
+    assert pending_reasons(deleted) == ["terminating: blocked by finalizer a/b"]

@@ -56,7 +56,7 @@ def test_kubeconfig_sources_are_tried_in_precedence_order(tmp_path: Path) -> Non
     folder, home = tmp_path / "work", tmp_path / "home"
     environ = {"HOME": str(home)}
     local = KubeconfigFiles((folder / ".dns-api/kubeconfig",), "local")
-    with pytest.raises(ConfigError, match=r"found no API: .*\n.*start one here with `dns-api up`"):
+    with pytest.raises(ConfigError, match=r"no API server configured: .*\n.*start a local server with `dns-api up`"):
         find_files(None, environ, local)
     at_home = kubeconfig(home / ".kube/config")
     assert find_files(None, environ, local).paths == (at_home,)  # type: ignore[union-attr]
@@ -75,7 +75,11 @@ def test_kubeconfig_sources_are_tried_in_precedence_order(tmp_path: Path) -> Non
 
 def test_unreadable_kubeconfig_raises_config_error(tmp_path: Path) -> None:
     unreadable = tmp_path / ("x" * 300)  # Makes stat() fail even for root.
-    for given, environ in ((unreadable, {}), (None, {"KUBECONFIG": str(unreadable)}), (None, {"HOME": str(unreadable)})):
+    for given, environ in (
+        (unreadable, {}),
+        (None, {"KUBECONFIG": str(unreadable)}),
+        (None, {"HOME": str(unreadable)}),
+    ):
         with pytest.raises(ConfigError, match=r"^kubeconfig .*: cannot be read: File name too long"):
             find_files(given, environ)
 
@@ -83,9 +87,9 @@ def test_unreadable_kubeconfig_raises_config_error(tmp_path: Path) -> None:
 def test_explicit_kubeconfig_must_exist(tmp_path: Path) -> None:
     kubeconfig(tmp_path / ".kube/config")
     environ = {"HOME": str(tmp_path)}
-    with pytest.raises(ConfigError, match=r"--kubeconfig: found no file at .*nix"):
+    with pytest.raises(ConfigError, match=r"--kubeconfig: file not found: .*nix"):
         find_files(tmp_path / "nix", environ)
-    with pytest.raises(ConfigError, match="KUBECONFIG: found no file at /nix; unset it"):
+    with pytest.raises(ConfigError, match="KUBECONFIG: file not found: /nix; correct or unset"):
         find_files(None, {**environ, "KUBECONFIG": "/nix"})
 
 
@@ -99,43 +103,43 @@ def test_first_kubeconfig_wins_when_merging(tmp_path: Path) -> None:
     assert files is not None
     assert read_context(files, None).server == "http://one"
     assert (read_context(files, "there").server, read_context(files, "there").namespace) == ("http://d", "default")
-    with pytest.raises(ConfigError, match="contexts: found no 'nowhere', there are: here, there"):
+    with pytest.raises(ConfigError, match="context 'nowhere' not found; available: here, there"):
         read_context(files, "nowhere")
 
 
 @pytest.mark.parametrize(
-    ("content", "fault"),
+    ("content", "error"),
     [
-        ("a: [", "is not YAML"),
-        ("- 1", "found a list, a mapping is required"),
+        ("a: [", "invalid YAML"),
+        ("- 1", "must be a mapping, got a list"),
         ("kind: Config", "current-context is missing"),
-        ("current-context: x", "contexts: found no 'x', there are: none"),
-        ("current-context: x\ncontexts: [{name: x, context: {cluster: c}}]", "clusters: found no 'c'"),
+        ("current-context: x", "context 'x' not found; available: none"),
+        ("current-context: x\ncontexts: [{name: x, context: {cluster: c}}]", "cluster 'c' not found"),
         (
             "current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\nclusters: [{name: c, cluster: {a: b}}]",
-            "cluster 'c': server: found None, http://HOST:PORT or https://HOST:PORT is required",
+            "cluster 'c': server: must be http://HOST:PORT or https://HOST:PORT, got None",
         ),
     ],
 )
-def test_invalid_kubeconfig_error_names_the_file_and_field(cli: Cli, tmp_path: Path, content: str, fault: str) -> None:
+def test_invalid_kubeconfig_error_names_the_file_and_field(cli: Cli, tmp_path: Path, content: str, error: str) -> None:
     path = tmp_path / "broken"
     path.write_text(content, encoding="utf-8")
-    complaint = cli.fails("get", "zones", "--kubeconfig", str(path))
-    assert complaint.startswith("error: kubeconfig ")
-    assert str(path) in complaint
-    assert fault in complaint
+    stderr = cli.fails("get", "zones", "--kubeconfig", str(path))
+    assert stderr.startswith("error: kubeconfig ")
+    assert str(path) in stderr
+    assert error in stderr
 
 
 def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
     for data in ("%", base64.b64encode(b"no certificate").decode()):
         cluster = {"server": "https://127.0.0.1:1", "certificate-authority-data": data}
         path = kubeconfig(tmp_path / "k", clusters=[{"name": "c", "cluster": cluster}])
-        complaint = cli.fails("get", "zones", "--kubeconfig", str(path))
-        assert "certificate-authority-data: holds no certificate" in complaint
+        stderr = cli.fails("get", "zones", "--kubeconfig", str(path))
+        assert "certificate-authority-data: invalid certificate" in stderr
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["get", "zones"],
         ["describe", "zone/x"],
@@ -145,21 +149,19 @@ def test_invalid_ca_data_is_reported(tmp_path: Path, cli: Cli) -> None:
         ["apply", "-f", str(ROOT / "examples" / "hosted")],
     ],
 )
-def test_unreachable_api_server_is_reported_once(
-    home: Path, tmp_path: Path, unused_url: str, words: list[str]
-) -> None:
+def test_unreachable_api_server_is_reported_once(home: Path, tmp_path: Path, unused_url: str, args: list[str]) -> None:
     path = kubeconfig(tmp_path / "k", unused_url)
-    complaint = Cli({"HOME": str(home)}).fails(*words, "--kubeconfig", str(path))
-    assert complaint.startswith(f"error: no answer from the API {unused_url} ({path})\n")
-    assert "name another one with --kubeconfig or KUBECONFIG" in complaint
-    assert complaint.count("error: ") == 1
+    stderr = Cli({"HOME": str(home)}).fails(*args, "--kubeconfig", str(path))
+    assert stderr.startswith(f"error: cannot connect to the API server {unused_url} ({path})\n")
+    assert "select another server with --kubeconfig or KUBECONFIG" in stderr
+    assert stderr.count("error: ") == 1
 
 
 def test_stopped_local_server_error_suggests_dns_api_up(tmp_path: Path, home: Path, unused_url: str) -> None:
     kubeconfig(tmp_path / ".dns-api/kubeconfig", unused_url)
     result = run_process("get", "zones", environment={"HOME": str(home)}, folder=tmp_path)
     assert result.code == 1
-    assert f"no answer from the API {unused_url} (.dns-api/kubeconfig of `dns-api up`)" in result.stderr
+    assert f"cannot connect to the API server {unused_url} (.dns-api/kubeconfig from `dns-api up`)" in result.stderr
     assert "start it with `dns-api up`" in result.stderr
     assert f"cannot connect to {unused_url.removeprefix('http://')}: Connection refused\n" in result.stderr
 

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 from cli.run.manager_options import ProviderFactory, with_manager_options, with_up_options
 
 
-def served(*words: str, up: bool = False, environment: dict[str, str] | None = None) -> set[str]:
+def served(*args: str, up: bool = False, environment: dict[str, str] | None = None) -> set[str]:
     """Return the groups of the conversion APIs that a command would serve."""
 
     def command(providers: ProviderFactory) -> None:
@@ -19,7 +19,7 @@ def served(*words: str, up: bool = False, environment: dict[str, str] | None = N
 
     app = typer.Typer(rich_markup_mode=None, pretty_exceptions_enable=False)
     app.command()((with_up_options if up else with_manager_options)(command))
-    result = CliRunner().invoke(app, list(words), env=environment)
+    result = CliRunner().invoke(app, list(args), env=environment)
     assert result.exit_code == 0, result.output
     return {line.removeprefix("endpoint.").removesuffix(".dns.appthrust.io") for line in result.output.split()}
 
@@ -35,7 +35,7 @@ def test_enabled_providers_serve_conversion_by_default() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "environment", "found"),
+    ("args", "environment", "found"),
     [
         (["--no-route53-endpoint-conversion-enabled"], {}, {"cloudflare"}),
         ([], {"ROUTE53_ENDPOINT_CONVERSION_ENABLED": "false"}, {"cloudflare"}),
@@ -47,8 +47,10 @@ def test_enabled_providers_serve_conversion_by_default() -> None:
         (["--no-route53-controller-enabled", "--route53-endpoint-conversion-enabled"], {}, {"cloudflare"}),
     ],
 )
-def test_conversion_requires_both_provider_and_conversion_flags(words: list[str], environment: dict[str, str], found: set[str]) -> None:
-    assert served(*words, environment=environment) == found
+def test_conversion_requires_both_provider_and_conversion_flags(
+    args: list[str], environment: dict[str, str], found: set[str]
+) -> None:
+    assert served(*args, environment=environment) == found
 
 
 def test_up_serves_hosted_conversion_by_default() -> None:

@@ -24,36 +24,36 @@ def test_zone_deletion_reports_blocking_record_sets(cli: Cli, namespace: str, se
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www")))
     cli.ok("wait", "rrset/www")
     with cli.spawn("delete", "zone/zone") as process:
-        told = process.stderr.read_until(f"{namespace}/www")
-        assert "waiting (" in told
-        assert "zone.dns.appthrust.io/zone: Programmed is False (ProviderChangePending)" in told
-        assert told.endswith(f"{namespace}/www; held by finalizer dns.appthrust.io/core")
+        message = process.stderr.read_until(f"{namespace}/www")
+        assert "waiting (" in message
+        assert "zone.dns.appthrust.io/zone: Programmed is False (ProviderChangePending)" in message
+        assert message.endswith(f"{namespace}/www; blocked by finalizer dns.appthrust.io/core")
         cli.ok("delete", "rrset/www")
         assert process.wait() == 0
         assert process.stdout.read_all() == "zone.dns.appthrust.io/zone deleted"
 
 
 def test_delete_timeout_reports_the_finalizer(cli: Cli, api: ApiClient, namespace: str) -> None:
-    api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
-    complaint = cli.fails("delete", "cm/held", "--timeout=0.3s")
-    assert "configmap/held is not gone yet: held by finalizer example.com/hold" in complaint
-    assert "1 not gone after 0.3s" in complaint
+    api.create(CONFIG_MAPS, config_map("blocked", namespace=namespace, finalizers=["example.com/hold"]))
+    stderr = cli.fails("delete", "cm/blocked", "--timeout=0.3s")
+    assert "configmap/blocked is still terminating: blocked by finalizer example.com/hold" in stderr
+    assert "timed out after 0.3s with 1 still terminating" in stderr
 
 
 def test_interrupt_warns_that_deletion_continues(cli: Cli, api: ApiClient, namespace: str) -> None:
-    api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
-    with cli.spawn("delete", "cm/held") as process:
-        process.stderr.read_until("held by finalizer")
+    api.create(CONFIG_MAPS, config_map("blocked", namespace=namespace, finalizers=["example.com/hold"]))
+    with cli.spawn("delete", "cm/blocked") as process:
+        process.stderr.read_until("blocked by finalizer")
         process.send_signal(signal.SIGINT)
         assert process.wait() == 130
-        assert "goes all the same" in process.stderr.read_all()
-    assert cli.object("cm/held")["metadata"]["deletionTimestamp"]
+        assert "already requested will continue" in process.stderr.read_all()
+    assert cli.object("cm/blocked")["metadata"]["deletionTimestamp"]
 
 
 def test_delete_does_not_wait_for_a_recreated_object(cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(CONFIG_MAPS, config_map("name", namespace=namespace, finalizers=["example.com/hold"]))
     with cli.spawn("delete", "cm/name") as process:
-        process.stderr.read_until("held by finalizer")
+        process.stderr.read_until("blocked by finalizer")
         api.patch(CONFIG_MAPS, namespace, "name", {"metadata": {"finalizers": []}})
         api.create(CONFIG_MAPS, config_map("name", namespace=namespace))
         assert process.wait() == 0
@@ -61,9 +61,9 @@ def test_delete_does_not_wait_for_a_recreated_object(cli: Cli, api: ApiClient, n
 
 
 def test_no_wait_returns_while_the_object_is_terminating(cli: Cli, api: ApiClient, namespace: str) -> None:
-    api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
-    assert cli.ok("delete", "cm/held", "--no-wait") == "configmap/held deleting\n"
-    assert cli.object("cm/held")["metadata"]["deletionTimestamp"]
+    api.create(CONFIG_MAPS, config_map("blocked", namespace=namespace, finalizers=["example.com/hold"]))
+    assert cli.ok("delete", "cm/blocked", "--no-wait") == "configmap/blocked deleting\n"
+    assert cli.object("cm/blocked")["metadata"]["deletionTimestamp"]
 
 
 def test_delete_from_manifests_removes_dependents_first(cli: Cli, domain: str, tmp_path: Path) -> None:
@@ -76,33 +76,33 @@ def test_delete_from_manifests_removes_dependents_first(cli: Cli, domain: str, t
     assert [last_zone, last_class] == ["zone.dns.appthrust.io/zone deleted", "zoneclass.dns.appthrust.io/class deleted"]
 
 
-def test_namespace_deletion_removes_its_objects(everywhere: Cli, cli: Cli, namespace: str, served_zone: str) -> None:
+def test_namespace_deletion_removes_its_objects(cluster_cli: Cli, cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
-    assert everywhere.ok("delete", "namespace", namespace) == f"namespace/{namespace} deleted\n"
+    assert cluster_cli.ok("delete", "namespace", namespace) == f"namespace/{namespace} deleted\n"
     assert cli.run("get", "dns").stdout.count(namespace) == 0
 
 
 def test_delete_reports_not_found_and_continues(cli: Cli) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("one"), config_map("two")))
-    result = cli.run("delete", "cm", "one", "nobody", "two")
+    result = cli.run("delete", "cm", "one", "missing", "two")
     assert (result.code, sorted(result.stdout.splitlines())) == (1, ["configmap/one deleted", "configmap/two deleted"])
-    assert result.stderr == 'error: configmaps "nobody" not found\n'
-    assert cli.ok("delete", "cm", "nobody", "--ignore-not-found") == ""
+    assert result.stderr == 'error: configmaps "missing" not found\n'
+    assert cli.ok("delete", "cm", "missing", "--ignore-not-found") == ""
 
 
 def test_delete_supports_selector_and_all(cli: Cli) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(config_map("a", labels={"x": "y"}), config_map("b"), config_map("c")))
     assert cli.ok("delete", "cm", "-l", "x=y") == "configmap/a deleted\n"
-    assert "give the names" in cli.fails("delete", "cm")
+    assert "specify object names" in cli.fails("delete", "cm")
     assert sorted(cli.ok("delete", "cm", "--all").splitlines()) == ["configmap/b deleted", "configmap/c deleted"]
 
 
-def test_rejected_deletion_prints_the_reason(everywhere: Cli) -> None:
-    complaint = everywhere.fails("delete", "namespace", "default")
-    assert "namespace/default is not deleted" in complaint
-    assert "this namespace may not be deleted" in complaint
+def test_rejected_deletion_prints_the_reason(cluster_cli: Cli) -> None:
+    stderr = cluster_cli.fails("delete", "namespace", "default")
+    assert "cannot delete namespace/default" in stderr
+    assert "this namespace may not be deleted" in stderr
 
 
-@pytest.mark.parametrize("words", [[], ["cm", "x", "-f", "-"]])
-def test_delete_requires_either_names_or_manifests(cli: Cli, words: list[str]) -> None:
-    assert "give either TYPE and names, or -f" in cli.fails("delete", *words, code=2)
+@pytest.mark.parametrize("args", [[], ["cm", "x", "-f", "-"]])
+def test_delete_requires_either_names_or_manifests(cli: Cli, args: list[str]) -> None:
+    assert "specify either TYPE and names, or manifests with -f" in cli.fails("delete", *args, code=2)

@@ -31,7 +31,7 @@ def test_describe_zone_prints_all_sections(cli: Cli, namespace: str, served_zone
     assert accepted.split()[:3] == ["Accepted", "True", "Accepted"]
     assert programmed.split()[:3] == ["Programmed", "True", "Programmed"]
     assert section(described, "Name servers") == ["ns1.example.net"]
-    assert section(described, "Waits for") == ["nothing: all is as declared"]
+    assert section(described, "Waiting for") == ["nothing (up to date)"]
     assert "Programmed" in {line.split()[2] for line in section(described, "Events")[1:]}
 
 
@@ -41,7 +41,7 @@ def test_describe_zone_lists_unready_record_sets(cli: Cli, namespace: str, serve
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("mine", owner="www")))
     cli.ok("wait", "rrset/mine", "--for=condition=Accepted=False")
     count, mine = section(cli.ok("describe", "zone", "zone"), "Record sets")
-    assert count == "2 record sets: 1 as declared, 1 not"
+    assert count == "2 record sets: 1 ready, 1 not ready"
     assert mine.startswith(f"{namespace}/mine: Accepted is False (RecordSetConflict): ")
 
 
@@ -54,7 +54,7 @@ def test_describe_hides_last_applied_configuration(cli: Cli) -> None:
 def test_describe_shows_pending_conditions(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain, zone_class="absent")))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
-    (waits,) = section(cli.ok("describe", "zone/zone"), "Waits for")
+    (waits,) = section(cli.ok("describe", "zone/zone"), "Waiting for")
     assert waits.startswith("Accepted is Unknown (ZoneClassNotResolved): ")
 
 
@@ -63,16 +63,16 @@ def test_describe_shows_what_blocks_deletion(cli: Cli, namespace: str, served_zo
     cli.ok("wait", "rrset/www")
     cli.fails("delete", "zone/zone", "--timeout=1s")
     described = cli.ok("describe", "zone/zone")
-    assert re.search(r"Deleted +\d{4}-.*ago\), see what it waits for", described)
-    (waits,) = section(described, "Waits for")
+    assert re.search(r"Deleted +\d{4}-.*ago\), terminating", described)
+    (waits,) = section(described, "Waiting for")
     assert f"{namespace}/www" in waits
-    assert "held by finalizer dns.appthrust.io/core" in waits
+    assert "blocked by finalizer dns.appthrust.io/core" in waits
 
 
 def test_describe_reports_not_found_and_continues(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("a"), record_set("b")))
-    result = cli.run("describe", "rrset", "a", "nobody", "b")
-    assert (result.code, result.stderr) == (1, 'error: recordsets.dns.appthrust.io "nobody" not found\n')
+    result = cli.run("describe", "rrset", "a", "missing", "b")
+    assert (result.code, result.stderr) == (1, 'error: recordsets.dns.appthrust.io "missing" not found\n')
     assert re.findall(r"^recordset\S+$", result.stdout, re.MULTILINE) == [
         "recordset.dns.appthrust.io/a",
         "recordset.dns.appthrust.io/b",
@@ -108,9 +108,9 @@ def test_events_are_listed_oldest_first(cli: Cli, api: ApiClient, namespace: str
     assert [row.split()[-1] for row in about_one] == ["c", "a"]
 
 
-def test_events_in_all_namespaces_include_a_namespace_column(everywhere: Cli, api: ApiClient, namespace: str) -> None:
+def test_events_in_all_namespaces_include_a_namespace_column(cluster_cli: Cli, api: ApiClient, namespace: str) -> None:
     api.create(EVENTS, event(namespace, "a", "one", "2026-01-01T00:00:00Z"))
-    head, *rows = everywhere.ok("events", "-A").splitlines()
+    head, *rows = cluster_cli.ok("events", "-A").splitlines()
     assert head.startswith("NAMESPACE ")
     assert any(row.startswith(f"{namespace} ") for row in rows)
 
@@ -123,17 +123,17 @@ def test_events_watch_prints_new_events(cli: Cli, served_zone: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
-    [([], "no events found in namespace "), (["--for", "cm/one"], "no events found about cm/one in namespace ")],
+    ("args", "message"),
+    [([], "no events found in namespace "), (["--for", "cm/one"], "no events found for cm/one in namespace ")],
 )
-def test_events_succeeds_when_there_are_none(cli: Cli, words: list[str], said: str) -> None:
-    result = cli.run("events", *words)
+def test_events_succeeds_when_there_are_none(cli: Cli, args: list[str], message: str) -> None:
+    result = cli.run("events", *args)
     assert (result.code, result.stdout) == (0, "")
-    assert result.stderr.startswith(said)
+    assert result.stderr.startswith(message)
 
 
 def test_events_for_flag_requires_type_and_name(cli: Cli) -> None:
-    assert "--for: found 'zones', allowed is TYPE/NAME" in cli.fails("events", "--for", "zones")
+    assert "--for: must be TYPE/NAME, such as zone/example, got 'zones'" in cli.fails("events", "--for", "zones")
 
 
 def event(namespace: str, name: str, object_name: str, last: str) -> dict[str, object]:

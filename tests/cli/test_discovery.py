@@ -30,7 +30,7 @@ KINDS = ResourceMapper([EVENTS, LATER_EVENTS, OTHER_ZONES, ZONES, RECORD_SETS])
 
 
 @pytest.mark.parametrize(
-    ("word", "found"),
+    ("arg", "found"),
     [
         ("zones", [ZONES]),
         ("Zone", [ZONES]),
@@ -45,18 +45,18 @@ KINDS = ResourceMapper([EVENTS, LATER_EVENTS, OTHER_ZONES, ZONES, RECORD_SETS])
         ("dns", [ZONES, RECORD_SETS]),
     ],
 )
-def test_resolve_accepts_names_short_names_and_categories(word: str, found: list[ApiResource]) -> None:
-    assert KINDS.resolve(word) == found
+def test_resolve_accepts_names_short_names_and_categories(arg: str, found: list[ApiResource]) -> None:
+    assert KINDS.resolve(arg) == found
 
 
 def test_resolve_rejects_unknown_types() -> None:
-    for word in ("", "zonez", ".", "zones.", "zones.v2.dns.appthrust.io"):
-        with pytest.raises(CommandError, match="the API has no kind"):
-            KINDS.resolve(word)
+    for arg in ("", "zonez", ".", "zones.", "zones.v2.dns.appthrust.io"):
+        with pytest.raises(CommandError, match="unknown resource type"):
+            KINDS.resolve(arg)
 
 
 @pytest.mark.parametrize(
-    ("words", "wanted"),
+    ("args", "expected"),
     [
         (["zones"], [ResourceArg(ZONES)]),
         (["zones,rrset"], [ResourceArg(ZONES), ResourceArg(RECORD_SETS)]),
@@ -66,14 +66,14 @@ def test_resolve_rejects_unknown_types() -> None:
         (["rrset/b", "zone/a"], [ResourceArg(RECORD_SETS, "b"), ResourceArg(ZONES, "a")]),
     ],
 )
-def test_resource_args_are_parsed_and_deduplicated(words: list[str], wanted: list[ResourceArg]) -> None:
-    assert parse_resource_args(KINDS, words) == wanted
+def test_resource_args_are_parsed_and_deduplicated(args: list[str], expected: list[ResourceArg]) -> None:
+    assert parse_resource_args(KINDS, args) == expected
 
 
-@pytest.mark.parametrize("words", [[], ["zone/a", "b"], ["zone/"], ["/a"], ["zone/a/b"], ["zone", ""], [""]])
-def test_malformed_resource_args_are_rejected(words: list[str]) -> None:
+@pytest.mark.parametrize("args", [[], ["zone/a", "b"], ["zone/"], ["/a"], ["zone/a/b"], ["zone", ""], [""]])
+def test_malformed_resource_args_are_rejected(args: list[str]) -> None:
     with pytest.raises(CommandError):
-        parse_resource_args(KINDS, words)
+        parse_resource_args(KINDS, args)
 
 
 def test_for_kind_matches_group_and_kind() -> None:

@@ -20,7 +20,7 @@ from tests.cli.manifest import to_yaml, zone, zone_class
 from tools.polling import poll_until
 
 
-def examined(cli: Cli) -> dict[str, Any]:
+def run_checks(cli: Cli) -> dict[str, Any]:
     return dict(json.loads(cli.run("doctor", "-o", "json").stdout))
 
 
@@ -28,40 +28,48 @@ def results(report: dict[str, Any], check: str) -> dict[str, tuple[str, str]]:
     return {each["subject"]: (each["result"], each["message"]) for each in report["findings"] if each["check"] == check}
 
 
-def test_healthy_installation_passes(everywhere: Cli, served_zone: str) -> None:
-    report = examined(everywhere)
+def test_healthy_installation_passes(cluster_cli: Cli, served_zone: str) -> None:
+    report = run_checks(cluster_cli)
     assert {result for result, _ in results(report, "definitions").values()} == {"ok"}
-    assert results(report, "providers")["hosted.dns.appthrust.io"] == ("ok", "it is there")
-    assert results(report, "admission")["webhook"] == ("ok", "it answers, and refuses what is wrong")
-    assert results(report, "rights") == {"these credentials": ("ok", "they have what a manager needs")}
+    assert results(report, "providers")["hosted.dns.appthrust.io"] == ("ok", "installed")
+    assert results(report, "admission")["webhook"] == ("ok", "invalid objects are rejected")
+    assert results(report, "rights") == {"current user": ("ok", "has all permissions that the manager requires")}
     assert [result for result, _ in results(report, "manager").values()] == ["ok"]
     assert [result for result, _ in results(report, "servers").values()] == ["ok"]
     assert results(report, "delegation")[served_zone][0] in {"warning", "skipped"}
 
 
-def test_unready_zone_is_reported_with_reason_and_fix(
-    cli: Cli, everywhere: Cli, namespace: str, domain: str
-) -> None:
+def test_unready_zone_is_reported_with_reason_and_fix(cli: Cli, cluster_cli: Cli, namespace: str, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class(), zone(domain, zone_class="absent")))
     subject = f"zones/{namespace}/zone"
     try:
-        poll_until(lambda: "ZoneClassNotResolved" in results(examined(everywhere), "objects")[subject][1], "the reason")
-        reply = everywhere.run("doctor")
+        poll_until(
+            lambda: "ZoneClassNotResolved" in results(run_checks(cluster_cli), "objects")[subject][1], "the reason"
+        )
+        reply = cluster_cli.run("doctor")
         assert reply.code == 1
-        report = examined(everywhere)
+        report = run_checks(cluster_cli)
         assert results(report, "objects")[subject][0] == "failed"
         # The name server check skips Zones that are not Programmed.
         assert "failed" not in {result for result, _ in results(report, "servers").values()}
-        assert f"dns-api describe -n {namespace} zones zone; docs/reference/conditions.md" in reply.stdout
+        assert (
+            f"dns-api describe -n {namespace} zones zone` and look up the reason in docs/reference/conditions.md"
+            in reply.stdout
+        )
     finally:
         cli.ok("delete", "zone/zone")
 
 
 @pytest.mark.parametrize(
-    ("duration_s", "age_s", "told"),
-    [(15, 50, "first leads"), (15, 70, "has not renewed"), (300, 280, "first leads"), (300, 350, "has not renewed")],
+    ("duration_s", "age_s", "message"),
+    [
+        (15, 50, "first is the leader"),
+        (15, 70, "has not renewed"),
+        (300, 280, "first is the leader"),
+        (300, 350, "has not renewed"),
+    ],
 )
-async def test_lease_check_detects_expiry(up: Up, namespace: str, duration_s: int, age_s: int, told: str) -> None:
+async def test_lease_check_detects_expiry(up: Up, namespace: str, duration_s: int, age_s: int, message: str) -> None:
     renewed = format_micro_time(datetime.now(UTC) - timedelta(seconds=age_s))
     spec = {"holderIdentity": "first", "leaseDurationSeconds": duration_s, "renewTime": renewed}
     metadata = {"namespace": namespace, "name": "dns-api-manager"}
@@ -69,7 +77,7 @@ async def test_lease_check_detects_expiry(up: Up, namespace: str, duration_s: in
         await client.create(
             LEASES, {"apiVersion": LEASES.api_version, "kind": LEASES.kind, "metadata": metadata, "spec": spec}
         )
-        assert told in (await check_lease(client, namespace)).message
+        assert message in (await check_lease(client, namespace)).message
 
 
 def test_doctor_fails_when_the_api_server_is_unreachable(home: Path, up: Up) -> None:
@@ -77,4 +85,4 @@ def test_doctor_fails_when_the_api_server_is_unreachable(home: Path, up: Up) -> 
     nowhere.write_text(re.sub(r"127\.0\.0\.1:\d+", "127.0.0.1:1", up.kubeconfig.read_text()), encoding="utf-8")
     reply = Cli({"KUBECONFIG": str(nowhere), "HOME": str(home)}).run("doctor")
     assert reply.code == 1
-    assert "no answer from the API" in reply.stderr
+    assert "cannot connect to the API server" in reply.stderr

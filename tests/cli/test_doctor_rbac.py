@@ -64,15 +64,15 @@ def install(api: FakeApi, *components: str) -> None:
         api.put(DEPLOYMENTS, find_object(render(*SETTINGS), "Deployment", f"dns-api-{each}"))
 
 
-async def examined(client: Client) -> list[Finding]:
+async def run_checks(client: Client) -> list[Finding]:
     return [each async for each in check_rbac(client, NAMESPACE)]
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_required_manager_permissions_match_the_chart(case: str) -> None:
     manifests = render(*CASES[case])
-    words = container(manifests, "manager")["args"]
-    needed = {str(each) for each in manager_permissions(parse_manager_flags(words), NAMESPACE)}
+    args = container(manifests, "manager")["args"]
+    needed = {str(each) for each in manager_permissions(parse_manager_flags(args), NAMESPACE)}
     assert needed == {str(each) for each in granted_permissions(manifests, "dns-api-manager")}
 
 
@@ -82,11 +82,9 @@ def test_required_server_permissions_match_the_chart(case: str, namespace: str) 
     assert {str(each) for each in server_permissions(namespace)} == {str(each) for each in given}
 
 
-async def test_service_accounts_with_chart_roles_pass(
-    api: FakeApi, client: Client, authorizer: Authorizer
-) -> None:
+async def test_service_accounts_with_chart_roles_pass(api: FakeApi, client: Client, authorizer: Authorizer) -> None:
     install(api, "manager", "server")
-    findings = await examined(client)
+    findings = await run_checks(client)
     assert [(each.subject, each.result) for each in findings] == [
         (f"{NAMESPACE}/dns-api-manager", CheckResult.OK),
         (f"{NAMESPACE}/dns-api-server", CheckResult.OK),
@@ -104,14 +102,14 @@ async def test_missing_permissions_are_reported_per_service_account(
     authorizer.permissions["dns-api-server"].remove(
         Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch", "zones")
     )
-    missing = [(each.subject, each.message) for each in await examined(client) if each.result is CheckResult.FAILED]
+    missing = [(each.subject, each.message) for each in await run_checks(client) if each.result is CheckResult.FAILED]
     assert missing == [
-        (f"{NAMESPACE}/dns-api-manager", "it may not watch secrets"),
+        (f"{NAMESPACE}/dns-api-manager", "cannot watch secrets"),
         (
             f"{NAMESPACE}/dns-api-manager",
-            f"it may not update leases.coordination.k8s.io dns-api-manager in {NAMESPACE}",
+            f"cannot update leases.coordination.k8s.io dns-api-manager in {NAMESPACE}",
         ),
-        (f"{NAMESPACE}/dns-api-server", "it may not patch hostedzones/status.hosted.dns.appthrust.io in zones"),
+        (f"{NAMESPACE}/dns-api-server", "cannot patch hostedzones/status.hosted.dns.appthrust.io in zones"),
     ]
 
 
@@ -120,10 +118,10 @@ async def test_check_is_skipped_when_access_reviews_are_forbidden(
 ) -> None:
     install(api, "manager")
     authorizer.allows_subject_reviews = False
-    (finding,) = await examined(client)
+    (finding,) = await run_checks(client)
     assert (finding.result, finding.remedy) == (
         CheckResult.SKIPPED,
-        "run it as somebody who may create subjectaccessreviews",
+        "rerun as a user who can create subjectaccessreviews",
     )
 
 
@@ -135,18 +133,20 @@ async def test_current_user_is_checked_when_there_are_no_deployments(
             api.put("/apis/dns.appthrust.io/v1alpha1/providers", each)
         elif each["kind"] == "EndpointProviderCapability":
             api.put("/apis/endpoint.dns.appthrust.io/v1alpha1/endpointprovidercapabilities", each)
-    (finding,) = await examined(client)
-    assert (finding.subject, finding.result) == ("these credentials", CheckResult.OK)
-    authorizer.permissions["dns-api-manager"].remove(Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE))
-    (finding,) = await examined(client)
+    (finding,) = await run_checks(client)
+    assert (finding.subject, finding.result) == ("current user", CheckResult.OK)
+    authorizer.permissions["dns-api-manager"].remove(
+        Permission("discovery.k8s.io", "endpointslices", "list", NAMESPACE)
+    )
+    (finding,) = await run_checks(client)
     assert (finding.result, finding.message) == (
         CheckResult.WARNING,
-        f"they may not list endpointslices.discovery.k8s.io in {NAMESPACE}",
+        f"cannot list endpointslices.discovery.k8s.io in {NAMESPACE}",
     )
 
 
 @pytest.mark.parametrize(
-    ("words", "providers"),
+    ("args", "providers"),
     [
         (["manager"], {"route53", "cloudflare"}),
         (["manager", "--hosted-controller-enabled", "--no-route53-controller-enabled"], {"hosted", "cloudflare"}),
@@ -154,8 +154,8 @@ async def test_current_user_is_checked_when_there_are_no_deployments(
         (["--route53-controller-enabled=false", "--route53-controller-enabled=true"], {"route53", "cloudflare"}),
     ],
 )
-def test_parse_manager_flags_detects_enabled_providers(words: list[str], providers: set[str]) -> None:
-    assert parse_manager_flags(words).providers == providers
+def test_parse_manager_flags_detects_enabled_providers(args: list[str], providers: set[str]) -> None:
+    assert parse_manager_flags(args).providers == providers
 
 
 def test_lease_permissions_are_scoped_by_namespace_and_name() -> None:

@@ -72,7 +72,7 @@ def tls_secret(name: str, certificate: bytes) -> Object:
     return {"metadata": {"namespace": NAMESPACE, "name": name}, "data": {"tls.crt": b64(certificate)}}
 
 
-async def examined(client: Client) -> dict[str, tuple[CheckResult, str]]:
+async def run_checks(client: Client) -> dict[str, tuple[CheckResult, str]]:
     return {each.subject: (each.result, each.message) async for each in check_webhook(client, NAMESPACE)}
 
 
@@ -94,24 +94,22 @@ async def test_healthy_webhook_passes_all_checks(
     api.put(SECRETS, tls_secret("dns-api-webhook-tls", certificate))
     api.put(API_SERVICES, api_service("True", "all checks passed"))
     api.put(API_SERVICES, {"metadata": {"name": "v1.apps"}, "spec": {"group": "apps"}})
-    found = await examined(client)
+    found = await run_checks(client)
     assert {result for result, _ in found.values()} == {CheckResult.OK}
     assert {subject: message for subject, (_, message) in found.items()} == {
-        "dns-api": f"{len(configuration()['webhooks'])} webhooks, of an authority that is trusted",
-        f"{NAMESPACE}/dns-api-webhook-service": "2 managers ready to answer",
-        f"{NAMESPACE}/dns-api-webhook-tls": f"the serving certificate lasts until {end:%Y-%m-%d}",
-        "apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io": "questions are passed on",
+        "dns-api": f"{len(configuration()['webhooks'])} webhooks with a valid CA bundle",
+        f"{NAMESPACE}/dns-api-webhook-service": "2 managers ready",
+        f"{NAMESPACE}/dns-api-webhook-tls": f"the serving certificate is valid until {end:%Y-%m-%d}",
+        "apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io": "available",
     }
 
 
-async def test_unready_managers_and_unavailable_api_service_fail(
-    api: FakeApi, client: Client
-) -> None:
+async def test_unready_managers_and_unavailable_api_service_fail(api: FakeApi, client: Client) -> None:
     api.put(CONFIGURATIONS, configuration())
     api.put(SLICES, endpoints(False))
     api.put(API_SERVICES, api_service("False", "failing or missing response from https://10.0.0.1:443"))
-    found = await examined(client)
-    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (CheckResult.FAILED, "no manager is ready to answer")
+    found = await run_checks(client)
+    assert found[f"{NAMESPACE}/dns-api-webhook-service"] == (CheckResult.FAILED, "no manager is ready")
     assert found["apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io"] == (
         CheckResult.FAILED,
         "failing or missing response from https://10.0.0.1:443",
@@ -119,7 +117,7 @@ async def test_unready_managers_and_unavailable_api_service_fail(
 
 
 async def test_no_findings_when_the_webhook_is_not_installed(client: Client) -> None:
-    assert await examined(client) == {}
+    assert await run_checks(client) == {}
 
 
 @pytest.mark.parametrize(
@@ -138,12 +136,12 @@ async def test_forbidden_resource_skips_only_its_own_check(
     api.put(SLICES, endpoints(False))
     api.put(SECRETS, tls_secret("dns-api-webhook-tls", b"nothing"))
     api.put(API_SERVICES, api_service("False", "no endpoints"))
-    every = await examined(client)
+    every = await run_checks(client)
     assert {result for result, _ in every.values()} == {CheckResult.FAILED}
     api.intercept(
         lambda request: error_response(403, "Forbidden", "no") if request.path.startswith(_request_path(path)) else None
     )
-    seen = await examined(client)
+    seen = await run_checks(client)
     assert seen.pop(subject) == (CheckResult.SKIPPED, "no")
     assert len(seen) == 3
     assert seen.items() <= every.items()
@@ -159,25 +157,25 @@ async def test_certificate_check_uses_the_mounted_secret(api: FakeApi, client: C
     spec = {"template": {"spec": {"volumes": [volume], "containers": []}}}
     api.put(DEPLOYMENTS, {"metadata": {"namespace": NAMESPACE, "name": "dns-api-manager"}, "spec": spec})
     api.put(CONFIGURATIONS, configuration())
-    message = "there is no such Secret, so no manager can start"
-    assert (await examined(client))[f"{NAMESPACE}/own"] == (CheckResult.FAILED, message)
+    message = "Secret not found; the manager cannot start without it"
+    assert (await run_checks(client))[f"{NAMESPACE}/own"] == (CheckResult.FAILED, message)
     api.put(SECRETS, tls_secret("own", b"nothing"))
-    result, message = (await examined(client))[f"{NAMESPACE}/own"]
+    result, message = (await run_checks(client))[f"{NAMESPACE}/own"]
     assert (result, "contains no valid certificate" in message) == (CheckResult.FAILED, True)
 
 
 @pytest.mark.parametrize(
-    ("bundle", "told"),
+    ("bundle", "message"),
     [
-        ("", "it has no caBundle"),
-        ("!", "its caBundle holds no certificates"),
-        (b64(b"no certificate"), "its caBundle holds no certificates"),
+        ("", "caBundle is empty"),
+        ("!", "caBundle contains no valid certificates"),
+        (b64(b"no certificate"), "caBundle contains no valid certificates"),
     ],
 )
-def test_empty_or_invalid_ca_bundle_fails(bundle: str, told: str) -> None:
+def test_empty_or_invalid_ca_bundle_fails(bundle: str, message: str) -> None:
     (finding,) = check_bundle(bundle)
     assert finding.result is CheckResult.FAILED
-    assert told in finding.message
+    assert message in finding.message
     assert "cainjector" in finding.remedy
 
 
@@ -185,7 +183,7 @@ def test_ca_check_warns_before_expiry_and_fails_after() -> None:
     end = x509.load_pem_x509_certificate(AUTHORITY.pem).not_valid_after_utc
     assert [each.result for each in check_bundle(None, end - timedelta(days=3))] == [CheckResult.WARNING]
     (after,) = check_bundle(None, end)
-    assert (after.result, after.message) == (CheckResult.FAILED, f"the authority has expired on {end:%Y-%m-%d}")
+    assert (after.result, after.message) == (CheckResult.FAILED, f"the CA certificate expired on {end:%Y-%m-%d}")
     assert [each.result for each in check_bundle(None, end - timedelta(days=8))] == [CheckResult.OK]
 
 
@@ -198,4 +196,4 @@ def test_missing_webhooks_are_reported() -> None:
     incomplete = configuration()
     incomplete["webhooks"] = [each for each in incomplete["webhooks"] if not each["name"].startswith("recordsets")]
     messages = [each.message for each in check_webhook_configuration(incomplete, NOW)]
-    assert "nobody is asked about /validate/dns.appthrust.io/v1alpha1/recordsets, " in messages[-1]
+    assert "no webhook is registered for /validate/dns.appthrust.io/v1alpha1/recordsets, " in messages[-1]

@@ -83,40 +83,52 @@ async def test_server_check_fails_when_tcp_is_blocked(api: FakeApi) -> None:
             (finding,) = [each async for each in check_servers(client, NAMESPACE)]
         transport.close()
     assert finding.result is CheckResult.FAILED
-    assert finding.message.startswith("it answers over UDP, and not over TCP: ")
-    assert "let TCP through" in finding.remedy
+    assert finding.message.startswith("answers over UDP but not over TCP: ")
+    assert "allow both TCP and UDP" in finding.remedy
 
 
-def delegation(names: set[str], *faults: str) -> Finding:
+def delegation(names: set[str], *errors: str) -> Finding:
     servers = tuple(Server(each, (Address("192.0.2.1"),)) for each in sorted(names))
-    return evaluate_delegation(DOMAIN, NAME_SERVERS, Delegation(servers, faults))
+    return evaluate_delegation(DOMAIN, NAME_SERVERS, Delegation(servers, errors))
 
 
 def test_matching_delegation_passes() -> None:
     found = delegation(NAME_SERVERS)
-    assert (found.result, found.message) == (CheckResult.OK, "the zone above names ns1.shop.example, ns2.shop.example")
+    assert (found.result, found.message) == (CheckResult.OK, "delegated to ns1.shop.example, ns2.shop.example")
 
 
 @pytest.mark.parametrize(
-    ("names", "faults", "told", "remedy"),
+    ("names", "errors", "message", "remedy"),
     [
         (
             set(),
             ("no name server of example delegates shop.example",),
             "no name server of example delegates",
-            "have who",
+            "set the NS records",
         ),
-        ({"ns1.shop.example"}, (), "the zone above does not name ns2.shop.example", "as name servers (NS) of shop.ex"),
-        (NAME_SERVERS | {"old.example"}, (), "old.example are named as well", "have whoever runs the zone above name"),
-        (NAME_SERVERS, ("the apex names ns2.shop.example, which the zone above does not delegate to",), "the apex", "the same"),
-        (NAME_SERVERS, ("the name servers at the apex are not told by 192.0.2.1 REFUSED",), "REFUSED", "each of them answers"),
+        ({"ns1.shop.example"}, (), "the delegation is missing ns2.shop.example", "NS records for shop.example"),
+        (NAME_SERVERS | {"old.example"}, (), "unexpected name servers: old.example", "in the parent zone to"),
+        (
+            NAME_SERVERS,
+            ("the apex names ns2.shop.example, which the zone above does not delegate to",),
+            "the apex",
+            "the same",
+        ),
+        (
+            NAME_SERVERS,
+            ("the name servers at the apex are not told by 192.0.2.1 REFUSED",),
+            "REFUSED",
+            "each one is reachable",
+        ),
     ],
     ids=["not delegated", "missing server", "unexpected server", "apex mismatch", "lame"],
 )
-def test_mismatched_delegation_is_a_warning(names: set[str], faults: tuple[str, ...], told: str, remedy: str) -> None:
-    found = delegation(names, *faults)
+def test_mismatched_delegation_is_a_warning(
+    names: set[str], errors: tuple[str, ...], message: str, remedy: str
+) -> None:
+    found = delegation(names, *errors)
     assert found.result is CheckResult.WARNING
-    assert told in found.message
+    assert message in found.message
     assert remedy in found.remedy
 
 

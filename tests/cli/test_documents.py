@@ -34,24 +34,26 @@ def contents(documents: list[Document]) -> list[dict[str, Any]]:
 
 
 @given(st.lists(st.dictionaries(PLAIN, VALUES, max_size=3), min_size=1, max_size=4), st.booleans())
-def test_yaml_and_json_manifests_round_trip(tmp_path_factory: pytest.TempPathFactory, data: list[Any], as_json: bool) -> None:
+def test_yaml_and_json_manifests_round_trip(
+    tmp_path_factory: pytest.TempPathFactory, data: list[Any], as_json: bool
+) -> None:
     manifests = [{**SMALL, "data": each} for each in data]
     text = json.dumps(manifests[0]) if as_json else yaml.safe_dump_all(manifests, allow_unicode=True)
-    documents, faults = read_text(text, tmp_path_factory.mktemp("m"))
-    assert faults == []
+    documents, errors = read_text(text, tmp_path_factory.mktemp("m"))
+    assert errors == []
     assert contents(documents) == (manifests[:1] if as_json else manifests)
 
 
 @pytest.mark.parametrize(
-    ("text", "fault"),
+    ("text", "error"),
     [
-        ("a:\n\tb: 1\n", "is not YAML: line 2, column 1: found a tab, YAML is indented with spaces"),
-        ("a: 1\n\tb: 1\n", "is not YAML: line 2, column 1: found a tab, YAML is indented with spaces"),
-        ("just text\n", "found a text, a manifest is a mapping with apiVersion, kind and metadata"),
+        ("a:\n\tb: 1\n", "invalid YAML: line 2, column 1: indent with spaces, not tabs"),
+        ("a: 1\n\tb: 1\n", "invalid YAML: line 2, column 1: indent with spaces, not tabs"),
+        ("just text\n", "a manifest must be a mapping with apiVersion, kind and metadata, got a string"),
     ],
 )
-def test_malformed_document_has_a_readable_error(text: str, fault: str, tmp_path: Path) -> None:
-    assert [each.messages for each in read_text(text, tmp_path)[1]] == [(fault,)]
+def test_malformed_document_has_a_readable_error(text: str, error: str, tmp_path: Path) -> None:
+    assert [each.messages for each in read_text(text, tmp_path)[1]] == [(error,)]
 
 
 @pytest.mark.parametrize(
@@ -66,8 +68,8 @@ def test_malformed_document_has_a_readable_error(text: str, fault: str, tmp_path
     ],
 )
 def test_document_numbers_skip_empty_documents(text: str, tmp_path: Path) -> None:
-    documents, faults = read_text(text.format(json.dumps(SMALL)), tmp_path)
-    assert (contents(documents), faults) == ([SMALL, SMALL], [])
+    documents, errors = read_text(text.format(json.dumps(SMALL)), tmp_path)
+    assert (contents(documents), errors) == ([SMALL, SMALL], [])
     assert [document.location for document in documents] == [f"{tmp_path}/m.yaml (document {n})" for n in (1, 2)]
 
 
@@ -81,61 +83,61 @@ def test_dates_stay_strings_and_merge_keys_are_expanded(tmp_path: Path) -> None:
     text = (
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\none: &one {a: 2026-01-01, b: 2}\ntwo: {<<: *one, b: 3}\n"
     )
-    documents, faults = read_text(text, tmp_path)
-    assert faults == []
+    documents, errors = read_text(text, tmp_path)
+    assert errors == []
     assert documents[0].content["two"] == {"a": "2026-01-01", "b": 3}
 
 
 @pytest.mark.parametrize(
-    ("change", "fault"),
+    ("change", "error"),
     [
-        ({"apiVersion": 1}, "apiVersion: found 1, allowed are VERSION and GROUP/VERSION"),
-        ({"apiVersion": "x y/v1"}, "apiVersion: found 'x y/v1', allowed are VERSION and GROUP/VERSION"),
-        ({"kind": ""}, "kind: found '', a word such as Zone is required"),
-        ({"metadata": None}, "metadata: found None, a mapping with a name is required"),
-        ({"metadata": {"generateName": "x"}}, "metadata.name: found None, a text is required"),
-        ({"metadata": {"name": 1}}, "metadata.name: found 1, a text is required"),
-        ({"metadata": {"name": "x", "namespace": 1}}, "metadata.namespace: found 1, a text is required"),
-        ({"data": {1: "x"}}, "data: found the key 1, keys are texts: put it in quotes"),
-        ({"data": [{"a": float("nan")}]}, "data[0].a: found nan, which JSON cannot hold: put it in quotes"),
+        ({"apiVersion": 1}, "apiVersion: must be VERSION or GROUP/VERSION, got 1"),
+        ({"apiVersion": "x y/v1"}, "apiVersion: must be VERSION or GROUP/VERSION, got 'x y/v1'"),
+        ({"kind": ""}, "kind: must be a kind such as Zone, got ''"),
+        ({"metadata": None}, "metadata: must be a mapping with a name, got None"),
+        ({"metadata": {"generateName": "x"}}, "metadata.name: must be a non-empty string, got None"),
+        ({"metadata": {"name": 1}}, "metadata.name: must be a non-empty string, got 1"),
+        ({"metadata": {"name": "x", "namespace": 1}}, "metadata.namespace: must be a string, got 1"),
+        ({"data": {1: "x"}}, "data: key 1 must be a string; put it in quotes"),
+        ({"data": [{"a": float("nan")}]}, "data[0].a: nan cannot be represented in JSON; put it in quotes"),
     ],
 )
-def test_invalid_manifest_reports_the_field(change: dict[str, Any], fault: str, tmp_path: Path) -> None:
-    documents, faults = read_text(yaml.safe_dump({**SMALL, **change}), tmp_path)
+def test_invalid_manifest_reports_the_field(change: dict[str, Any], error: str, tmp_path: Path) -> None:
+    documents, errors = read_text(yaml.safe_dump({**SMALL, **change}), tmp_path)
     assert documents == []
-    assert [each.messages for each in faults] == [(fault,)]
+    assert [each.messages for each in errors] == [(error,)]
 
 
 @pytest.mark.parametrize("text", ['{"a": 1, "a": 2}', '{"a": {"b": 1, "b": 2}}'])
 def test_duplicate_json_key_is_rejected(text: str, tmp_path: Path) -> None:
-    _, (fault,) = read_text(text, tmp_path)
-    assert "twice" in fault.messages[0]
+    _, (error,) = read_text(text, tmp_path)
+    assert "duplicate key" in error.messages[0]
 
 
 def test_list_item_location_includes_its_index(tmp_path: Path) -> None:
     items = {"apiVersion": "v1", "kind": "ConfigMapList", "items": [SMALL, {"kind": "x"}]}
-    documents, (fault,) = read_text(json.dumps(items), tmp_path)
+    documents, (error,) = read_text(json.dumps(items), tmp_path)
     assert documents[0].location.endswith("m.yaml (document 1), item 1")
-    assert fault.location.endswith("m.yaml (document 1), item 2")
+    assert error.location.endswith("m.yaml (document 1), item 2")
 
 
 def test_unreadable_sources_are_reported(tmp_path: Path) -> None:
     (tmp_path / "latin.yaml").write_bytes(b"a: \xff")
     (tmp_path / "empty").mkdir()
     sources = [str(tmp_path / name) for name in ("latin.yaml", "empty", "absent")]
-    documents, faults = read_documents(sources)
+    documents, errors = read_documents(sources)
     assert documents == []
-    assert [fault.messages[0] for fault in faults] == [
-        "is not UTF-8 text (octet 3)",
-        "holds no manifests: no file ends in .json, .yaml, .yml",
+    assert [error.messages[0] for error in errors] == [
+        "invalid UTF-8 at byte 3",
+        "contains no manifests: no file ends in .json, .yaml, .yml",
         "cannot be read: No such file or directory",
     ]
 
 
 def test_dash_reads_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO(json.dumps(SMALL)))
-    documents, faults = read_documents(["-"])
-    assert faults == []
+    documents, errors = read_documents(["-"])
+    assert errors == []
     assert documents[0].location == "standard input (document 1)"
 
 

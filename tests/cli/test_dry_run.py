@@ -104,7 +104,7 @@ async def test_unparsable_object_is_reported_and_ignored() -> None:
 
     ((ref, message),) = dry_run.unreadable
     assert ref is RECORD_SETS
-    assert message.startswith("RecordSet team/broken cannot be read: ")
+    assert message.startswith("cannot parse RecordSet team/broken: ")
     assert dry_run.before.record_sets == {}
 
 

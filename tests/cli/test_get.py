@@ -35,7 +35,7 @@ def test_get_prints_the_server_side_table(cli: Cli, populated_zone: str) -> None
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["recordsets"],
         ["recordset"],
@@ -47,8 +47,8 @@ def test_get_prints_the_server_side_table(cli: Cli, populated_zone: str) -> None
         ["rrset/api", "RecordSet/www"],
     ],
 )
-def test_get_accepts_resource_type_aliases(cli: Cli, populated_zone: str, words: list[str]) -> None:
-    assert [cells(row)[0] for row in cli.ok("get", *words).splitlines()[1:]] == ["api", "www"]
+def test_get_accepts_resource_type_aliases(cli: Cli, populated_zone: str, args: list[str]) -> None:
+    assert [cells(row)[0] for row in cli.ok("get", *args).splitlines()[1:]] == ["api", "www"]
 
 
 def test_names_are_prefixed_when_listing_several_kinds(cli: Cli, populated_zone: str) -> None:
@@ -62,8 +62,8 @@ def test_category_lists_all_its_kinds(cli: Cli, populated_zone: str) -> None:
     assert {"zone.dns.appthrust.io", "recordset.dns.appthrust.io", "zoneunit.dns.appthrust.io"} <= found
 
 
-def test_all_namespaces_and_wide_add_columns(everywhere: Cli, namespace: str, populated_zone: str) -> None:
-    head, *rows = everywhere.ok("get", "zones", "-A", "-o", "wide").splitlines()
+def test_all_namespaces_and_wide_add_columns(cluster_cli: Cli, namespace: str, populated_zone: str) -> None:
+    head, *rows = cluster_cli.ok("get", "zones", "-A", "-o", "wide").splitlines()
     assert cells(head)[:2] == ["NAMESPACE", "NAME"]
     assert "REASON" in cells(head)
     assert [namespace, "zone", populated_zone] in [cells(row)[:3] for row in rows]
@@ -80,9 +80,9 @@ def test_get_shows_the_rejection_reason(cli: Cli, populated_zone: str) -> None:
 
 def test_get_filters_by_label_selector(cli: Cli, populated_zone: str) -> None:
     assert cli.ok("get", "rrset", "-l", "tier=web", "-o", "name") == "recordset.dns.appthrust.io/www\n"
-    complaint = cli.fails("get", "rrset", "-l", "a=b=c")
-    assert complaint.startswith("error: ")
-    assert "a=b=c" in complaint
+    stderr = cli.fails("get", "rrset", "-l", "a=b=c")
+    assert stderr.startswith("error: ")
+    assert "a=b=c" in stderr
 
 
 def test_single_object_is_printed_without_managed_fields(cli: Cli, populated_zone: str) -> None:
@@ -92,9 +92,9 @@ def test_single_object_is_printed_without_managed_fields(cli: Cli, populated_zon
     assert json.loads(cli.ok("get", "rrset/www", "-o", "json")) == one
 
 
-@pytest.mark.parametrize("words", [["rrset"], ["rrset", "api", "www"]])
-def test_several_objects_are_printed_as_a_list(cli: Cli, populated_zone: str, words: list[str]) -> None:
-    printed = cli.ok("get", *words, "-o", "json")
+@pytest.mark.parametrize("args", [["rrset"], ["rrset", "api", "www"]])
+def test_several_objects_are_printed_as_a_list(cli: Cli, populated_zone: str, args: list[str]) -> None:
+    printed = cli.ok("get", *args, "-o", "json")
     found = json.loads(printed)
     assert (found["apiVersion"], found["kind"]) == ("v1", "List")
     assert [(each["kind"], each["metadata"]["name"]) for each in found["items"]] == [
@@ -104,10 +104,10 @@ def test_several_objects_are_printed_as_a_list(cli: Cli, populated_zone: str, wo
 
 
 def test_get_reports_not_found_and_continues(cli: Cli, populated_zone: str) -> None:
-    result = cli.run("get", "rrset", "api", "nobody", "www")
+    result = cli.run("get", "rrset", "api", "missing", "www")
     assert result.code == 1
     assert [cells(row)[0] for row in result.stdout.splitlines()[1:]] == ["api", "www"]
-    assert result.stderr == 'error: recordsets.dns.appthrust.io "nobody" not found\n'
+    assert result.stderr == 'error: recordsets.dns.appthrust.io "missing" not found\n'
 
 
 def test_get_succeeds_with_no_results(cli: Cli, namespace: str) -> None:
@@ -117,27 +117,27 @@ def test_get_succeeds_with_no_results(cli: Cli, namespace: str) -> None:
 
 
 def test_unknown_type_error_lists_available_types(cli: Cli) -> None:
-    complaint = cli.fails("get", "recordset,zoens")
-    assert complaint.startswith("error: the API has no kind 'zoens'; did you mean zones?\nit has:\n")
+    stderr = cli.fails("get", "recordset,zoens")
+    assert stderr.startswith("error: unknown resource type 'zoens'; did you mean zones?\navailable types:\n")
     for name in ("  providers\n", "  recordsets (rrset)\n", "  zones\n", "configmaps (cm), "):
-        assert name in complaint
+        assert name in stderr
 
 
 @pytest.mark.parametrize(
-    ("words", "fault"),
+    ("args", "error"),
     [
-        (["rrset/www", "api"], "found 'rrset/www' beside a name without a type"),
-        (["rrset/"], "found 'rrset/', allowed is TYPE/NAME"),
-        (["rrset", "www", "-l", "a=b"], "found the name 'www' and the selector 'a=b'"),
-        (["rrset", "www", "api", "-w"], "-w follows one name"),
+        (["rrset/www", "api"], "cannot mix 'rrset/www' with bare names"),
+        (["rrset/"], "must be TYPE/NAME, such as zone/example, got 'rrset/'"),
+        (["rrset", "www", "-l", "a=b"], "cannot combine the name 'www' with the selector 'a=b'"),
+        (["rrset", "www", "api", "-w"], "-w accepts at most one name"),
     ],
 )
-def test_get_rejects_invalid_arguments(cli: Cli, words: list[str], fault: str) -> None:
-    assert fault in cli.fails("get", *words)
+def test_get_rejects_invalid_arguments(cli: Cli, args: list[str], error: str) -> None:
+    assert error in cli.fails("get", *args)
 
 
-def test_name_cannot_be_combined_with_all_namespaces(everywhere: Cli) -> None:
-    assert "give -n, not -A" in everywhere.fails("get", "rrset", "www", "-A")
+def test_name_cannot_be_combined_with_all_namespaces(cluster_cli: Cli) -> None:
+    assert "use -n instead of -A" in cluster_cli.fails("get", "rrset", "www", "-A")
 
 
 def test_watch_rows_align_with_the_initial_list(cli: Cli, populated_zone: str) -> None:

@@ -9,8 +9,8 @@ import sys
 
 PROGRAM = """
 import logging
-from cli.run.logs import LogFormat, LogLevel, configure_logs
-configure_logs(form=LogFormat.JSON, level=LogLevel.INFO)
+from cli.run.logs import LogFormat, LogLevel, configure_logging
+configure_logging(log_format=LogFormat.JSON, level=LogLevel.INFO)
 for _ in range(3000):
     logging.getLogger("library").warning("hear %s", "this")
 """

@@ -47,25 +47,25 @@ def test_every_command_has_help(name: str) -> None:
 
 
 def test_version_and_short_help_flags_exit_successfully(capsys: pytest.CaptureFixture[str]) -> None:
-    for words, told in ((["--version"], f"dns-api {version('dns-api')}\n"), (["wait", "-h"], "Wait for objects")):
-        with pytest.raises(SystemExit) as ended:
-            main(words)
-        assert ended.value.code == 0
-        assert told in capsys.readouterr().out
+    for args, message in ((["--version"], f"dns-api {version('dns-api')}\n"), (["wait", "-h"], "Wait until objects")):
+        with pytest.raises(SystemExit) as exc_info:
+            main(args)
+        assert exc_info.value.code == 0
+        assert message in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["server", "--kubeconfig", "x" * 300],
         ["manager", "--kubeconfig", "x" * 300],
         ["up", "-f", "x" * 300],
     ],
 )
-def test_file_error_is_printed_without_a_traceback(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
-        main(words)
-    assert ended.value.code == 1
+def test_file_error_is_printed_without_a_traceback(args: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as exc_info:
+        main(args)
+    assert exc_info.value.code == 1
     assert capsys.readouterr().err.splitlines()[-1] == f"error: {'x' * 300}: File name too long"
 
 
@@ -83,9 +83,9 @@ def test_interrupt_during_startup_exits_with_code_130(monkeypatch: pytest.Monkey
         raise KeyboardInterrupt
 
     monkeypatch.setattr(importlib, "import_module", interrupted)
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exc_info:
         main(["up"])
-    assert ended.value.code == 130
+    assert exc_info.value.code == 130
 
 
 def test_pid_1_exits_on_sigterm_during_startup(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -38,9 +38,7 @@ def cert_dir(authority: CertificateAuthority, tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_non_leader_serves_admission(
-    up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path
-) -> None:
+def test_non_leader_serves_admission(up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path) -> None:
     environment = {
         "HOME": str(home),
         "WEBHOOK_LISTEN": "127.0.0.1:0",
@@ -48,15 +46,16 @@ def test_non_leader_serves_admission(
         "POD_NAME": "second",
         "DRAIN_DELAY": "0",
     }
-    words = ["manager", "--kubeconfig", str(up.kubeconfig)]
-    with spawn(*words, environment=environment) as process:
+    args = ["manager", "--kubeconfig", str(up.kubeconfig)]
+    with spawn(*args, environment=environment) as process:
         line = process.stderr.read_until("webhook.listening")
         port = json.loads(line)["port"]
         admission_review = review("zones", "CREATE", {"metadata": {"namespace": "a", "name": "b"}, "spec": {}})
         health, answer = (
-            _request(port, path, body, authority.client_context()) for path, body in (("/readyz", None), (ZONES, admission_review))
+            _request(port, path, body, authority.client_context())
+            for path, body in (("/readyz", None), (ZONES, admission_review))
         )
-        log_entry = json.loads(process.stderr.read_until("waits for the lease"))
+        log_entry = json.loads(process.stderr.read_until("waiting to acquire the lease"))
         process.send_signal(15)
         assert process.wait() == 0
         assert "became leader" not in process.stderr.read_all()
@@ -70,8 +69,8 @@ def test_non_leader_serves_admission(
 def test_sigterm_fails_readiness_and_keeps_serving_admission(
     up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path
 ) -> None:
-    words = ["--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(cert_dir), "--drain-delay", "600"]
-    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
+    args = ["--webhook-listen", "127.0.0.1:0", "--webhook-cert-dir", str(cert_dir), "--drain-delay", "600"]
+    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *args, environment={"HOME": str(home)}) as process:
         port = json.loads(process.stderr.read_until("webhook.listening"))["port"]
         process.send_signal(15)
         process.stderr.read_until("webhook.draining")
@@ -89,8 +88,8 @@ def test_sigterm_fails_readiness_and_keeps_serving_admission(
 
 
 async def test_lease_duration_flag_sets_the_lease_duration(up: Up, home: Path, namespace: str) -> None:
-    words = ["--namespace", namespace, "--lease-duration-seconds", "300", "--no-hosted-controller-enabled"]
-    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
+    args = ["--namespace", namespace, "--lease-duration-seconds", "300", "--no-hosted-controller-enabled"]
+    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *args, environment={"HOME": str(home)}) as process:
         process.stderr.read_until("became leader")
         async with connect(up.kubeconfig, field_manager="test") as client:
             lease = await client.get(LEASES, namespace=namespace, name=LEASE_NAME)
@@ -102,8 +101,8 @@ async def test_lease_duration_flag_sets_the_lease_duration(up: Up, home: Path, n
 def test_webhook_address_in_use_is_reported(up: Up, home: Path, cert_dir: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         address = f"127.0.0.1:{listener.getsockname()[1]}"
-        words = ["manager", "--kubeconfig", str(up.kubeconfig), "--webhook-listen", address]
-        result = run_process(*words, "--webhook-cert-dir", str(cert_dir), environment={"HOME": str(home)})
+        args = ["manager", "--kubeconfig", str(up.kubeconfig), "--webhook-listen", address]
+        result = run_process(*args, "--webhook-cert-dir", str(cert_dir), environment={"HOME": str(home)})
 
     assert result.code == 1
     assert re.search(r"^error: cannot listen on 127\.0\.0\.1, port \d+: ", result.stderr, re.MULTILINE)
@@ -111,20 +110,20 @@ def test_webhook_address_in_use_is_reported(up: Up, home: Path, cert_dir: Path) 
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("args", "message"),
     [
-        (["--webhook-listen", ":9443"], "a folder with tls.crt and tls.key is needed"),
+        (["--webhook-listen", ":9443"], "specify a directory containing tls.crt and tls.key"),
         (["--webhook-cert-dir", "/nowhere"], "/nowhere/tls.crt, /nowhere/tls.key: "),
-        (["--webhook-listen", "9443", "--webhook-cert-dir", "."], "found '9443', allowed is HOST:PORT"),
-        (["--lease-duration-seconds", "14"], "found '14', allowed is 15 or more"),
+        (["--webhook-listen", "9443", "--webhook-cert-dir", "."], "or :PORT for all addresses, got '9443'"),
+        (["--lease-duration-seconds", "14"], "must be at least 15, got '14'"),
     ],
     ids=["no cert dir", "missing cert dir", "invalid address", "lease too short"],
 )
-def test_invalid_flags_are_usage_errors(home: Path, words: list[str], told: str) -> None:
-    result = run_process("manager", *words, environment={"HOME": str(home)})
+def test_invalid_flags_are_usage_errors(home: Path, args: list[str], message: str) -> None:
+    result = run_process("manager", *args, environment={"HOME": str(home)})
 
     assert result.code == 2
-    assert told in " ".join(result.stderr.split())
+    assert message in " ".join(result.stderr.split())
 
 
 def _request(port: int, path: str, body: object, context: ssl.SSLContext) -> str:
@@ -141,9 +140,9 @@ def test_bare_port_listens_on_ipv4_and_ipv6(
     up: Up, home: Path, authority: CertificateAuthority, cert_dir: Path, host: str
 ) -> None:
     metrics, webhook = free_port(), free_port()
-    words = ["--metrics-listen", f":{metrics}", "--webhook-listen", f":{webhook}", "--webhook-cert-dir", str(cert_dir)]
-    words += ["--drain-delay", "0"]
-    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
+    args = ["--metrics-listen", f":{metrics}", "--webhook-listen", f":{webhook}", "--webhook-cert-dir", str(cert_dir)]
+    args += ["--drain-delay", "0"]
+    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *args, environment={"HOME": str(home)}) as process:
         process.stderr.read_until("webhook.listening")
         with urllib.request.urlopen(f"http://{host}:{metrics}/metrics", timeout=30) as answer:
             assert answer.status == 200
@@ -167,16 +166,14 @@ def test_metrics_listener_serves_metrics_and_probes(up: Up, home: Path) -> None:
 
 
 def test_unreachable_trace_collector_does_not_block_startup_or_shutdown(up: Up, home: Path) -> None:
-    words = ["--metrics-listen", "127.0.0.1:0", "--traces-endpoint", f"http://127.0.0.1:{free_port()}/v1/traces"]
-    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *words, environment={"HOME": str(home)}) as process:
+    args = ["--metrics-listen", "127.0.0.1:0", "--traces-endpoint", f"http://127.0.0.1:{free_port()}/v1/traces"]
+    with spawn("manager", "--kubeconfig", str(up.kubeconfig), *args, environment={"HOME": str(home)}) as process:
         process.stderr.read_until("caches synced")
         process.send_signal(15)
         assert process.wait() == 0
 
 
-def test_missing_tracing_library_error_names_the_extra(
-    home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_tracing_library_error_names_the_extra(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "opentelemetry.exporter.otlp.proto.http.trace_exporter", None)
     with pytest.raises(MissingTracingError, match=r"pip install .*\[tracing\]'"):
         start_otlp_export("http://127.0.0.1:1/v1/traces")

@@ -87,9 +87,9 @@ def test_zone_adoption_matches_the_provider_schema(zone_file: str, provider: str
 def test_skipped_records_are_reported_with_reasons(zone_file: str) -> None:
     result = run("--plan", "--zone-file", zone_file)
     assert result.exit_code == 3
-    assert "alias.example.com CNAME: the zone answers with addresses" in result.stderr
-    assert "gone.example.com A: the entry at a-gone.example.com has no record set beside it" in result.stderr
-    assert "5 others stay untouched" in result.stderr
+    assert "alias.example.com CNAME: this is an alias record" in result.stderr
+    assert "gone.example.com A: the registry entry at a-gone.example.com has no matching record set" in result.stderr
+    assert "5 others are not affected" in result.stderr
 
 
 def test_owner_id_and_leave_to_sources_filter_the_plan(zone_file: str) -> None:
@@ -97,7 +97,7 @@ def test_owner_id_and_leave_to_sources_filter_the_plan(zone_file: str) -> None:
     assert set(found) == {("a-team", "A")}
     result = run("--plan", "--zone-file", zone_file, "--leave-to-sources")
     assert set(record_sets(result)) == {("shop", "CNAME")}
-    assert "www.example.com A: left to its source, service/default/www" in result.stderr
+    assert "www.example.com A: skipped; published from service/default/www" in result.stderr
 
 
 def test_hosted_provider_manifests_have_no_adoption(zone_file: str) -> None:
@@ -152,25 +152,25 @@ def authority() -> Any:
 def test_name_flag_reads_records_by_query(authority: str) -> None:
     result = run("--plan", "--server", authority, "--name", "www.example.com")
     assert set(record_sets(result)) == {("www", "A")}
-    refused = run("--plan", "--server", authority, "--name", "refused.example.com")
-    assert (refused.exit_code, refused.stdout) == (1, "")
+    rejected = run("--plan", "--server", authority, "--name", "refused.example.com")
+    assert (rejected.exit_code, rejected.stdout) == (1, "")
     outside = run("--plan", "--server", authority, "--name", "www.elsewhere.com")
     assert outside.exit_code == 2
 
 
 def test_server_flag_reads_the_zone_by_transfer(zone_file: str) -> None:
-    words = ("server", "--listen", "127.0.0.1:0", "--zonefile", zone_file, "--allow-transfer", "127.0.0.0/8")
-    with spawn(*words, environment={}) as process:
+    args = ("server", "--listen", "127.0.0.1:0", "--zonefile", zone_file, "--allow-transfer", "127.0.0.0/8")
+    with spawn(*args, environment={}) as process:
         line = process.stderr.read_until("Name server started")
         address = re.search(r"127\.0\.0\.1:\d+", line)
         assert address is not None, line
         result = run("--plan", "--server", address[0])
         assert set(record_sets(result)) == {("www", "A"), ("www", "AAAA"), ("shop", "CNAME"), ("a-team", "A")}
-        refused = CliRunner().invoke(
+        rejected = CliRunner().invoke(
             build_app("migrate"), ["migrate", "external-dns", "--zone", "example.net", "--plan", "--server", address[0]]
         )
-        assert (refused.exit_code, refused.stdout) == (1, "")
-        assert "refuses to transfer example.net" in refused.stderr
+        assert (rejected.exit_code, rejected.stdout) == (1, "")
+        assert "rejected the transfer of example.net" in rejected.stderr
 
 
 @pytest.mark.parametrize(

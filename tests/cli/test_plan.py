@@ -26,14 +26,14 @@ from tests.standalone.insecure import InsecureApiServer
 NO_CHANGE, REJECTED, CHANGED = 0, 1, 2
 
 
-def plan(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED, words: tuple[str, ...] = ()) -> str:
-    result = cli.run("plan", "-f", "-", *words, stdin=to_yaml(*manifests))
+def plan(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED, args: tuple[str, ...] = ()) -> str:
+    result = cli.run("plan", "-f", "-", *args, stdin=to_yaml(*manifests))
     assert (result.code, result.stderr) == (code, ""), result
     return result.stdout
 
 
 def plan_json(cli: Cli, *manifests: dict[str, Any], code: int = CHANGED) -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(plan(cli, *manifests, code=code, words=("-o", "json")))
+    document: dict[str, Any] = json.loads(plan(cli, *manifests, code=code, args=("-o", "json")))
     return document
 
 
@@ -75,8 +75,8 @@ def test_plan_shows_creations_and_is_empty_after_apply(cli: Cli, namespace: str,
     assert plan(cli, *manifests, code=NO_CHANGE).splitlines() == [
         f"= ZoneClass {namespace}/class",
         f"= Zone {namespace}/zone ({domain})",
-        "  2 untouched",
-        "Plan: 0 to create, 0 to change, 0 to delete, 3 untouched",
+        "  2 unchanged",
+        "Plan: 0 to create, 0 to change, 0 to delete, 3 unchanged",
     ]
 
 
@@ -90,8 +90,8 @@ def test_plan_shows_field_level_changes(cli: Cli, namespace: str, served_zone: s
         f"  ~ www A, RecordSet {namespace}/www",
         "      a.addresses: -192.0.2.1 +192.0.2.3",
         "      ttl: 60 -> 300",
-        "  1 untouched",
-        "Plan: 0 to create, 1 to change, 0 to delete, 1 untouched",
+        "  1 unchanged",
+        "Plan: 0 to create, 1 to change, 0 to delete, 1 unchanged",
     ]
 
 
@@ -120,7 +120,7 @@ def test_plan_predicts_record_set_conflicts(cli: Cli, namespace: str, served_zon
     output = plan(cli, record_set("second", owner="www"), code=REJECTED)
 
     assert (
-        f"  ! www A, RecordSet {namespace}/second\n      refused: RecordSetConflict: RecordSet {namespace}/first owns"
+        f"  ! www A, RecordSet {namespace}/second\n      rejected: RecordSetConflict: RecordSet {namespace}/first owns"
         in output
     )
 
@@ -140,8 +140,10 @@ def test_record_sets_with_the_same_condition_are_grouped(cli: Cli, namespace: st
 
     output = plan(cli, *manifests)
 
-    assert f"? Zone {namespace}/zone ({domain})\n    waiting: ZoneClassNotResolved: ZoneClass {namespace}/none" in output
-    assert f"  ? 9 record sets, {namespace}/r0 and others\n      waiting: ZoneClassNotResolved" in output
+    assert (
+        f"? Zone {namespace}/zone ({domain})\n    pending: ZoneClassNotResolved: ZoneClass {namespace}/none" in output
+    )
+    assert f"  ? 9 record sets, {namespace}/r0 and others\n      pending: ZoneClassNotResolved" in output
     assert len(plan_json(cli, *manifests)["zones"][0]["recordSets"]) == 9
 
 
@@ -149,34 +151,34 @@ def test_record_set_without_a_zone_is_pending(cli: Cli, namespace: str) -> None:
     output = plan(cli, record_set("www"))
 
     assert output.splitlines() == [
-        f"= Zone {namespace}/zone (which does not exist)",
+        f"= Zone {namespace}/zone (not found)",
         f"  ? www A, RecordSet {namespace}/www",
-        f"      waiting: ZoneNotResolved: Zone {namespace}/zone does not exist yet.",
-        "Plan: 0 to create, 0 to change, 0 to delete, 1 waiting",
+        f"      pending: ZoneNotResolved: Zone {namespace}/zone does not exist yet.",
+        "Plan: 0 to create, 0 to change, 0 to delete, 1 pending",
     ]
 
 
-def test_namespace_must_exist_or_be_in_the_manifests(everywhere: Cli, namespace: str, domain: str) -> None:
+def test_namespace_must_exist_or_be_in_the_manifests(cluster_cli: Cli, namespace: str, domain: str) -> None:
     new = f"{namespace}-new"
     manifests = [zone_class(), zone(domain), record_set("www")]
     for each in manifests:
         each["metadata"]["namespace"] = new
 
-    refused = plan(everywhere, *manifests, code=REJECTED)
-    granted = plan(everywhere, *manifests, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": new}})
+    rejected = plan(cluster_cli, *manifests, code=REJECTED)
+    granted = plan(cluster_cli, *manifests, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": new}})
 
-    assert refused.count(f"refused: metadata.namespace: found '{new}', which does not exist") == 3
+    assert rejected.count(f"rejected: metadata.namespace: namespace '{new}' does not exist") == 3
     assert granted.startswith(f"+ Namespace {new}\n+ ZoneClass {new}/class\n")
 
 
 def test_namespace_flag_rejects_other_namespaces(cli: Cli, namespace: str) -> None:
     output = plan(cli, record_set("www", namespace="default"), code=REJECTED)
 
-    assert f"metadata.namespace: found 'default', --namespace allows '{namespace}' only" in output
+    assert f"metadata.namespace: must match --namespace '{namespace}', got 'default'" in output
 
 
 def test_allowed_record_sets_are_matched_by_namespace_labels(
-    everywhere: Cli, cli: Cli, namespace: str, served_zone: str
+    cluster_cli: Cli, cli: Cli, namespace: str, served_zone: str
 ) -> None:
     guest = f"{namespace}-guest"
     grant = {
@@ -190,11 +192,11 @@ def test_allowed_record_sets_are_matched_by_namespace_labels(
     claim["spec"]["zoneRef"]["namespace"] = namespace
     guest_namespace: dict[str, Any] = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": guest}}
 
-    denied = plan(everywhere, guest_namespace, claim, code=REJECTED)
+    denied = plan(cluster_cli, guest_namespace, claim, code=REJECTED)
     guest_namespace["metadata"]["labels"] = {"secret-label": "secret-value"}
-    allowed = plan(everywhere, guest_namespace, claim)
+    allowed = plan(cluster_cli, guest_namespace, claim)
 
-    assert "refused: NotAllowedByZone: RecordSet namespace is not allowed by the referenced Zone.\n" in denied
+    assert "rejected: NotAllowedByZone: RecordSet namespace is not allowed by the referenced Zone.\n" in denied
     assert "secret" not in denied
     assert f"  + www A, RecordSet {guest}/www\n" in allowed
 
@@ -220,8 +222,8 @@ def test_json_output_includes_changes_rejections_and_summary(cli: Cli, namespace
     assert (other["name"], other["effect"], other["accepted"]["reason"]) == ("other", "none", "RecordSetConflict")
     assert (www["name"], www["type"], www["recordName"], www["effect"]) == ("www", "A", "www", "change")
     assert www["changes"] == [{"field": "ttl", "before": 60, "after": 300}]
-    (refused,) = found["refused"]
-    assert refused == {
+    (rejected,) = found["refused"]
+    assert rejected == {
         "place": "standard input (document 2)",
         "object": "recordset.dns.appthrust.io/bad",
         "faults": ["spec.ttl: found 0, allowed: an integer from 1 to 2147483647"],
@@ -233,34 +235,35 @@ def test_plan_rejects_unserved_kinds_like_apply(cli: Cli, namespace: str, served
     manifests = [{**record_set("www"), "apiVersion": "dns.appthrust.io/v1"}, sets, config_map("c")]
 
     output = plan(cli, *manifests, code=REJECTED)
-    complaint = cli.fails("apply", "-f", "-", stdin=to_yaml(*manifests))
+    stderr = cli.fails("apply", "-f", "-", stdin=to_yaml(*manifests))
 
-    unserved = "the server does not serve kind 'RecordSet' in 'dns.appthrust.io/v1'; it serves it in 'dns.appthrust.io/v1alpha1'"
-    assert f"standard input (document 1), RecordSet www\n    refused: {unserved}\n" in output
-    assert (
-        "standard input (document 2), ReplicaSet web\n    refused: the server does not serve kind 'ReplicaSet'" in output
+    unserved = (
+        "the server does not serve kind 'RecordSet' in 'dns.appthrust.io/v1'; available in 'dns.appthrust.io/v1alpha1'"
     )
-    assert "left out: standard input (document 3), ConfigMap" in output
-    assert unserved in complaint
+    assert f"standard input (document 1), RecordSet www\n    rejected: {unserved}\n" in output
+    assert (
+        "standard input (document 2), ReplicaSet web\n    rejected: the server does not serve kind 'ReplicaSet'"
+        in output
+    )
+    assert "ignored: standard input (document 3), ConfigMap" in output
+    assert unserved in stderr
     definition: dict[str, Any] = {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
         "metadata": {"name": "replicasets.apps"},
         "spec": {"group": "apps", "names": {"kind": "ReplicaSet"}, "versions": [{"name": "v9"}]},
     }
-    assert "refused" not in plan(cli, definition, sets, code=NO_CHANGE)
+    assert "rejected" not in plan(cli, definition, sets, code=NO_CHANGE)
 
 
-def test_field_manager_conflict_requires_force(
-    cli: Cli, api: ApiClient, namespace: str, served_zone: str
-) -> None:
+def test_field_manager_conflict_requires_force(cli: Cli, api: ApiClient, namespace: str, served_zone: str) -> None:
     api.apply(RECORD_SETS, record_set("www", namespace=namespace), manager="gitops")
     cli.ok("wait", "rrset/www")
 
-    refused = plan(cli, record_set("www", ttl=300), code=REJECTED)
-    forced = plan(cli, record_set("www", ttl=300), words=("--force",))
+    rejected = plan(cli, record_set("www", ttl=300), code=REJECTED)
+    forced = plan(cli, record_set("www", ttl=300), args=("--force",))
 
-    assert 'spec.ttl: conflict with "gitops"' in refused
+    assert 'spec.ttl: conflict with "gitops"' in rejected
     assert "ttl: 60 -> 300" in forced
 
 
@@ -274,13 +277,11 @@ def test_plan_preserves_fields_of_other_managers(cli: Cli, api: ApiClient, names
     output = plan(cli, record_set("www"), code=NO_CHANGE)
     without = plan(cli, manifest, code=REJECTED)
 
-    assert "1 untouched" in output
+    assert "1 unchanged" in output
     assert "spec.ttl: found nothing" in without
 
 
-def test_plan_continues_after_malformed_documents(
-    cli: Cli, tmp_path: Path, served_zone: str
-) -> None:
+def test_plan_continues_after_malformed_documents(cli: Cli, tmp_path: Path, served_zone: str) -> None:
     path = tmp_path / "many.yaml"
     path.write_text(f"a: b: c\n---\n{to_yaml(record_set('www'))}---\n{to_yaml(record_set('www'))}", encoding="utf-8")
 
@@ -288,10 +289,10 @@ def test_plan_continues_after_malformed_documents(
 
     assert result.code == REJECTED
     assert "  + www A" in result.stdout
-    assert f"! {path} (document 1)\n    refused: is not YAML" in result.stdout
-    assert f"describes the same object as {path} (document 2)" in result.stdout
-    assert "absent\n    refused: cannot be read: No such file or directory" in result.stdout
-    assert "3 refused" in result.stdout
+    assert f"! {path} (document 1)\n    rejected: invalid YAML" in result.stdout
+    assert f"defines the same object as {path} (document 2)" in result.stdout
+    assert "absent\n    rejected: cannot be read: No such file or directory" in result.stdout
+    assert "3 rejected" in result.stdout
 
 
 def test_plan_escapes_control_characters(cli: Cli, served_zone: str) -> None:
@@ -300,18 +301,16 @@ def test_plan_escapes_control_characters(cli: Cli, served_zone: str) -> None:
     assert "\x1b" not in output
     apply(cli, record_set("www"))
     output = plan(cli, record_set("www", annotations={"note": "\x1b[2J two\nlines"}))
-    assert 'metadata.annotations[note]: nothing -> "\\u001b[2J two\\nlines"' in output
+    assert 'metadata.annotations[note]: <none> -> "\\u001b[2J two\\nlines"' in output
 
 
 def test_plan_fails_when_the_api_server_is_unreachable(home: Path, tmp_path: Path) -> None:
     path = tmp_path / "kubeconfig"
     write_kubeconfig(path, "http://127.0.0.1:1")
 
-    complaint = Cli({"KUBECONFIG": str(path), "HOME": str(home)}).fails(
-        "plan", "-f", "-", stdin=to_yaml(record_set("a"))
-    )
+    stderr = Cli({"KUBECONFIG": str(path), "HOME": str(home)}).fails("plan", "-f", "-", stdin=to_yaml(record_set("a")))
 
-    assert "no answer from the API" in complaint
+    assert "cannot connect to the API server" in stderr
 
 
 async def test_plan_makes_no_writes(home: Path, tmp_path: Path) -> None:

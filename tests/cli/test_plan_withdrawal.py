@@ -31,26 +31,24 @@ def test_plan_lists_withdrawals_under_their_zone(cli: Cli, namespace: str, serve
     assert lines(cli, old) == [
         f"= Zone {namespace}/zone ({served_zone})",
         f"  + www withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/old",
-        f"      held: given by RecordSet {namespace}/www",
-        "  1 untouched",
-        "Plan: 1 to create, 0 to change, 0 to delete, 1 untouched",
+        f"      held: published by RecordSet {namespace}/www",
+        "  1 unchanged",
+        "Plan: 1 to create, 0 to change, 0 to delete, 1 unchanged",
     ]
     both = lines(cli, old, record_set("www", "192.0.2.8"))
     assert both[2:6] == [
         "      a.addresses: -192.0.2.7 +192.0.2.8",
         f"  + www withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/old",
-        "      to be proven: no RecordSet gives the address; every server has to be seen without it twice, a TTL apart",
+        "      to be proven: no RecordSet publishes the address; its absence must be confirmed twice on every server, one TTL apart",
         "Plan: 1 to create, 1 to change, 0 to delete",
     ]
-    refused = lines(cli, wrong, code=REJECTED)
-    assert refused[1] == f"  ! * withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/wrong"
-    assert refused[2].startswith("      refused: NotAllowed: ")
+    rejected = lines(cli, wrong, code=REJECTED)
+    assert rejected[1] == f"  ! * withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/wrong"
+    assert rejected[2].startswith("      rejected: NotAllowed: ")
     assert cli.run("withdrawal", "list").stdout == "", "a plan writes nothing"
 
 
-def test_plan_includes_existing_withdrawals_only_when_affected(
-    cli: Cli, namespace: str, served_zone: str
-) -> None:
+def test_plan_includes_existing_withdrawals_only_when_affected(cli: Cli, namespace: str, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("apply", "-f", "-", stdin=to_yaml(withdrawal("old", "www", "192.0.2.7")))
     cli.ok("wait", "recordwithdrawal/old", "--for", "condition=Withdrawn=False", "--timeout", "25s")
@@ -73,8 +71,8 @@ def test_plan_includes_existing_withdrawals_only_when_affected(
     assert "RecordWithdrawal" not in "".join(lines(cli, record_set("api")))
 
     claim = cli.object("recordwithdrawal/old")
-    words = ["--reason", "Gone.", "--reservation", "ipam.example/Hold/edge", "--reservation-uid", "r-1", "--dry-run"]
-    dry = json.loads(cli.ok("withdrawal", "waive", "old", *words))
+    args = ["--reason", "Gone.", "--reservation", "ipam.example/Hold/edge", "--reservation-uid", "r-1", "--dry-run"]
+    dry = json.loads(cli.ok("withdrawal", "waive", "old", *args))
     waiver = manifest("RecordWithdrawalWaiver", "old", dry["spec"])
     assert waiver["spec"]["claimRef"]["uid"] == claim["metadata"]["uid"]
     assert lines(cli, waiver) == [
@@ -82,7 +80,7 @@ def test_plan_includes_existing_withdrawals_only_when_affected(
         *(line for line in lines(cli, waiver) if line.startswith("    ") and "released" not in line),
         f"= Zone {namespace}/zone ({served_zone})",
         f"  = www withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/old",
-        f"      released: by RecordWithdrawalWaiver {namespace}/old, though given by RecordSet {namespace}/www",
-        "  1 untouched",
-        "Plan: 1 to create, 0 to change, 0 to delete, 1 untouched",
+        f"      released: by RecordWithdrawalWaiver {namespace}/old, though published by RecordSet {namespace}/www",
+        "  1 unchanged",
+        "Plan: 1 to create, 0 to change, 0 to delete, 1 unchanged",
     ]

@@ -29,7 +29,7 @@ def registration(name: str, **changes: Any) -> ProviderRegistration:
     def configure(options: ProviderOptions) -> EnabledProvider:
         configured.append((name, options))
         if options.flags["speed"] == 0:
-            raise FlagError("speed", "found 0, allowed is 1 or more")
+            raise FlagError("speed", "must be at least 1, got 0")
         return EnabledProvider(_attach)
 
     settings = (ProviderFlag("speed", 7, "How fast."), ProviderFlag("place", "here", "Where.", manager_only=True))
@@ -50,13 +50,13 @@ def registered(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(manager_options, "REGISTRATIONS", registrations)
 
 
-def run(*words: str, up: bool = False, environment: dict[str, str] | None = None) -> tuple[int, str]:
+def run(*args: str, up: bool = False, environment: dict[str, str] | None = None) -> tuple[int, str]:
     def command(providers: ProviderFactory, name: str = "x") -> None:
         typer.echo(f"{name}: {len(providers('system'))} providers")
 
     app = typer.Typer(rich_markup_mode=None, pretty_exceptions_enable=False)
     app.command()((with_up_options if up else with_manager_options)(command))
-    result = CliRunner().invoke(app, list(words), env=environment)
+    result = CliRunner().invoke(app, list(args), env=environment)
     return result.exit_code, result.output
 
 
@@ -90,7 +90,7 @@ def test_binding_and_settings_come_from_flags_or_environment(by_environment: boo
     if by_environment:
         run(environment={name.upper(): value for name, value in given.items()})
     else:
-        run(*(word for name, value in given.items() for word in (f"--{name.replace('_', '-')}", value)))
+        run(*(arg for name, value in given.items() for arg in (f"--{name.replace('_', '-')}", value)))
     ((_, options),) = configured
     assert options.binding == ProviderBinding("a.example/c", "b.example", "v2")
     assert options.flags["speed"] == 9
@@ -99,7 +99,7 @@ def test_binding_and_settings_come_from_flags_or_environment(by_environment: boo
 def test_invalid_setting_error_names_the_flag() -> None:
     code, output = run("--cloud-speed", "0")
     assert code == 2
-    assert "Invalid value for --cloud-speed: found 0, allowed is 1 or more" in output
+    assert "Invalid value for --cloud-speed: must be at least 1, got 0" in output
 
 
 def test_missing_library_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -43,15 +43,15 @@ def server_arg(server: ThreadedServer) -> str:
     return f"@{server.server.addresses[0]}"
 
 
-def query(*words: str) -> tuple[int, str, str]:
-    result = CliRunner().invoke(build_app("query"), ["query", *words])
+def query(*args: str) -> tuple[int, str, str]:
+    result = CliRunner().invoke(build_app("query"), ["query", *args])
     if result.exception is not None and not isinstance(result.exception, SystemExit):
         raise result.exception
     return result.exit_code, result.stdout, result.stderr
 
 
-def query_lines(*words: str) -> list[str]:
-    code, out, err = query(*words)
+def query_lines(*args: str) -> list[str]:
+    code, out, err = query(*args)
     assert code == 0, err
     return out.splitlines()
 
@@ -77,10 +77,10 @@ def test_short_prints_only_record_data(server_arg: str) -> None:
     assert query_lines("-s", server_arg[1:], "shop.test.", "NS", "--short") == ["ns1.shop.test."]
 
 
-@pytest.mark.parametrize(("option", "carrier"), [("--tcp", "TCP"), ("--no-edns", "UDP"), ("--dnssec", "UDP")])
-def test_transport_and_edns_flags_affect_the_query(option: str, carrier: str, server_arg: str) -> None:
+@pytest.mark.parametrize(("option", "transport"), [("--tcp", "TCP"), ("--no-edns", "UDP"), ("--dnssec", "UDP")])
+def test_transport_and_edns_flags_affect_the_query(option: str, transport: str, server_arg: str) -> None:
     lines = query_lines("www.shop.test", server_arg, option)
-    assert f" over {carrier} in " in lines[-1]
+    assert f" over {transport} in " in lines[-1]
     assert any("EDNS" in line for line in lines) is (option != "--no-edns")
     assert any("flags: do" in line for line in lines) is (option == "--dnssec")
 
@@ -111,17 +111,17 @@ def test_unreachable_or_invalid_server_is_reported() -> None:
     assert (code, err) == (1, "error: no reply from 127.0.0.1:9 over TCP: Connection refused\n")
     code, _, err = query("www.shop.test", "@192.0.2.1:port")
     assert code == 1
-    assert "allowed is HOST[:PORT]" in err
+    assert "must be HOST[:PORT]" in err
     code, _, err = query("www.shop.test", "@nowhere.invalid")
     assert code == 1
-    assert "cannot find the server nowhere.invalid" in err
+    assert "cannot resolve server nowhere.invalid" in err
 
 
 @pytest.mark.parametrize(
-    "words", [["www.shop.test", "NONSENSE"], ["a..b"], [], ["www.shop.test", "A", "AAAA"], ["x", "--file", "absent"]]
+    "args", [["www.shop.test", "NONSENSE"], ["a..b"], [], ["www.shop.test", "A", "AAAA"], ["x", "--file", "absent"]]
 )
-def test_invalid_arguments_exit_with_code_2(words: list[str]) -> None:
-    code, _, err = query(*words)
+def test_invalid_arguments_exit_with_code_2(args: list[str]) -> None:
+    code, _, err = query(*args)
     assert code == 2
     assert "Error" in err
 
@@ -166,7 +166,7 @@ def test_file_flag_sends_one_query_per_line(server_arg: str, tmp_path: Path) -> 
     file.write_text("www.shop.test\n\nshop.test NONSENSE\n")
     code, _, err = query("--file", str(file), server_arg)
     assert code == 2
-    assert "questions:3: found the type 'NONSENSE'" in " ".join(err.split())
+    assert "questions:3: unknown record type 'NONSENSE'" in " ".join(err.split())
 
 
 def test_server_class_and_type_are_parsed_in_any_order() -> None:
@@ -180,13 +180,13 @@ def test_server_class_and_type_are_parsed_in_any_order() -> None:
 
 
 @pytest.mark.parametrize(
-    ("word", "question"),
+    ("arg", "question"),
     [("192.0.2.7", "7.2.0.192.in-addr.arpa. PTR"), ("2001:db8::1", "1." + "0." * 23 + "8.b.d.0.1.0.0.2.ip6.arpa. PTR")],
 )
-def test_ip_address_becomes_a_ptr_query(word: str, question: str) -> None:
-    assert str(parse_question([word])[0]) == question
+def test_ip_address_becomes_a_ptr_query(arg: str, question: str) -> None:
+    assert str(parse_question([arg])[0]) == question
 
 
 def test_invalid_query_error_shows_the_syntax() -> None:
-    with pytest.raises(QuestionError, match=r"allowed is NAME \[CLASS\] \[TYPE\] \[@SERVER\]"):
+    with pytest.raises(QuestionError, match=r"must be NAME \[CLASS\] \[TYPE\] \[@SERVER\]"):
         parse_question(["www.example.com", "A", "www.example.org"])

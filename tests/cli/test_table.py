@@ -81,7 +81,7 @@ def test_parse_duration_returns_seconds(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["", " ", "soon", "-1s", "1d", "5 m", "1m1h"])
 def test_parse_duration_rejects_invalid_input(text: str) -> None:
-    with pytest.raises(typer.BadParameter, match="allowed is a length of time"):
+    with pytest.raises(typer.BadParameter, match="must be a duration"):
         parse_duration(text, "--timeout")
 
 
@@ -95,6 +95,6 @@ def test_parse_address_returns_host_and_port(text: str, address: tuple[str, int]
 
 @pytest.mark.parametrize("text", ["", ":53", "127.0.0.1", "127.0.0.1:", "::1:53", "127.0.0.1:65536", "[]:1", "a:٣"])
 def test_parse_address_rejects_invalid_input(text: str) -> None:
-    with pytest.raises(typer.BadParameter, match=r"allowed is HOST:PORT") as caught:
+    with pytest.raises(typer.BadParameter, match=r"must be HOST:PORT") as caught:
         parse_address(text, "--dns")
     assert caught.value.param_hint == "--dns"

@@ -46,8 +46,8 @@ def busy_address() -> Iterator[str]:
 
 
 @contextmanager
-def running(*words: str, environment: dict[str, str]) -> Iterator[Process]:
-    with spawn("up", *ANY_PORTS, *words, environment=environment) as process:
+def running(*args: str, environment: dict[str, str]) -> Iterator[Process]:
+    with spawn("up", *ANY_PORTS, *args, environment=environment) as process:
         process.stdout.read_until("dns-api is up")
         yield process
 
@@ -74,8 +74,8 @@ def test_demo_prints_a_working_dig_command(tmp_path: Path, environment: dict[str
 
 
 def test_hosted_example_is_served(tmp_path: Path, environment: dict[str, str]) -> None:
-    words = ["--data-dir", str(tmp_path / "d"), "-f", str(ROOT / "examples/hosted")]
-    with running(*words, environment=environment) as process:
+    args = ["--data-dir", str(tmp_path / "d"), "-f", str(ROOT / "examples/hosted")]
+    with running(*args, environment=environment) as process:
         assert "15 manifests" in process.stdout.read_until("applied")
         line = process.stdout.read_until("dig @").strip()
         assert "export KUBECONFIG=" in process.stdout.seen[-3]
@@ -96,23 +96,21 @@ def test_cli_requires_the_token_and_ca_from_the_kubeconfig(
     tmp_path: Path, address: str, environment: dict[str, str]
 ) -> None:
     path = tmp_path / "d/kubeconfig"
-    words = ["--data-dir", str(tmp_path / "d"), "--api", address]
-    with running(*words, environment=environment) as process:
+    args = ["--data-dir", str(tmp_path / "d"), "--api", address]
+    with running(*args, environment=environment) as process:
         process.stdout.read_until("Stop with Ctrl-C.")
         cli = Cli({"KUBECONFIG": str(path)})
         assert "default" in cli.ok("get", "ns")
         content = yaml.safe_load(path.read_text(encoding="utf-8"))
         content["users"][0]["user"]["token"] = "wrong"
         path.write_text(yaml.safe_dump(content), encoding="utf-8")
-        assert "does not take the credentials" in cli.fails("get", "ns")
+        assert "rejected the credentials" in cli.fails("get", "ns")
         del content["clusters"][0]["cluster"]["certificate-authority-data"]
         path.write_text(yaml.safe_dump(content), encoding="utf-8")
-        assert "its certificate is not by the authority that the kubeconfig names" in cli.fails("get", "ns")
+        assert "its certificate is not signed by the CA in the kubeconfig" in cli.fails("get", "ns")
 
 
-def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(
-    tmp_path: Path, environment: dict[str, str]
-) -> None:
+def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(tmp_path: Path, environment: dict[str, str]) -> None:
     with_low_limit = ["sh", "-c", 'ulimit -Sn 500 && exec "$@"', "sh"]
     command = [*with_low_limit, sys.executable, "-m", "cli.main", "up", *ANY_PORTS, "--data-dir", str(tmp_path / "d")]
     process = subprocess.Popen(
@@ -124,18 +122,18 @@ def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(
     assert soft == hard > 500
     process.stdout.close()
     process.terminate()
-    complaint = process.communicate(timeout=TIMEOUT_S)[1]
-    assert (process.returncode, complaint) == (0, "")
+    stderr = process.communicate(timeout=TIMEOUT_S)[1]
+    assert (process.returncode, stderr) == (0, "")
 
 
 def test_records_survive_sigkill(tmp_path: Path, environment: dict[str, str]) -> None:
-    words = ["--data-dir", str(tmp_path / "d")]
-    with running("--demo", *words, environment=environment) as process:
+    args = ["--data-dir", str(tmp_path / "d")]
+    with running("--demo", *args, environment=environment) as process:
         process.stdout.read_until("Stop with Ctrl-C.")
         Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")}).ok("wait", "rrset")
         process.send_signal(signal.SIGKILL)
         process.wait()
-    with running(*words, environment=environment) as process:
+    with running(*args, environment=environment) as process:
         host, port = re.findall(r"([\d.]+):(\d+)", process.stdout.read_until("  DNS "))[0]
         process.stdout.read_until("Stop with Ctrl-C.")
         query = dns.message.make_query("www.demo.test", "A")
@@ -150,20 +148,20 @@ def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, env
     broken = manifests / "broken.yaml"
     broken.write_text("a: [1, 2\n", encoding="utf-8")
     with running("--data-dir", str(tmp_path / "d"), "-f", str(manifests), environment=environment) as process:
-        told = process.stdout.read_until("not applied")
-        assert f"not applied {broken}: is not YAML: line 2" in told
+        message = process.stdout.read_until("not applied")
+        assert f"not applied {broken}: is not YAML: line 2" in message
         assert "mend the file" in process.stdout.read_until("mend")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert cli.ok("get", "cm", "-o", "name") == "configmap/good\n"
-        broken.write_text(to_yaml(config_map("mended")), encoding="utf-8")
+        broken.write_text(to_yaml(config_map("fixed")), encoding="utf-8")
         process.stdout.read_until("applied     1 manifest")
-        assert "configmap/mended" in cli.ok("get", "cm", "-o", "name")
+        assert "configmap/fixed" in cli.ok("get", "cm", "-o", "name")
 
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
 def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], busy_address: str, option: str) -> None:
-    words = [*ANY_PORTS, option, busy_address, "--data-dir", str(tmp_path / "d")]
-    result = run_process("up", *words, environment=environment)
+    args = [*ANY_PORTS, option, busy_address, "--data-dir", str(tmp_path / "d")]
+    result = run_process("up", *args, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: ")
     assert busy_address in result.stderr
@@ -175,8 +173,8 @@ def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], bu
 
 def test_invalid_tsig_key_file_is_reported(tmp_path: Path, environment: dict[str, str]) -> None:
     (tmp_path / "keys").write_text("nothing\n", encoding="utf-8")
-    words = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
-    result = run_process("up", *ANY_PORTS, *words, environment=environment)
+    args = ["--data-dir", str(tmp_path / "d"), "--tsig-keys", str(tmp_path / "keys")]
+    result = run_process("up", *ANY_PORTS, *args, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith(f"error: {tmp_path / 'keys'}: key 1 has invalid syntax; expected ")
 
@@ -196,18 +194,21 @@ def test_unwritable_data_dir_is_reported(tmp_path: Path, environment: dict[str, 
 
 
 @pytest.mark.parametrize(
-    ("words", "fault"),
+    ("args", "error"),
     [
-        (["--api", "nowhere"], "Invalid value for --api: found 'nowhere', allowed is HOST:PORT"),
-        (["--dns", "::1:53"], "Invalid value for --dns: found '::1:53', allowed is HOST:PORT"),
-        (["--http", "127.0.0.1:70000"], "Invalid value for --http: found '127.0.0.1:70000'"),
+        (
+            ["--api", "nowhere"],
+            "Invalid value for --api: must be HOST:PORT, such as 127.0.0.1:5353 or [::1]:5353, got 'nowhere'",
+        ),
+        (["--dns", "::1:53"], "Invalid value for --dns: must be HOST:PORT"),
+        (["--http", "127.0.0.1:70000"], "Invalid value for --http: must be HOST:PORT"),
         (["--log-level", "loud"], "'loud' is not one of 'debug', 'info', 'warning', 'error'"),
-        (["-f", "/nowhere/at/all"], "Invalid value for -f: found nothing at /nowhere/at/all"),
-        (["--data-dir", str(ROOT / "README.md")], "README.md is a file, a folder is needed"),
+        (["-f", "/nowhere/at/all"], "Invalid value for -f: /nowhere/at/all: no such file or directory"),
+        (["--data-dir", str(ROOT / "README.md")], "README.md is not a directory"),
     ],
 )
-def test_invalid_flags_are_usage_errors(home: Path, words: list[str], fault: str) -> None:
-    assert fault in Cli({"HOME": str(home)}).fails("up", *words, code=2)
+def test_invalid_flags_are_usage_errors(home: Path, args: list[str], error: str) -> None:
+    assert error in Cli({"HOME": str(home)}).fails("up", *args, code=2)
 
 
 def test_up_applies_server_options(tmp_path: Path, environment: dict[str, str]) -> None:

@@ -37,7 +37,7 @@ def test_verify_succeeds_when_all_answers_match(cli: Cli, up: Up, served_zone: s
     cli.ok("wait", "rrset")
     output = cli.ok("verify", "zone", "--server", address(up))
     lines = rows(output)
-    assert lines[0] == ["SERVER", "NAME", "TYPE", "RESULT", "WANT", "GOT"]
+    assert lines[0] == ["SERVER", "NAME", "TYPE", "RESULT", "EXPECTED", "ACTUAL"]
     assert lines[1] == [address(up), f"*.note.{served_zone}", "TXT", "ok", "a", "b", "a", "b"]
     assert lines[3][1:] == [
         f"ns.lab.{served_zone}",
@@ -48,8 +48,10 @@ def test_verify_succeeds_when_all_answers_match(cli: Cli, up: Up, served_zone: s
         *f"with the delegation of lab.{served_zone}".split(),
     ]
     assert lines[4] == [address(up), f"www.{served_zone}", "A", "ok", "192.0.2.7", "192.0.2.7"]
-    assert output.splitlines()[-1] == "4 answers of 1 server: 4 as wanted, 0 not"
-    assert cli.ok("verify", "zone", "-s", address(up), "--differences") == "4 answers of 1 server: 4 as wanted, 0 not\n"
+    assert output.splitlines()[-1] == "4 answers from 1 server: 4 matched, 0 failed"
+    assert (
+        cli.ok("verify", "zone", "-s", address(up), "--differences") == "4 answers from 1 server: 4 matched, 0 failed\n"
+    )
 
 
 def test_verify_fails_when_one_server_times_out(cli: Cli, up: Up, served_zone: str) -> None:
@@ -60,15 +62,15 @@ def test_verify_fails_when_one_server_times_out(cli: Cli, up: Up, served_zone: s
     assert result.code == 1
     lines = rows(result.stdout)
     assert lines[1] == [str(unreachable), f"www.{served_zone}", "A", "no", "answer", "192.0.2.7", "TIMEOUT"]
-    assert result.stdout.splitlines()[-1] == "2 answers of 2 servers: 1 as wanted, 1 not"
+    assert result.stdout.splitlines()[-1] == "2 answers from 2 servers: 1 matched, 1 failed"
 
 
 def test_verify_fails_when_a_server_name_does_not_resolve(cli: Cli, up: Up, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www", "192.0.2.7")))
     cli.ok("wait", "rrset/www")
     with blackhole_server() as resolver:
-        words = ["--server", "ns1.nowhere.test", "--resolver", str(resolver), "--timeout", "1"]
-        result = cli.run("verify", "zone", "-s", address(up), *words)
+        args = ["--server", "ns1.nowhere.test", "--resolver", str(resolver), "--timeout", "1"]
+        result = cli.run("verify", "zone", "-s", address(up), *args)
     assert result.code == 1
     assert result.stderr == "warning: could not resolve all addresses of name server ns1.nowhere.test\n"
     lines = rows(result.stdout)
@@ -79,9 +81,9 @@ def test_verify_fails_when_a_server_name_does_not_resolve(cli: Cli, up: Up, serv
 def test_verify_reports_missing_zone_and_invalid_servers(cli: Cli, up: Up, served_zone: str) -> None:
     assert "does not exist" in cli.fails("verify", "nothing", "-s", address(up))
     assert "must be an IP address or hostname" in cli.fails("verify", "zone", "-s", "a b", code=2)
-    assert "allowed: an address" in cli.fails("verify", "zone", "--resolver", "dns.example", code=2)
-    complaint = cli.fails("verify", "zone", "--resolver", address(up), "--timeout", "1")
-    assert f"found no server of {served_zone}; name one with --server\n  " in complaint
+    assert "must be an IP address" in cli.fails("verify", "zone", "--resolver", "dns.example", code=2)
+    stderr = cli.fails("verify", "zone", "--resolver", address(up), "--timeout", "1")
+    assert f"no name servers found for {served_zone}; specify one with --server\n  " in stderr
 
 
 def test_hosted_zone_defaults_to_the_cluster_name_servers(cli: Cli, up: Up, served_zone: str) -> None:
@@ -127,13 +129,16 @@ def test_route53_alias_is_skipped_with_a_warning(cli: Cli, up: Up, domain: str) 
     )
     result = cli.run("verify", "alias-zone", "-s", address(up), "--timeout", "1")
     assert result.code == 1
-    told = "its provider makes its records of spec.options, and what they are is not known"
-    assert result.stderr == f"warning: RecordSet {cli.namespace}/aliased is not verified: {told}\n"
+    message = "the provider derives its records from spec.options, so the expected values are unknown"
+    assert result.stderr == f"warning: RecordSet {cli.namespace}/aliased is not verified: {message}\n"
     assert rows(result.stdout)[1] == [address(up), f"www.{domain}", "A", "lame", "192.0.2.7", "REFUSED"]
-    assert result.stdout.splitlines()[-1] == "1 answer of 1 server: 0 as wanted, 1 not"
+    assert result.stdout.splitlines()[-1] == "1 answer from 1 server: 0 matched, 1 failed"
     cli.ok("delete", "rrset/plain")
     result = cli.run("verify", "alias-zone", "-s", address(up), "--timeout", "1")
-    assert (result.code, result.stderr) == (0, f"warning: RecordSet {cli.namespace}/aliased is not verified: {told}\n")
+    assert (result.code, result.stderr) == (
+        0,
+        f"warning: RecordSet {cli.namespace}/aliased is not verified: {message}\n",
+    )
 
 
 def test_verify_and_withdrawal_commands_are_registered() -> None:

@@ -39,7 +39,9 @@ def test_record_is_served_once_wait_returns(cli: Cli, up: Up, served_zone: str) 
 def test_wait_blocks_until_the_condition_is_met(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), record_set("www")))
     with cli.spawn("wait", "zone,rrset") as process:
-        process.stderr.read_until("zone.dns.appthrust.io/zone: it has no condition Programmed yet; Accepted is Unknown")
+        process.stderr.read_until(
+            "zone.dns.appthrust.io/zone: condition Programmed is not set yet; Accepted is Unknown"
+        )
         assert process.running
         cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class()))
         assert process.wait() == 0
@@ -52,31 +54,31 @@ def test_wait_blocks_until_the_condition_is_met(cli: Cli, domain: str) -> None:
 def test_timeout_reports_the_current_condition(cli: Cli, domain: str) -> None:
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain)))
     cli.ok("wait", "zone/zone", "--for=condition=Accepted=Unknown")
-    complaint = cli.fails("wait", "zone/zone", "--for=Accepted", "--timeout=0.2s")
-    assert "error: zone.dns.appthrust.io/zone is not Accepted" in complaint
-    assert "(ZoneClassNotResolved)" in complaint
-    assert complaint.endswith("1 of 1 not Accepted\n")
+    stderr = cli.fails("wait", "zone/zone", "--for=Accepted", "--timeout=0.2s")
+    assert "error: zone.dns.appthrust.io/zone is not Accepted" in stderr
+    assert "(ZoneClassNotResolved)" in stderr
+    assert stderr.endswith("1 of 1 not Accepted\n")
 
 
 def test_wait_fails_for_a_missing_object(cli: Cli) -> None:
-    complaint = cli.fails("wait", "zone/nobody")
-    assert complaint.startswith("error: zone.dns.appthrust.io/nobody is not Programmed: it does not exist\n")
-    assert "found nothing to wait for" in cli.fails("wait", "zones")
+    stderr = cli.fails("wait", "zone/missing")
+    assert stderr.startswith("error: zone.dns.appthrust.io/missing is not Programmed: not found\n")
+    assert "no matching objects found" in cli.fails("wait", "zones")
 
 
 def test_wait_for_delete_succeeds_for_a_missing_object(cli: Cli) -> None:
-    assert cli.ok("wait", "zone/nobody", "--for=delete") == "zone.dns.appthrust.io/nobody deleted\n"
+    assert cli.ok("wait", "zone/missing", "--for=delete") == "zone.dns.appthrust.io/missing deleted\n"
 
 
 def test_wait_for_delete_blocks_until_finalizers_are_removed(cli: Cli, api: ApiClient, namespace: str) -> None:
-    api.create(CONFIG_MAPS, config_map("held", namespace=namespace, finalizers=["example.com/hold"]))
-    with cli.spawn("wait", "cm/held", "--for=delete") as process:
-        process.stderr.read_until("configmap/held: nobody has deleted it yet")
-        api.delete(CONFIG_MAPS, namespace, "held")
-        process.stderr.read_until("configmap/held: held by finalizer example.com/hold")
-        api.patch(CONFIG_MAPS, namespace, "held", {"metadata": {"finalizers": []}})
+    api.create(CONFIG_MAPS, config_map("blocked", namespace=namespace, finalizers=["example.com/hold"]))
+    with cli.spawn("wait", "cm/blocked", "--for=delete") as process:
+        process.stderr.read_until("configmap/blocked: deletion has not been requested")
+        api.delete(CONFIG_MAPS, namespace, "blocked")
+        process.stderr.read_until("configmap/blocked: blocked by finalizer example.com/hold")
+        api.patch(CONFIG_MAPS, namespace, "blocked", {"metadata": {"finalizers": []}})
         assert process.wait() == 0
-        assert process.stdout.read_all() == "configmap/held deleted"
+        assert process.stdout.read_all() == "configmap/blocked deleted"
 
 
 @pytest.mark.parametrize(
@@ -93,15 +95,15 @@ def test_for_flag_accepts_short_and_full_condition_syntax(cli: Cli, served_zone:
 
 
 def test_wait_compares_the_requested_status(cli: Cli, served_zone: str) -> None:
-    complaint = cli.fails("wait", "zone/zone", "--for=condition=Programmed=False", "--timeout=0.5")
-    assert "zone.dns.appthrust.io/zone is not Programmed=False: Programmed is True (Programmed)" in complaint
+    stderr = cli.fails("wait", "zone/zone", "--for=condition=Programmed=False", "--timeout=0.5")
+    assert "zone.dns.appthrust.io/zone is not Programmed=False: Programmed is True (Programmed)" in stderr
 
 
 @pytest.mark.parametrize(
-    "words", [["--for=condition=A=B"], ["--for=x=y"], ["--for="], ["--timeout=soon"], ["--timeout="]]
+    "args", [["--for=condition=A=B"], ["--for=x=y"], ["--for="], ["--timeout=soon"], ["--timeout="]]
 )
-def test_invalid_goal_or_timeout_is_a_usage_error(cli: Cli, words: list[str]) -> None:
-    assert "allowed" in cli.fails("wait", "zone/zone", *words, code=2)
+def test_invalid_goal_or_timeout_is_a_usage_error(cli: Cli, args: list[str]) -> None:
+    assert "must be" in cli.fails("wait", "zone/zone", *args, code=2)
 
 
 def test_wait_handles_many_objects(cli: Cli, served_zone: str) -> None:
@@ -113,9 +115,9 @@ def test_wait_handles_many_objects(cli: Cli, served_zone: str) -> None:
 def test_timeout_output_is_capped(cli: Cli, domain: str) -> None:
     manifests: list[dict[str, Any]] = [record_set(f"w{number}") for number in range(30)]
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(domain), *manifests))
-    complaint = cli.fails("wait", "rrset", "--timeout=0.1s")
-    assert complaint.count("is not Programmed: ") == 20
-    assert complaint.endswith("error: and 10 more\n30 of 30 not Programmed\n")
+    stderr = cli.fails("wait", "rrset", "--timeout=0.1s")
+    assert stderr.count("is not Programmed: ") == 20
+    assert stderr.endswith("error: and 10 more\n30 of 30 not Programmed\n")
 
 
 def test_interrupt_exits_without_a_traceback(cli: Cli, domain: str) -> None:

@@ -50,7 +50,7 @@ def test_published_address_is_released_only_while_a_waiver_exists(cli: Cli, serv
     dry = json.loads(cli.ok("withdrawal", "waive", "old", *WAIVE, "--dry-run"))
     assert dry["spec"]["reservationRef"]["namespace"] == "team"
     assert row(cli)[6] == "False"
-    assert "created for 192.0.2.7 at www; the address is not free before" in cli.ok(
+    assert "created for 192.0.2.7 at www; do not reuse the address until" in cli.ok(
         "withdrawal", "waive", "old", *WAIVE
     )
     wait(cli, "old", "Ready")
@@ -68,7 +68,7 @@ def test_published_address_is_released_only_while_a_waiver_exists(cli: Cli, serv
 def test_waiver_references_the_withdrawal_by_name_and_uid(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
     assert "does not exist" in cli.fails("withdrawal", "waive", "nothing", *WAIVE)
-    assert "allowed: GROUP/KIND/NAME" in cli.fails(
+    assert "must be GROUP/KIND/NAME" in cli.fails(
         "withdrawal", "waive", "old", "--reason", "x", "--reservation", "edge", "--reservation-uid", "r", code=2
     )
     cli.ok("withdrawal", "waive", "old", *WAIVE, "--waiver", "release")
@@ -81,9 +81,9 @@ def test_waiver_references_the_withdrawal_by_name_and_uid(cli: Cli, served_zone:
 def test_rejected_withdrawal_cannot_be_waived(cli: Cli, served_zone: str) -> None:
     cli.ok("apply", "-f", "-", stdin=withdrawal("star", "*", "192.0.2.7"))
     wait(cli, "star", "Accepted=False")
-    told = cli.fails("withdrawal", "waive", "star", *WAIVE)
-    assert f"RecordWithdrawal {cli.namespace}/star is not accepted (NotAllowed: " in told
-    assert "so a waiver would release nothing" in told
+    message = cli.fails("withdrawal", "waive", "star", *WAIVE)
+    assert f"RecordWithdrawal {cli.namespace}/star is not accepted (NotAllowed: " in message
+    assert "so a waiver would have no effect" in message
     assert "not found" in cli.fails("get", "recordwithdrawalwaiver/star")
     assert "is not accepted" in cli.fails("withdrawal", "waive", "star", *WAIVE, "--dry-run")
 

@@ -43,7 +43,7 @@ def test_zone_file_example_skips_only_its_srv_record() -> None:
     assert read_zone_file(path, None).warnings == ()
     result = CliRunner().invoke(build_zone_app(read_zone_objects), ["import", str(path)])
     assert result.exit_code == EXIT_SKIPPED
-    assert "example.org: 7 record sets imported\nleft out: 1 record set\n" in result.stderr
+    assert "example.org: 7 record sets imported\nskipped: 1 record set\n" in result.stderr
 
 
 def test_hosted_example_passes_admission() -> None:

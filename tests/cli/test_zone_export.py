@@ -37,6 +37,7 @@ ZONES = Path(__file__).parent / "zones"
 PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
 API = "dns.appthrust.io/v1alpha1"
 TEXT, NS_TYPE, SOA_TYPE = 16, 2, 6
+DEFAULT_OPTIONS = ExportOptions()
 
 
 def run(*arguments: str | Path, stdin: str | None = None) -> Result:
@@ -62,7 +63,14 @@ def zone_class(**parameters: object) -> dict[str, Any]:
 def record(
     name: str, kind: str, body: Mapping[str, Any], zone_name: str = "z", ttl: int = 300, **metadata: str
 ) -> dict[str, Any]:
-    spec = {"zoneRef": {"name": zone_name}, "provider": PROVIDER, "type": kind, "name": name, "ttl": ttl, kind.lower(): body}
+    spec = {
+        "zoneRef": {"name": zone_name},
+        "provider": PROVIDER,
+        "type": kind,
+        "name": name,
+        "ttl": ttl,
+        kind.lower(): body,
+    }
     return manifest("RecordSet", f"{name.replace('@', 'apex')}-{kind.lower()}", spec, **metadata)
 
 
@@ -70,7 +78,9 @@ def address(name: str, **options: Any) -> dict[str, Any]:
     return record(name, "A", {"addresses": ["192.0.2.1"]}, **options)
 
 
-def exported(*manifests: Manifest, export_options: ExportOptions = ExportOptions()) -> dict[tuple[WireName, int], RRset]:    # noqa: B008 - immutable
+def exported(
+    *manifests: Manifest, export_options: ExportOptions = DEFAULT_OPTIONS
+) -> dict[tuple[WireName, int], RRset]:
     return sets_of(export_zone(manifests, export_options, 1_900_000_000).zone)
 
 
@@ -83,7 +93,7 @@ def soa_numbers(sets: Mapping[tuple[WireName, int], RRset], domain: str = "examp
     return [int.from_bytes(rdata[at : at + 4], "big") for at in range(len(rdata) - 20, len(rdata), 4)]
 
 
-def export_error(*manifests: Manifest, export_options: ExportOptions = ExportOptions()) -> str:    # noqa: B008 - immutable
+def export_error(*manifests: Manifest, export_options: ExportOptions = DEFAULT_OPTIONS) -> str:
     with pytest.raises(ZoneExportError) as caught:
         export_zone(manifests, export_options, 0)
     return str(caught.value)
@@ -131,7 +141,9 @@ def test_round_trip_preserves_all_supported_records(name: str) -> None:
 @pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
 def test_round_trip_preserves_real_zones() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
-        if read_zone_file(path, None).origin != b"\0" and "4592" not in path.name:  # The RFC 4592 zone has no valid MNAME.
+        if (
+            read_zone_file(path, None).origin != b"\0" and "4592" not in path.name
+        ):  # The RFC 4592 zone has no valid MNAME.
             assert_round_trip(path)
 
 
@@ -212,7 +224,7 @@ def test_in_zone_name_server_addresses_are_exported() -> None:
 
 
 def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
-    refused = address("c") | {
+    rejected = address("c") | {
         "status": {"conditions": [{"type": "Accepted", "status": "False", "reason": "RecordSetConflict"}]}
     }
     found = export_zone(
@@ -221,7 +233,7 @@ def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
             zone(),
             address("a"),
             address("b", zone_name="other"),
-            refused,
+            rejected,
             address("d", deletionTimestamp="2030-01-01T00:00:00Z"),
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}},
         ],
@@ -234,7 +246,7 @@ def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
         "RecordSet b-a: belongs to the Zone other",
         "RecordSet c-a: not accepted, RecordSetConflict",
         "RecordSet d-a: is being deleted",
-        "ConfigMap x: no kind that a master file holds",
+        "ConfigMap x: this kind cannot be exported",
     )
 
 
@@ -242,7 +254,7 @@ def test_skipped_objects_exit_with_code_3() -> None:
     text = yaml.safe_dump_all([zone_class(), zone(), address("b", zone_name="other")])
     result = run("-", stdin=text)
     assert result.exit_code == 3
-    assert "left out: RecordSet b-a: belongs to the Zone other\n" in result.stderr
+    assert "skipped: RecordSet b-a: belongs to the Zone other\n" in result.stderr
 
 
 def test_cross_namespace_record_sets_are_matched_by_zone_ref() -> None:
@@ -259,9 +271,11 @@ def test_cross_namespace_record_sets_are_matched_by_zone_ref() -> None:
 
 def test_export_requires_selecting_exactly_one_zone() -> None:
     zones = [zone_class(), zone("one"), zone("two", "example.org"), zone("two", "example.net", namespace="n")]
-    assert "wanted one Zone, the manifests hold: Zone n/two, Zone one, Zone two; choose one" in export_error(*zones)
-    assert "wanted the Zone three" in export_error(*zones, export_options=ExportOptions("three"))
-    assert "the manifests hold: none" in export_error()
+    assert "expected one Zone, but the manifests contain: Zone n/two, Zone one, Zone two; select one" in export_error(
+        *zones
+    )
+    assert "expected the Zone three" in export_error(*zones, export_options=ExportOptions("three"))
+    assert "the manifests contain: none" in export_error()
     assert (to_wire("example.com"), SOA_TYPE) in exported(*zones, export_options=ExportOptions("one"))
     chosen = exported(*zones, export_options=ExportOptions("two", "n", ("ns.example.org",)))
     assert (to_wire("example.net"), SOA_TYPE) in chosen
@@ -271,8 +285,8 @@ def test_export_reports_all_record_set_errors() -> None:
     wrong = address("WWW", ttl=0)
     wrong["spec"]["a"] = {"addresses": ["x"]}
     unknown = manifest("RecordSet", "s", {"zoneRef": {"name": "z"}, "type": "SRV", "name": "s", "ttl": 1})
-    faults = export_error(zone_class(), zone(), wrong, unknown).splitlines()
-    assert [": ".join(line.split(": ")[:2]) for line in faults] == [
+    errors = export_error(zone_class(), zone(), wrong, unknown).splitlines()
+    assert [": ".join(line.split(": ")[:2]) for line in errors] == [
         "RecordSet WWW-a: spec.name",
         "RecordSet WWW-a: spec.ttl",
         "RecordSet WWW-a: spec.a.addresses[0]",
@@ -285,7 +299,7 @@ def test_export_reports_all_record_set_errors() -> None:
 )
 def test_conflicting_record_sets_are_rejected(second: Manifest) -> None:
     first = address("www") if second["spec"]["type"] == "A" else record("www", "CNAME", {"target": "a.example.net"})
-    assert "contradict one another" in export_error(zone_class(), zone(), first, second)
+    assert " conflict: " in export_error(zone_class(), zone(), first, second)
 
 
 def test_overlong_names_are_rejected() -> None:
@@ -298,7 +312,7 @@ def test_overlong_names_are_rejected() -> None:
 @pytest.mark.parametrize(
     ("manifests", "message"),
     [
-        ([zone()], "Zone z: nothing names its servers; add its ZoneClass to the manifests or give --name-server"),
+        ([zone()], "Zone z: no name servers found; add its ZoneClass to the manifests or use --name-server"),
         ([zone(domain="Example.com"), zone_class()], "Zone z: spec.domainName 'Example.com' must be lowercase"),
         ([zone(), zone_class(negativeTTL="soon")], 'Zone z: spec.parameters.negativeTTL: found "soon", allowed: an'),
         (
@@ -315,9 +329,12 @@ def test_invalid_domain_or_apex_is_rejected(manifests: list[dict[str, Any]], mes
     ("text", "message"),
     [
         ("a: [", "standard input is neither YAML nor JSON"),
-        ("- 1", "standard input, document 1: found a list without a kind"),
-        ("---\n---\nfoo: bar\n", "standard input, document 2: found a mapping without a kind"),
-        ("kind: Zone\n1: x\n", "standard input, document 1: holds what JSON cannot"),
+        ("- 1", "standard input, document 1: must be a Kubernetes manifest, got a list without a kind"),
+        (
+            "---\n---\nfoo: bar\n",
+            "standard input, document 2: must be a Kubernetes manifest, got a mapping without a kind",
+        ),
+        ("kind: Zone\n1: x\n", "standard input, document 1: cannot be represented in JSON"),
     ],
 )
 def test_malformed_input_is_rejected(text: str, message: str) -> None:
@@ -357,7 +374,7 @@ def test_api_read_error_is_printed() -> None:
 def test_missing_kubeconfig_is_reported(tmp_path: Path) -> None:
     result = run("--zone", "z", "--kubeconfig", tmp_path / "absent")
     assert result.exit_code == 1
-    assert "error: --kubeconfig: found no file at" in result.stderr
+    assert "error: --kubeconfig: file not found:" in result.stderr
 
 
 async def test_gather_finds_record_sets_in_all_namespaces(tmp_path: Path) -> None:

@@ -50,7 +50,7 @@ def reasons(found: ZoneImport) -> dict[tuple[str, str], SkipReason]:
 def test_import_supports_all_record_types() -> None:
     result = run(ZONES / "small.zone")
     assert result.exit_code == 0
-    assert "left out" not in result.stderr
+    assert "skipped" not in result.stderr
     zone, *record_sets = documents(result)
     assert zone == {
         "apiVersion": "dns.appthrust.io/v1alpha1",
@@ -138,14 +138,17 @@ def test_with_zone_class_generates_a_zone_class() -> None:
 def test_with_zone_class_requires_the_hosted_provider() -> None:
     result = run(ZONES / "small.zone", "--with-zone-class", "--provider", "route53.dns.appthrust.io/v1alpha1")
     assert result.exit_code == 1
-    assert "not for route53.dns.appthrust.io" in result.stderr
+    assert "got route53.dns.appthrust.io" in result.stderr
 
 
 def test_with_zone_class_rejects_an_invalid_apex(tmp_path: Path) -> None:
     (tmp_path / "bare.zone").write_text("t.example. 1 SOA . . 1 2 3 4 5\n")
     result = run(tmp_path / "bare.zone", "--with-zone-class")
     assert result.exit_code == 1
-    assert "SOA and NS of t.example make no ZoneClass: spec.parameters.nameServers: found" in result.stderr
+    assert (
+        "cannot build a ZoneClass from the SOA and NS records of t.example: spec.parameters.nameServers: found"
+        in result.stderr
+    )
 
 
 def test_flags_set_names_and_references() -> None:
@@ -201,13 +204,10 @@ def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
 def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     result = run(ZONES / "odd.zone")
     assert result.exit_code == 3
-    assert (
-        "left out: _sip._tcp SRV (1 record): type that a RecordSet has no body for; found SRV, allowed are"
-        in result.stderr
-    )
-    assert "left out: under.old A (1 record): data below a delegation or DNAME" in result.stderr
+    assert "skipped: _sip._tcp SRV (1 record): unsupported record type; must be one of" in result.stderr
+    assert "skipped: under.old A (1 record): occluded by a delegation or DNAME" in result.stderr
     assert "below the DNAME of old.odd.example" in result.stderr
-    assert "odd.example: 6 record sets imported\nleft out: 21 record sets\n" in result.stderr
+    assert "odd.example: 6 record sets imported\nskipped: 21 record sets\n" in result.stderr
     assert f"        4  {SkipReason.TYPE}\n" in result.stderr
     assert f"#         4  {SkipReason.TYPE}\n" in result.stdout
     assert len(documents(result)) == 7
@@ -254,14 +254,14 @@ def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
     result = run(ZONES / "small.zone", "--limit", "3")
     assert result.exit_code == 0
     assert len(documents(result)) == 4
-    assert "not taken because of --limit: 15 record sets" in result.stderr
+    assert "omitted because of --limit: 15 record sets" in result.stderr
 
 
 def test_strict_writes_nothing_when_records_are_skipped(tmp_path: Path) -> None:
     output = tmp_path / "manifests.yaml"
     result = run(ZONES / "odd.zone", "--strict", "--output", output)
     assert (result.exit_code, result.stdout, output.exists()) == (3, "", False)
-    assert "nothing is written because of --strict" in result.stderr
+    assert "no manifests written because of --strict" in result.stderr
     assert run(ZONES / "small.zone", "--strict", "--output", output).exit_code == 0
     assert len(list(yaml.safe_load_all(output.read_text()))) == 19
 
@@ -280,8 +280,8 @@ def test_import_is_deterministic() -> None:
     ("text", "message"),
     [
         ("@ A 1.2.3.4", "relative and no origin is known"),
-        (". 1 SOA a. b. 1 2 3 4 5\n", "the zone . "),
-        ("_x.example. 1 SOA a. b. 1 2 3 4 5\n", "the zone _x.example holds the label '_x'"),
+        (". 1 SOA a. b. 1 2 3 4 5\n", "cannot import zone .: "),
+        ("_x.example. 1 SOA a. b. 1 2 3 4 5\n", "zone _x.example: spec.domainName holds the label '_x'"),
         (HEAD + "a A x", "bad.zone:5: found 'a A x'"),
     ],
 )
@@ -296,7 +296,7 @@ def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (("--provider", "hosted"), "Provider and a version, such as hosted.dns.appthrust.io/v1alpha1"),
+        (("--provider", "hosted"), "Provider name and version, such as hosted.dns.appthrust.io/v1alpha1"),
         (("--zone-class", "Big"), "the name of an object"),
         (("--name", "a_b"), "the name of an object"),
         (("--limit", "0"), "greater than or equal to 1"),
@@ -327,7 +327,7 @@ def test_real_zones_are_imported_except_the_root() -> None:
     for path in sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone")):
         zone = read_zone_file(path, None)
         if zone.origin == b"\0":
-            assert "the zone . " in run(path).stderr
+            assert "cannot import zone .: " in run(path).stderr
             continue
         found = import_zone(zone, TARGET)
         apex_sets = sum(each.owner == zone.origin and each.rdtype in {2, 6} for each in zone.rrsets)

@@ -45,10 +45,12 @@ def test_accounts_have_what_doctor_asks_for_and_managers_that_do_not_answer_are_
     for account in ("dns-api-manager", "dns-api-server"):
         ((result, _),) = found["rights", f"{NAMESPACE}/{account}"]
         assert result == "ok", found["rights", f"{NAMESPACE}/{account}"]
-    assert found["webhook", f"{NAMESPACE}/dns-api-webhook-service"] == [("failed", "no manager is ready to answer")]
+    assert found["webhook", f"{NAMESPACE}/dns-api-webhook-service"] == [("failed", "no manager is ready")]
     assert found["admission", "webhook"][0][0] == "failed"
     assert found["webhook", "apiservices/v1alpha1.endpoint.hosted.dns.appthrust.io"][0][0] == "failed"
-    assert found["manager", f"{NAMESPACE}/dns-api-manager"] == [("failed", "no manager has ever led here")]
+    assert found["manager", f"{NAMESPACE}/dns-api-manager"] == [
+        ("failed", "Lease not found; no manager has been elected leader")
+    ]
 
 
 def test_a_role_that_lacks_something_is_told(installed: Installation) -> None:
@@ -56,7 +58,7 @@ def test_a_role_that_lacks_something_is_told(installed: Installation) -> None:
     role["rules"] = [each for each in role["rules"] if each["resources"] != ["secrets"]]
     installed.kubectl.ok("replace", "-f", "-", stdin=json.dumps(role))
     assert [message for _, message in examined(installed)["rights", f"{NAMESPACE}/dns-api-manager"]] == [
-        "it may not get secrets",
-        "it may not list secrets",
-        "it may not watch secrets",
+        "cannot get secrets",
+        "cannot list secrets",
+        "cannot watch secrets",
     ]

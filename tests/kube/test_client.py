@@ -198,13 +198,12 @@ async def test_request_times_out_when_the_server_hangs(api: FakeApi, client: Cli
     async with Client(ClientConfig(api.url), timeout_s=5) as short_timeout_client:
         api.intercept(lambda request: HangingResponse())
         before = asyncio.get_running_loop().time()
-        with pytest.raises(Unavailable, match="no answer in time"):
+        with pytest.raises(Unavailable, match="timed out"):
             await short_timeout_client.list(THINGS)
         assert 4 < asyncio.get_running_loop().time() - before < 7
 
 
 class HangingResponse(web.StreamResponse):
-
     async def prepare(self, request: web.BaseRequest) -> None:
         await asyncio.sleep(3600)
 
@@ -235,7 +234,7 @@ async def test_unopened_client_raises(api: FakeApi) -> None:
 
 
 async def test_opening_a_client_twice_raises(client: Client) -> None:
-    with pytest.raises(RuntimeError, match="open already"):
+    with pytest.raises(RuntimeError, match="already open"):
         await client.__aenter__()
 
 
@@ -411,7 +410,7 @@ async def test_watch_raises_unavailable_on_disconnect_and_idle_timeout(
         await anext(events)
     before = asyncio.get_running_loop().time()
     async with aclosing(client.watch(THINGS, resource_version="101", timeout_s=600, idle_timeout_s=20)) as stream:
-        with pytest.raises(Unavailable, match="no answer in time"):
+        with pytest.raises(Unavailable, match="timed out"):
             await anext(stream)
     assert 19 < asyncio.get_running_loop().time() - before < 25
 

@@ -80,7 +80,7 @@ def test_missing_config_error_lists_the_sources_tried(tmp_path: Path) -> None:
 
 
 def test_missing_explicit_kubeconfig_raises(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="found no file at /"):
+    with pytest.raises(ConfigError, match="file not found: /"):
         connect(tmp_path / "absent")
 
 
@@ -368,7 +368,7 @@ async def test_in_cluster_config_requires_the_service_account_token(
         with pytest.raises(Unavailable, match="GET https://"):
             await client.list(THINGS)
     token.unlink()
-    with pytest.raises(ConfigError, match="service account of the pod"):
+    with pytest.raises(ConfigError, match="pod's service account"):
         async with connect(environ=environ):
             pass
 

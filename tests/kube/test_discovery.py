@@ -46,9 +46,7 @@ async def test_resolve_kind_returns_the_resource(served: dict[str, Any], client:
     assert await discovery.resolve_kind("v1", "ConfigMap") == ResourceRef("", "v1", "configmaps", "ConfigMap")
 
 
-async def test_cache_is_refreshed_only_on_a_miss(
-    api: FakeApi, served: dict[str, Any], client: Client
-) -> None:
+async def test_cache_is_refreshed_only_on_a_miss(api: FakeApi, served: dict[str, Any], client: Client) -> None:
     discovery = Discovery(client)
     with pytest.raises(ResourceNotServed, match=r"kind 'Other' in 'x\.io/v1'"):
         await discovery.resolve_kind("x.io/v1", "Other")
@@ -67,9 +65,9 @@ async def test_unknown_group_raises_resource_not_served(served: dict[str, Any], 
 async def test_unserved_version_error_lists_available_versions(served: dict[str, Any], client: Client) -> None:
     served["/apis/x.io"] = {"versions": [{"groupVersion": f"x.io/{version}"} for version in ("v2", "v1", "v0")]}
     served["/apis/x.io/v2"] = {"resources": [entry("others", "Other")]}
-    with pytest.raises(ResourceNotServed) as refused:
+    with pytest.raises(ResourceNotServed) as rejected:
         await Discovery(client).resolve_kind("x.io/v3", "Thing")
-    assert refused.value.message == "the server does not serve kind 'Thing' in 'x.io/v3'; it serves it in 'x.io/v1'"
+    assert rejected.value.message == "the server does not serve kind 'Thing' in 'x.io/v3'; available in 'x.io/v1'"
 
 
 async def test_preferred_resources_list_core_first_without_subresources(served: dict[str, Any], client: Client) -> None:

@@ -234,7 +234,7 @@ async def evaluate(condition: Callable[[], bool]) -> bool:
 
 async def test_finalizer_blocks_deletion_until_removed(things: Client) -> None:
     obj = thing("a", size=1)
-    obj["metadata"]["finalizers"] = ["x.io/held"]
+    obj["metadata"]["finalizers"] = ["x.io/blocked"]
     await things.create(THINGS, obj)
     deleting = await things.delete(THINGS, namespace="default", name="a")
     assert ObjectMeta.parse(deleting).deleting

@@ -37,13 +37,13 @@ def body(code: int, reason: str, message: str = "m", **details: Any) -> bytes:
     ],
 )
 def test_status_maps_to_the_error_class(code: int, reason: str, expected: type[KubeError]) -> None:
-    error = errors.from_response(code, body(code, reason, "what the server says"))
+    error = errors.from_response(code, body(code, reason, "server message"))
     assert type(error) is expected
     assert (error.code, error.reason, error.message, str(error)) == (
         code,
         reason,
-        "what the server says",
-        "what the server says",
+        "server message",
+        "server message",
     )
 
 

@@ -45,7 +45,9 @@ def test_indexer_matches_a_dict_model(steps: list[tuple[str, object, Value | Non
     model: dict[ObjectKey, Value] = {}
     for step, argument, value in steps:
         if step == "put" and isinstance(argument, str) and value is not None:
-            assert indexer.put(key(argument), entry(indexer, value)) == Change(key(argument), model.get(key(argument)), value)
+            assert indexer.put(key(argument), entry(indexer, value)) == Change(
+                key(argument), model.get(key(argument)), value
+            )
             model[key(argument)] = value
         elif step == "remove" and isinstance(argument, str):
             old = model.pop(key(argument), None)
@@ -71,7 +73,7 @@ def test_new_uid_with_the_same_resource_version_is_a_change() -> None:
 
 def test_add_index_rejects_duplicate_and_late_indexes() -> None:
     indexer = store()
-    with pytest.raises(ValueError, match="exists already"):
+    with pytest.raises(ValueError, match="already exists"):
         indexer.add_index("letter", lambda value: [value])
     indexer.put(key("a"), entry(indexer, ("x", 1)))
     with pytest.raises(ValueError, match="before the first object"):
@@ -82,5 +84,5 @@ def test_failing_index_function_leaves_the_store_unchanged() -> None:
     indexer = store()
     indexer.put(key("a"), entry(indexer, ("x", 1)))
     with pytest.raises(TypeError):
-        indexer.build_entry(("x", "not a number"), ObjectVersion("", "2"))    # type: ignore[arg-type]  # Deliberately invalid.
+        indexer.build_entry(("x", "not a number"), ObjectVersion("", "2"))  # type: ignore[arg-type]  # Deliberately invalid.
     check(indexer, {key("a"): ("x", 1)})

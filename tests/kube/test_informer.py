@@ -43,7 +43,7 @@ def key(name: str) -> ObjectKey:
 def decode(obj: Mapping[str, Any]) -> int:
     size = obj["spec"]["size"]
     if not isinstance(size, int):
-        raise ValueError(f"spec.size: found {size!r}, an integer is required")
+        raise ValueError(f"spec.size: must be an integer, got {size!r}")
     return size
 
 
@@ -312,15 +312,15 @@ async def test_undecodable_object_keeps_its_last_valid_version(api: FakeApi, rec
     api.put(COLLECTION, thing("n", "broken"))
     api.put(COLLECTION, thing("b", 2))
     await eventually(lambda: recorder.drain() == [("b", 1, 2)])
-    fault = "spec.size: found 'broken', an integer is required"
-    assert recorder.informer.undecodable == {key("a"): fault, key("n"): fault}
+    error = "spec.size: must be an integer, got 'broken'"
+    assert recorder.informer.undecodable == {key("a"): error, key("n"): error}
     assert undecodable_gauge() == 2
     assert recorder.state == {"a": 1, "b": 2, "c": 1}
 
     expire_in_stream(api)
     await eventually(lambda: list_count(api) == 2 and api.watch_count == 1)
     assert recorder.drain() == []
-    assert recorder.informer.undecodable == {key("a"): fault, key("n"): fault}
+    assert recorder.informer.undecodable == {key("a"): error, key("n"): error}
     assert undecodable_gauge() == 2
 
     api.put(COLLECTION, thing("a", 3))
@@ -410,7 +410,7 @@ async def test_restarted_informer_resumes_without_relisting(api: FakeApi, client
     for expected in (1, 2):
         task = asyncio.create_task(informer.run())
         await informer.synced.wait()
-        await eventually(lambda size=expected: informer.get(key("a")) == size)    # type: ignore[misc]  # mypy cannot infer lambda defaults.
+        await eventually(lambda size=expected: informer.get(key("a")) == size)  # type: ignore[misc]  # mypy cannot infer lambda defaults.
         task.cancel()
         with suppress(asyncio.CancelledError):
             await task
@@ -454,12 +454,12 @@ async def test_outage_logs_are_deduplicated_across_informers(api: FakeApi, clien
         async with run_informer(client), run_informer(client):
             await api.stop()
             await asyncio.sleep(599)
-            assert entries() == [("warning", "following failed, will retry")]
+            assert entries() == [("warning", "watch failed; retrying")]
             await asyncio.sleep(30)
-            assert entries() == [("warning", "following failed, will retry")] * 2
+            assert entries() == [("warning", "watch failed; retrying")] * 2
             await api.start(port)
             await eventually(lambda: api.watch_count == 2)
-            assert entries()[2:] == [("info", "the api answers again")]
+            assert entries()[2:] == [("info", "API requests recovered")]
             assert len([each for each in logs if each["log_level"] == "debug"]) > 50
 
 

@@ -198,7 +198,9 @@ async def test_abandoned_lease_is_acquired_after_its_duration(api: FakeApi, star
     assert spec(api)["leaseTransitions"] == 8
 
 
-async def test_leader_that_cannot_renew_stops_before_the_next_starts(api: FakeApi, start_candidate: CandidateFactory) -> None:
+async def test_leader_that_cannot_renew_stops_before_the_next_starts(
+    api: FakeApi, start_candidate: CandidateFactory
+) -> None:
     a = start_candidate("a")
     await eventually(lambda: a.active)
     b = start_candidate("b")
@@ -286,7 +288,9 @@ async def test_lease_is_released_when_the_callback_returns(api: FakeApi, start_c
     assert not a.elector.leading
 
 
-async def test_callback_error_releases_the_lease_and_propagates(api: FakeApi, start_candidate: CandidateFactory) -> None:
+async def test_callback_error_releases_the_lease_and_propagates(
+    api: FakeApi, start_candidate: CandidateFactory
+) -> None:
     a = start_candidate("a")
     await eventually(lambda: a.active)
     a.failure = RuntimeError("callback failed")
@@ -315,7 +319,9 @@ async def test_repeated_cancellation_still_stops_the_callback(api: FakeApi, star
     await eventually(lambda: a.stopped == 1, timeout_s=3)
 
 
-async def test_shutdown_does_not_hang_on_an_unresponsive_server(api: FakeApi, start_candidate: CandidateFactory) -> None:
+async def test_shutdown_does_not_hang_on_an_unresponsive_server(
+    api: FakeApi, start_candidate: CandidateFactory
+) -> None:
     a = start_candidate("a")
     await eventually(lambda: a.active)
     api.intercept(lambda request: HangingResponse())
@@ -340,7 +346,7 @@ async def test_non_leader_does_not_release_the_lease(api: FakeApi, start_candida
     [
         ({"lease_duration_s": 5}, "lease_duration_s > renew_deadline_s"),
         ({"retry_period_s": 9}, r"1\.2 \* retry_period_s"),
-        ({"retry_period_s": 0}, "found 15.0, 10.0, 0.0, 0"),
+        ({"retry_period_s": 0}, "got 15.0, 10.0, 0.0, 0"),
         ({"renew_period_s": 8.0}, r"renew_deadline_s > renew_period_s \+"),
         ({"renew_period_s": -1}, "renew_period_s >= 0"),
     ],

@@ -37,7 +37,7 @@ def put(fake: FakeApi, name: str, **spec: int) -> None:
 
 async def until_watched(fake: FakeApi) -> None:
     async with asyncio.timeout(60):
-        while not fake.watch_count:    # noqa: ASYNC110 - the fake server has no event to wait for
+        while not fake.watch_count:  # noqa: ASYNC110 - the fake server has no event to wait for
             await asyncio.sleep(0)
 
 

@@ -20,7 +20,7 @@ def test_lines_are_dropped_and_counted_when_the_pipe_is_full() -> None:
     assert 0 < len(received) < len(lines)
     assert received == lines[: len(received)]
     stream.write("again\n")
-    assert os.read(reading, 1000).decode() == f"{len(lines) - len(received)} lines of the log were left out\nagain\n"
+    assert os.read(reading, 1000).decode() == f"{len(lines) - len(received)} log lines were dropped\nagain\n"
     os.close(reading)
     stream.write("the reader is closed\n")
     os.close(writing)

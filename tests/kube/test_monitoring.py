@@ -68,7 +68,9 @@ async def test_connection_flood_evicts_only_the_flooding_client(clients: Clients
     assert all(b" 200 " in reply for reply in replies[MAX_CONNECTIONS + 2 :])
 
 
-async def test_malformed_requests_are_rejected_without_logging(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:
+async def test_malformed_requests_are_rejected_without_logging(
+    clients: Clients, caplog: pytest.LogCaptureFixture
+) -> None:
     for octets in (b"GET /" + b"x" * 9000 + b" HTTP/1.1\r\n\r\n", b"\x16\x03\x01\r\n\r\n"):
         assert b" 400 " in await send(await clients.connect("127.0.0.2"), octets)
     assert not caplog.records

@@ -53,10 +53,10 @@ def test_missing_metadata_fields_get_zero_values() -> None:
 @pytest.mark.parametrize(
     ("manifest", "message"),
     [
-        ({}, "metadata: found NoneType"),
-        ({"metadata": []}, "metadata: found list"),
-        ({"metadata": {}}, "metadata.name: found None"),
-        ({"metadata": {"name": ""}}, "metadata.name: found ''"),
+        ({}, "metadata: must be an object, got NoneType"),
+        ({"metadata": []}, "metadata: must be an object, got list"),
+        ({"metadata": {}}, "metadata.name: must be a non-empty string, got None"),
+        ({"metadata": {"name": ""}}, "metadata.name: must be a non-empty string, got ''"),
     ],
 )
 def test_object_without_a_name_is_rejected(manifest: dict[str, Any], message: str) -> None:

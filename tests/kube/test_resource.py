@@ -30,9 +30,9 @@ def test_api_version_of_the_core_group_has_no_slash() -> None:
 
 
 def test_path_rejects_invalid_combinations() -> None:
-    with pytest.raises(ValueError, match="cluster scoped"):
+    with pytest.raises(ValueError, match="cluster-scoped"):
         PROVIDERS.path("team-a")
-    with pytest.raises(ValueError, match="namespace: missing"):
+    with pytest.raises(ValueError, match="namespace: required"):
         ZONES.path(name="z")
-    with pytest.raises(ValueError, match="name: missing"):
+    with pytest.raises(ValueError, match="name: required"):
         ZONES.path("team-a", "", "status")

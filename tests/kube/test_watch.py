@@ -26,7 +26,7 @@ def test_partial_line_is_buffered_up_to_the_limit() -> None:
     splitter = LineSplitter(limit_bytes=10)
     assert splitter.feed(b"12345") == []
     assert splitter.feed(b"67890") == []
-    with pytest.raises(Unavailable, match="passes 10 bytes"):
+    with pytest.raises(Unavailable, match="exceeds 10 bytes"):
         splitter.feed(b"1")
 
 

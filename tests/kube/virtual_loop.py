@@ -1,7 +1,7 @@
-"""An event loop whose clock jumps: a test that waits five minutes takes milliseconds, and sockets still work.
+"""An event loop with virtual time and real sockets.
 
-The clock moves only when nothing is ready and no socket of the process has anything to say for a moment. Work that other
-threads do for the loop is not waited for, so tests that need threads use an ordinary loop.
+The clock jumps to the next timer when no callback or socket is ready. It does not wait for other threads,
+so tests that use threads need a regular loop.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class _VirtualTimeSelector(selectors.DefaultSelector):
 
 
 class VirtualTimeLoop(asyncio.SelectorEventLoop):
-    """Starts at an arbitrary moment, as a machine's monotonic clock does."""
+    """An event loop whose virtual clock starts at a non-zero time, like a real monotonic clock."""
 
     def __init__(self) -> None:
         selector = _VirtualTimeSelector()
@@ -44,12 +44,12 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
 
 
 async def eventually(condition: Callable[[], object], timeout_s: float = 120.0) -> None:
-    """Let the loop go on until the condition holds; fails the test when it does not within `timeout_s` of loop time."""
+    """Poll until the condition is true, or fail after `timeout_s` of loop time."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + timeout_s
     pause_s = 0.001
     while not condition():
         if loop.time() > deadline:
-            raise AssertionError("the condition did not come true in time")
+            raise AssertionError("timed out waiting for the condition")
         await asyncio.sleep(pause_s)
         pause_s = min(1.5 * pause_s, 1.0)

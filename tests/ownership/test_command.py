@@ -57,9 +57,9 @@ def test_show_lists_owners_and_markers(published: Path) -> None:
     lines = CLI.ok(*at(published, "show")).splitlines()
     assert lines[0].split() == ["OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST"]
     assert [line.split()[:5] for line in lines[1:3]] == [["prod", "1", "3", "1", "0"], ["test", "1", "2", "1", "0"]]
-    assert "unclear" in lines[3]
+    assert "ambiguous" in lines[3]
     assert "it tells no record" in lines[3]
-    assert "marker    _dnsweaver.www.example.com" in lines[4]
+    assert "marker      _dnsweaver.www.example.com" in lines[4]
 
 
 def test_show_lists_claims_of_a_name_or_all(published: Path) -> None:
@@ -92,15 +92,15 @@ def test_show_as_json_tells_everything(published: Path) -> None:
 
 
 def test_a_zone_without_owners_says_so(path: Path) -> None:
-    assert "example.com: no owner has published" in CLI.ok(*at(path, "show"))
+    assert "example.com: no ownership snapshots" in CLI.ok(*at(path, "show"))
 
 
 def test_verify_tells_what_is_shared_and_fails_on_what_is_unclear(published: Path) -> None:
     result = CLI.run(*at(published, "verify"))
     assert result.code == 1
     assert "ambiguous: UnclearMarker: owner prod: _dnsweaver.old.example.com: it tells no record" in result.stdout
-    assert "note: NotMigrated: owner prod: _dnsweaver.www.example.com marks A in a record of its own" in result.stdout
-    assert "note: Shared: owner prod: host-1.example.com A is claimed by test too" in result.stdout
+    assert "note: NotMigrated: owner prod: _dnsweaver.www.example.com is a legacy marker for type A" in result.stdout
+    assert "note: Shared: owner prod: host-1.example.com A is also claimed by test" in result.stdout
     assert result.stdout.splitlines()[-1] == (
         "example.com: prod with 3 claims, test with 2 claims; 1 ambiguous, 2 notes"
     )
@@ -113,14 +113,14 @@ def test_verify_tells_of_a_claim_that_no_record_can_be_meant_by(tmp_path: Path) 
     asyncio.run(Publisher(open_zone_file(path), TEST).publish([odd]))
     result = CLI.run(*at(path, "verify"))
     assert result.code == 1
-    told = "UnclearClaim: owner test: www.example.com A is claimed to be '192.000.002.001', which no such record can be"
+    told = "UnclearClaim: owner test: the entry for www.example.com A has an invalid target '192.000.002.001'"
     assert result.stdout.splitlines()[0] == f"ambiguous: {told}"
 
 
 def test_verify_is_content_with_a_tidy_zone(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(TEXT.split("_dnsweaver", 1)[0])
-    assert CLI.ok(*at(path, "verify")) == "example.com: no owner has published; 0 ambiguous, 0 notes\n"
+    assert CLI.ok(*at(path, "verify")) == "example.com: no ownership snapshots; 0 ambiguous, 0 notes\n"
 
 
 def test_ambiguity_is_exit_code_1(path: Path) -> None:
@@ -146,7 +146,7 @@ def test_a_rehearsed_migration_writes_nothing_and_says_the_same(published: Path)
     before = published.read_text()
     rehearsed = CLI.run(*at(published, "migrate", "--owner", "prod", "--dry-run"))
     assert rehearsed.code == 1, "an unclear marker stays"
-    assert "would move 1 marker into the snapshot, 1 unclear stay" in rehearsed.stdout
+    assert "would move 1 marker into the snapshot, 1 skipped as ambiguous" in rehearsed.stdout
     assert published.read_text() == before
     done = document(published, "migrate", "--owner", "prod", code=1)
     assert (done["dryRun"], done["deleted"], done["left"]) == (False, 1, None)
@@ -157,7 +157,10 @@ def test_a_rehearsed_migration_writes_nothing_and_says_the_same(published: Path)
 
 def test_migrating_some_names_only(published: Path) -> None:
     result = CLI.run(*at(published, "migrate", "--owner", "prod", "--name", "www.example.com"))
-    assert (result.code, result.stdout.splitlines()[-1]) == (0, "moved 1 marker into the snapshot, 0 unclear stay")
+    assert (result.code, result.stdout.splitlines()[-1]) == (
+        0,
+        "moved 1 marker into the snapshot, 0 skipped as ambiguous",
+    )
 
 
 @pytest.mark.parametrize(
@@ -166,7 +169,7 @@ def test_migrating_some_names_only(published: Path) -> None:
 def test_names_of_elsewhere_are_refused(published: Path, words: tuple[str, ...]) -> None:
     refused = CLI.run(*at(published, *words))
     assert refused.code == 1
-    assert "allowed are full names in example.com, such as www.example.com" in refused.stderr
+    assert "must be fully qualified and within example.com, such as www.example.com" in refused.stderr
 
 
 def test_what_others_claim_moves_no_cursor(published: Path) -> None:
@@ -190,7 +193,7 @@ def test_an_owner_is_ended_after_a_rehearsal(published: Path) -> None:
     before = published.read_text()
     rehearsed = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
     assert rehearsed.code == 1, "an unclear marker stays"
-    last = "would end 3 claims and 1 marker, 1 unclear stay; no record is deleted"
+    last = "would release 3 claims and 1 marker, 1 skipped as ambiguous; DNS records are unchanged"
     assert rehearsed.stdout.splitlines()[-1] == last
     assert "host-2.example.com" in rehearsed.stdout
     assert published.read_text() == before
@@ -205,7 +208,7 @@ def test_an_owner_is_ended_after_a_rehearsal(published: Path) -> None:
 
 def test_an_owner_hands_its_claims_over(published: Path) -> None:
     told = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-1]
-    assert told == "handed over 2 claims and 0 markers to prod, 0 unclear stay; no record is deleted"
+    assert told == "transferred 2 claims and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
     shown = document(published, "show")
     assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 4), ("test", 0)]
 
@@ -214,15 +217,15 @@ def test_wrong_command_lines_are_told(path: Path, tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     keys.write_text(KEY_LINE + KEY_LINE.replace("transfer.test", "other.test"))
     cases = {
-        ("show",): "where the zone is",
-        ("show", "--zone-file", str(path), "--server", "127.0.0.1"): "where the zone is",
-        ("show", "--server", "127.0.0.1"): "which zone",
-        ("show", "--server", "127.0.0.1:0", "--zone", "example.com"): "found the server",
+        ("show",): "specify exactly one",
+        ("show", "--zone-file", str(path), "--server", "127.0.0.1"): "specify exactly one",
+        ("show", "--server", "127.0.0.1"): "required with --server",
+        ("show", "--server", "127.0.0.1:0", "--zone", "example.com"): "server must be HOST[:PORT]",
         ("show", "--server", "127.0.0.1", "--zone", "Example.com"): "must be lowercase",
         ("show", "--server", "127.0.0.1", "--zone", "example.com", "--tsig-keys", str(keys)): "found 2 keys",
         ("show", "--server", "127.0.0.1", "--zone", "example.com", "--tsig-keys", str(path)): "zone",
         ("migrate", "--zone-file", str(path)): "--owner",
-        ("release", "--zone-file", str(path), "--owner", "a", "--to", "a"): "allowed is another one",
+        ("release", "--zone-file", str(path), "--owner", "a", "--to", "a"): "must differ from --owner",
     }
     for words, message in cases.items():
         told = CLI.fails("ownership", *words, code=2)
@@ -245,7 +248,7 @@ async def test_a_server_is_asked_and_updated(tmp_path: Path) -> None:
         where = ("--zone", str(ZONE), "--server", f"{HOST}:{primary.port}", "--tsig-keys", str(keys))
         done = await asyncio.to_thread(CLI.run, "ownership", "migrate", *where, "--owner", "prod")
         assert done.code == 1, done
-        assert "moved 1 marker into the snapshot, 1 unclear stay" in done.stdout
+        assert "moved 1 marker into the snapshot, 1 skipped as ambiguous" in done.stdout
         shown = await asyncio.to_thread(CLI.run, "ownership", "show", *where, "www.example.com", "-o", "json")
         assert [each["target"] for each in json.loads(shown.stdout)["claims"]] == ["192.0.2.1"]
         assert (await asyncio.to_thread(CLI.run, "ownership", "verify", *where)).code == 0

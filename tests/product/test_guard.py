@@ -277,7 +277,7 @@ async def test_a_plan_tells_of_the_hold_and_the_hash_that_confirms_it(stage: Har
     (told,) = json.loads(await plan("-o", "json"))["zones"]
     assert {each["effect"] for each in told["recordSets"]} == {"none"}
     message, confirmation = told["held"]["message"], told["held"]["confirmation"]
-    assert f"    held: {message}" in (await plan()).splitlines()
+    assert f"    blocked: {message}" in (await plan()).splitlines()
 
     await apply_all(stage, MOVED)
     assert await until_held(stage, "0 of 20 programmed record sets would be deleted and 20 changed") == confirmation

@@ -144,9 +144,9 @@ def test_chaos_options_hide_version_and_identity(tmp_path: Path) -> None:
         (["--rate-limit", "-1"], "--rate-limit"),
         (["--udp-payload", "100"], "--udp-payload"),
         (["--listen", "localhost"], "--listen"),
-        (["--listen", "::1:53"], "found '::1:53', allowed is HOST:PORT"),
-        (["--listen", "[]:53"], "found '[]:53', allowed is HOST:PORT"),
-        (["--http", ":65536"], "found ':65536', allowed is HOST:PORT"),
+        (["--listen", "::1:53"], "or :PORT for all addresses, got '::1:53'"),
+        (["--listen", "[]:53"], "or :PORT for all addresses, got '[]:53'"),
+        (["--http", ":65536"], "or :PORT for all addresses, got ':65536'"),
     ],
 )
 def test_invalid_options_are_usage_errors(

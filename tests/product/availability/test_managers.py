@@ -141,7 +141,7 @@ async def test_a_manager_that_was_cut_off_longer_than_history_lasts_lists_again(
         async with watch_publications(client, stage.namespace) as published:
             await apply(stage, batch(20, 10))
             await settled(stage, batch(count=30), published)
-        assert "history expired, listing again" in cluster.managers["first"].log.read_text()
+        assert "resourceVersion expired; relisting" in cluster.managers["first"].log.read_text()
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 

@@ -103,8 +103,8 @@ def test_zone_source_settings_override_server_options() -> None:
 @pytest.mark.parametrize(
     ("options", "expected_error"),
     [
-        (TransferOptions(secondary=["shop.example"]), "allowed is ORIGIN=ADDRESS"),
-        (TransferOptions(secondary=["=192.0.2.1"]), "allowed is ORIGIN=ADDRESS"),
+        (TransferOptions(secondary=["shop.example"]), "must be ORIGIN=ADDRESS"),
+        (TransferOptions(secondary=["=192.0.2.1"]), "must be ORIGIN=ADDRESS"),
         (TransferOptions(secondary=["shop.example=ns1"]), "got 'ns1'"),
         (TransferOptions(secondary=["a..b=192.0.2.1"]), "label of 0 octets"),
         (TransferOptions(allow_transfer=["shop.example=anybody"]), "got 'anybody'"),
