@@ -1,4 +1,5 @@
-"""Core: composes Zone and RecordSet claims into ZoneUnit ledgers and projects the providers' results back onto the claims.
+"""The provider-independent controllers and the admission webhook.
 
-Never talks to a DNS provider and imports none. `gather` reads informers, `compose` decides, `apply` writes.
+Zones and RecordSets ("claims") are composed into ZoneUnits, and provider results are copied back to their status.
+This package never calls or imports a DNS provider.
 """

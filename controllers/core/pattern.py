@@ -1,7 +1,4 @@
-"""Regular expressions that come from manifests, evaluated by RE2: linear in the text, bounded in memory.
-
-The one module of core that touches re2. Never falls back to a backtracking engine.
-"""
+"""User-supplied regular expressions, evaluated with RE2 in linear time and bounded memory."""
 
 from __future__ import annotations
 
@@ -14,32 +11,29 @@ PATTERN_MEMORY_BYTES: Final = 64 * 1024
 
 
 class PatternError(ValueError):
-    """A pattern that is too long, too large or no RE2 expression; the text says which."""
+    """A pattern that is too long, too complex or not valid RE2 syntax."""
 
 
 class Pattern:
-    """One compiled expression."""
+    """A compiled RE2 pattern. The constructor raises PatternError for an invalid pattern."""
 
     __slots__ = ("_compiled", "text")
 
     def __init__(self, text: str) -> None:
-        """Compile an expression. Raises PatternError."""
         if len(text) > MAX_PATTERN_CHARS:
-            raise PatternError(f"it has {len(text)} characters, allowed are {MAX_PATTERN_CHARS}")
+            raise PatternError(f"pattern must be at most {MAX_PATTERN_CHARS} characters, got {len(text)}")
         self.text = text
         self._compiled: Any = _compile(text)
 
     @property
     def size(self) -> int:
-        """Instructions of the compiled program: at worst all of them run for each octet of a text."""
+        """The number of RE2 instructions, which bounds the work per input byte."""
         return int(self._compiled.programsize)
 
     def fullmatch(self, text: str) -> bool:
-        """Say whether the expression matches the whole text."""
         return _try_match(self._compiled.fullmatch, text)
 
     def search(self, text: str) -> bool:
-        """Say whether the expression matches somewhere in the text."""
         return _try_match(self._compiled.search, text)
 
 
@@ -50,12 +44,12 @@ def _compile(text: str) -> Any:
     try:
         return re2.compile(text, options)
     except (re2.error, UnicodeEncodeError) as error:
-        reason = error.args[0] if error.args else "it cannot be read"
+        reason = error.args[0] if error.args else "invalid pattern"
         raise PatternError(reason.decode() if isinstance(reason, bytes) else str(error)) from error
 
 
 def _try_match(match: Any, text: str) -> bool:
     try:
         return match(text) is not None
-    except UnicodeEncodeError:  # a lone surrogate is no text, and matches nothing
+    except UnicodeEncodeError:  # a string with an unpaired surrogate never matches
         return False

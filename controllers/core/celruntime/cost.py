@@ -1,12 +1,7 @@
-"""Checked expressions as values: the part of CEL's abstract syntax that the cost of an expression depends on.
+"""Static estimation of the worst-case cost of a CEL expression.
 
-Reads the serialized form (cel.expr.CheckedExpr) through a descriptor of its own, which names the fields that are read and
-skips all others; whoever writes it back keeps them. Decides nothing.
-
-What an expression can cost at most, estimated from its syntax and the sizes of what it reads.
-
-Steps stand for nanoseconds on a slow machine, rounded up; they are counted, never measured, so that the same expression is
-always admitted or always refused. Never evaluates anything.
+One step is roughly a nanosecond on a slow machine. Steps are computed from the syntax tree and the maximum input
+sizes, so the result is deterministic. The tree is read through a partial descriptor of `cel.expr.CheckedExpr`.
 """
 
 from __future__ import annotations
@@ -48,7 +43,7 @@ class Ident:
 
 @dataclass(frozen=True, slots=True)
 class Select:
-    """A field of a value, or with `presence` whether it is there."""
+    """A field selection, or a `has()` test if `test_only` is set."""
 
     operand: Node
     field: str
@@ -65,7 +60,7 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class CollectionLiteral:
-    """A list or map literal; the entries of a map are its keys and values."""
+    """A list, map or message literal. For a map, `elements` contains both keys and values."""
 
     elements: tuple[Node, ...]
     message: str
@@ -73,7 +68,7 @@ class CollectionLiteral:
 
 @dataclass(frozen=True, slots=True)
 class Comprehension:
-    """A comprehension, which is what every macro over a list or a map becomes."""
+    """A loop, produced by macros such as `all` and `map`."""
 
     variables: tuple[str, ...]
     source: Node
@@ -88,13 +83,13 @@ Node = Literal | Ident | Select | Call | CollectionLiteral | Comprehension
 
 
 def parse_checked(serialized: bytes) -> Node:
-    """Return the syntax of a serialized checked expression (google.protobuf.Any holding a cel.expr.CheckedExpr)."""
+    """Parse a serialized `google.protobuf.Any` that contains a `cel.expr.CheckedExpr`."""
     envelope = _Envelope.FromString(serialized)
     return _parse_node(_Checked.FromString(envelope.value).expr)
 
 
 def rename_calls(serialized: bytes, names: Mapping[str, str]) -> bytes:
-    """Return a serialized expression in which functions are called by other names."""
+    """Rename the functions that a serialized expression calls."""
     envelope = _Envelope.FromString(serialized)
     checked = _Checked.FromString(envelope.value)
     for message in _walk(checked):
@@ -142,7 +137,7 @@ def _parse_node(expr: Any) -> Node:
         case "comprehension_expr":
             return _parse_comprehension(expr.comprehension_expr)
         case kind:
-            raise ValueError(f"an expression of kind {kind} is not known")
+            raise ValueError(f"unsupported expression kind {kind}")
 
 
 def _parse_entries(entries: Any) -> list[Node]:
@@ -234,10 +229,10 @@ _Envelope, _Checked, _Call = _message_classes()
 
 MAX_COST: Final = 250_000_000
 MAX_ITERATIONS: Final = 10_000
-"""Iterations after which the engine itself gives an evaluation up."""
+"""The CEL engine aborts an evaluation after this many iterations."""
 
 MAX_VISITS: Final = 5_000
-"""Nodes that one estimate looks at, repeated ones counted again."""
+"""Limit on syntax node visits per estimate, including repeated visits."""
 
 _NODE_COST: Final = 150
 _PYTHON_CALL_COST: Final = 3_000
@@ -247,12 +242,12 @@ _INSTRUCTION_COST: Final = 400
 
 
 class CostError(ValueError):
-    """An expression whose cost has no acceptable bound; the text says why."""
+    """An expression whose cost cannot be bounded."""
 
 
 @dataclass(frozen=True, slots=True)
 class CostEstimate:
-    """Steps of an evaluation, and how large its result may be."""
+    """The worst-case step count and result size of an expression."""
 
     steps: int
     result: SizeBound
@@ -263,14 +258,14 @@ CostFunc = Callable[[list[SizeBound]], CostEstimate]
 
 
 def estimate_cost(node: Node, scope: Scope) -> CostEstimate:
-    """Return what evaluating a checked expression costs at most; `scope` bounds its variables. Raises CostError."""
+    """Estimate the worst-case cost, given the variable sizes in `scope`. Raise CostError if it has no bound."""
     result = _Estimator().visit(node, scope)
     input_cost = sum(value.weight for value in scope.values()) * 2
     return CostEstimate(result.steps + input_cost, result.result)
 
 
 class _Estimator:
-    """One walk over an expression; what a loop repeats is walked several times, so the walk is bounded as well."""
+    """A syntax tree visitor. Loop bodies are visited several times, so the number of visits is limited."""
 
     def __init__(self) -> None:
         self._remaining = MAX_VISITS
@@ -278,7 +273,7 @@ class _Estimator:
     def visit(self, node: Node, scope: Scope) -> CostEstimate:
         self._remaining -= 1
         if self._remaining < 0:
-            raise CostError("its loops are nested too deeply to estimate what they cost")
+            raise CostError("loops are nested too deeply to estimate their cost")
         match node:
             case Literal():
                 return CostEstimate(
@@ -300,7 +295,7 @@ class _Estimator:
 
     def _visit_literal_collection(self, node: CollectionLiteral, scope: Scope) -> CostEstimate:
         if node.message:
-            raise CostError(f"it makes a message of type {node.message}; write a map")
+            raise CostError(f"message literals ({node.message}) are not supported; use a map")
         parts = [self.visit(item, scope) for item in node.elements]
         element = None
         for part in parts:
@@ -316,20 +311,20 @@ class _Estimator:
         else:
             cost_func = FUNCTION_COSTS.get(node.function)
             if cost_func is None:
-                raise CostError(f"function {node.function} is not available here")
+                raise CostError(f"function {node.function} is not supported")
             cost = cost_func(bounds)
         return CostEstimate(_NODE_COST + cost.steps + sum(part.steps for part in parts), cost.result)
 
     def _visit_matches(self, node: Call, scope: Scope) -> CostEstimate:
-        """The engine compiles a pattern at each call and, at worst, keeps every state of it in mind for each octet."""
+        """Charge for compiling the pattern and for running every instruction on every input byte."""
         text = self.visit(node.arguments[0], scope)
         pattern = _string_literal(node.arguments[1])
         if pattern is None:
-            raise CostError("the pattern of matches has to be a text in quotes, not a value")
+            raise CostError("the pattern of matches() must be a string literal")
         try:
             size = Pattern(pattern).size
         except PatternError as error:
-            raise CostError(f"the pattern of matches is refused: {error}") from error
+            raise CostError(f"invalid pattern in matches(): {error}") from error
         return CostEstimate(
             _NODE_COST + text.steps + _PATTERN_COST + size * (_INSTRUCTION_COST + 2 * text.result.octets), SCALAR_BOUND
         )
@@ -349,9 +344,9 @@ class _Estimator:
     def _accumulator_bound(
         self, node: Comprehension, scope: Scope, initial: SizeBound, iterations: _Iterations
     ) -> SizeBound:
-        """Return the bound of the accumulator after all rounds.
+        """Return the size bound of the accumulator after the last iteration.
 
-        It grows by the same in each, since macros only append to a list, count, or keep a truth value.
+        Growth is linear, because macros only append to a list, count or update a boolean.
         """
         if not initial.items and not isinstance(node.initial, CollectionLiteral):
             return initial
@@ -369,7 +364,10 @@ class _Estimator:
 
 @dataclass(frozen=True, slots=True)
 class _Iterations:
-    """The rounds of a loop: how many, how many of them with a value as large as one may be, and the variables in both cases."""
+    """The iteration counts of a loop, and its variables at minimum (`empty`) and maximum (`full`) size.
+
+    The total input size limits how many iterations (`full_count`) can see an element of maximum size.
+    """
 
     count: int
     full_count: int
@@ -378,17 +376,17 @@ class _Iterations:
 
     @classmethod
     def from_loop(cls, node: Comprehension, source: SizeBound) -> _Iterations:
-        visited, count = source.loop_variable, min(source.items, MAX_ITERATIONS)
-        grain = visited.min_full_bytes
+        element, count = source.loop_variable, min(source.items, MAX_ITERATIONS)
+        full_bytes = element.min_full_bytes
         return cls(
             count,
-            min(count, source.weight // grain + 1) if grain else count,
-            dict.fromkeys(node.variables, visited.as_empty()),
-            dict.fromkeys(node.variables, visited),
+            min(count, source.weight // full_bytes + 1) if full_bytes else count,
+            dict.fromkeys(node.variables, element.as_empty()),
+            dict.fromkeys(node.variables, element),
         )
 
     def total(self, minimum: int, maximum: int) -> int:
-        """Bound a sum over all rounds, of a quantity between `least` and `most` that is convex in the size of the value."""
+        """Bound the sum of a per-iteration quantity that is convex in the element size."""
         return self.count * max(minimum, 0) + self.full_count * max(maximum - minimum, 0)
 
 
@@ -401,17 +399,17 @@ def _scalar_cost(bounds: list[SizeBound]) -> CostEstimate:
 
 
 def _scan_cost(factor: int) -> CostFunc:
-    """A function that reads its texts once and answers with a number or a truth value."""
+    """Model a function that scans its string arguments once and returns a scalar."""
     return lambda bounds: CostEstimate(factor * sum(bound.octets for bound in bounds), SCALAR_BOUND)
 
 
 def _transform_cost(factor: int) -> CostFunc:
-    """A function that reads its target and gives back no more than it."""
+    """Model a function whose result is no larger than its receiver."""
     return lambda bounds: CostEstimate(factor * bounds[0].octets, bounds[0])
 
 
 def _passthrough_cost(bounds: list[SizeBound]) -> CostEstimate:
-    """A function that gives back one of its arguments."""
+    """Model a function that returns one of its arguments."""
     result = bounds[0] if bounds else SCALAR_BOUND
     for item in bounds[1:]:
         result = union_bound(result, item)

@@ -1,17 +1,8 @@
-"""Functions that expressions have beside CEL's own: what rules about DNS need, and `matches` with patterns that are kept.
+"""Compilation and evaluation of CEL expressions with `cel_expr_python`.
 
-Pure functions over texts; a text that is not what a function asks about is an answer of false, never an error.
-
-Message types for the type checker: shapes as protobuf descriptors.
-
-The types serve the checker only; values never become messages, so a field that is absent is an error and not a default.
-
-Compiling and evaluating expressions: the one module that touches `cel_expr_python`.
-
-An expression is checked in a typed environment and then compiled a second time in an untyped one, in which it is evaluated on
-plain JSON values; so a field that is absent is an error, as in Kubernetes, and not a default. What goes wrong is a value.
-The engine compiles the pattern of `matches` at each call, which takes a hundred times as long as the rest of a rule; what is evaluated
-calls a function of our own in its place, which keeps compiled patterns.
+An expression is type-checked against protobuf types, then compiled again without types and evaluated on JSON. A
+missing field is therefore an error, as in Kubernetes, rather than a protobuf default. Calls to `matches` are
+redirected to a caching implementation, because the engine recompiles the pattern on every call.
 """
 
 from __future__ import annotations
@@ -42,7 +33,6 @@ PATTERN_CACHE_SIZE: Final = 256
 
 
 def is_ipv4(text: str) -> bool:
-    """Say whether a text is an IPv4 address in dotted decimal form."""
     try:
         IPv4Address(text)
     except AddressValueError:
@@ -51,7 +41,7 @@ def is_ipv4(text: str) -> bool:
 
 
 def is_ipv6(text: str) -> bool:
-    """Say whether a text is an IPv6 address without a zone."""
+    """Return whether `text` is an IPv6 address without a scope ID."""
     try:
         return IPv6Address(text).scope_id is None
     except AddressValueError:
@@ -59,17 +49,16 @@ def is_ipv6(text: str) -> bool:
 
 
 def is_ip(text: str) -> bool:
-    """Say whether a text is an IPv4 or IPv6 address."""
     return is_ipv4(text) or is_ipv6(text)
 
 
 def is_dns_name(text: str) -> bool:
-    """Say whether a text is a lowercase ASCII DNS name without a trailing dot; labels may begin with an underscore."""
+    """Return whether `text` is a lowercase ASCII DNS name without a trailing dot. Labels may start with `_`."""
     return validate_target_name(text) is None and not is_ip(text)
 
 
 def matches(text: str, pattern: str) -> bool:
-    """Say whether a pattern matches somewhere in a text. Raises PatternError, which no pattern in an admitted expression causes."""
+    """Implement CEL's `matches` with cached patterns, which were validated at compile time."""
     return _compile_pattern(pattern).search(text)
 
 
@@ -97,7 +86,7 @@ _PROTO_VALUE: Final = ".google.protobuf.Value"
 
 
 class DescriptorBuilder:
-    """The message types of one environment; `pool` is what the checker looks them up in."""
+    """A builder of the protobuf message types that the type checker needs."""
 
     def __init__(self) -> None:
         self._file: Any = descriptor_pb2.FileDescriptorProto(name="shapes.proto", syntax="proto2")
@@ -105,7 +94,7 @@ class DescriptorBuilder:
         self._file.dependency.extend([struct_pb2.DESCRIPTOR.name, wrappers_pb2.DESCRIPTOR.name])
 
     def add(self, name: str, shape: Shape) -> str:
-        """Add an OBJECT shape and everything below it; return the name of its message type."""
+        """Add an OBJECT shape and its nested shapes, and return the name of its message type."""
         if id(shape) in self._names:  # Variables of one shape share a type, so they can be compared.
             return self._names[id(shape)]
         while name in self._names.values():
@@ -118,7 +107,6 @@ class DescriptorBuilder:
         return name
 
     def pool(self) -> Any:
-        """Return a descriptor pool that holds the types."""
         pool = descriptor_pool.DescriptorPool()
         for dependency in (struct_pb2, wrappers_pb2):
             pool.AddSerializedFile(dependency.DESCRIPTOR.serialized_pb)
@@ -138,7 +126,7 @@ class DescriptorBuilder:
             self._describe_value(field, shape, name)
 
     def _describe_map(self, field: Any, element: Shape, parent: Any, name: str) -> None:
-        """A map is a list of entries, each a nested message whose name protobuf derives from that of the field."""
+        """Describe a map as protobuf does: a repeated entry message that is named after the field."""
         parts = [word for word in field.name.split("_") if word]
         entry = parent.nested_type.add(name="".join(word[:1].upper() + word[1:] for word in parts) + "Entry")
         entry.options.map_entry = True
@@ -149,7 +137,9 @@ class DescriptorBuilder:
         field.type_name = f".{parent.name}.{entry.name}"
 
     def _describe_value(self, field: Any, shape: Shape, name: str) -> None:
-        """One value that is no list or map of its own; protobuf nests neither in the other, so such elements stay open."""
+        """Set the type of a single value. Nested lists and maps become dynamic, because protobuf cannot express
+        them.
+        """
         if shape.kind in _PROTO_SCALARS:
             scalar, wrapper = _PROTO_SCALARS[shape.kind]
             if not shape.nullable:
@@ -177,7 +167,7 @@ _SCALARS: Final[Mapping[ShapeKind, Any]] = {
 
 
 class ResultType(Enum):
-    """The static type that an expression has to have."""
+    """The required static type of an expression."""
 
     BOOL = "bool"
     OBJECT = "object"
@@ -185,7 +175,7 @@ class ResultType(Enum):
 
 @dataclass(frozen=True, slots=True)
 class CelFailure:
-    """Why an expression cannot be compiled or evaluated, in one line."""
+    """A compilation or evaluation error with a one-line message."""
 
     reason: str
 
@@ -205,7 +195,7 @@ class Expression:
         return find_names(self._compiled.serialize())
 
     def evaluate(self, values: Bindings) -> Any | CelFailure:
-        """Return what the expression gives on values that its environment admitted: plain JSON, or why there is none."""
+        """Evaluate the expression and return its JSON result or the failure."""
         try:
             result = self._compiled.eval(values.activation)
             if result.type() == engine.Type.ERROR:
@@ -213,13 +203,13 @@ class Expression:
                     _format_engine_error(str(result.value())).replace(f"{_CACHED_MATCHES}(", f"{_MATCHES}(")
                 )
             return result.plain_value()
-        except (RuntimeError, TypeError) as error:  # the engine's own errors, and results that have no Python form
+        except (RuntimeError, TypeError) as error:  # engine errors, or a result with no Python equivalent
             return CelFailure(_format_engine_error(str(error)))
 
 
 @dataclass(frozen=True, slots=True)
 class Bindings:
-    """Values of an environment's variables, admitted once and read by any number of its expressions."""
+    """Validated variable values that all expressions of one environment can share."""
 
     activation: Any
 
@@ -241,11 +231,11 @@ class Environment:
         self._bounds = {name: bound_from_shape(shape) for name, shape in variables.items()}
 
     def compile(self, text: str, result_type: ResultType) -> Expression | CelFailure:
-        """Return an expression that type-checks, has the static type asked for and an acceptable cost; or why it is refused."""
+        """Compile an expression and check its types, result type and estimated cost."""
         if self._bounded and len(text) > MAX_EXPRESSION_CHARS:
-            return CelFailure(f"it has {len(text)} characters, allowed are {MAX_EXPRESSION_CHARS}")
+            return CelFailure(f"expression must be at most {MAX_EXPRESSION_CHARS} characters, got {len(text)}")
         if _INVALID_CHARS.search(text):
-            return CelFailure("it holds a NUL character or half of a surrogate pair")
+            return CelFailure("expression contains a NUL character or an unpaired surrogate")
         try:
             checked = self._typed.compile(text)
             compiled = self._untyped.compile(text)
@@ -255,7 +245,7 @@ class Environment:
             return CelFailure(_format_engine_error(str(error)))
         if not _has_type(checked.return_type(), result_type):
             return CelFailure(
-                f"its static type is {checked.return_type().name()}, required is {_TYPE_DESCRIPTIONS[result_type]}"
+                f"expression must evaluate to {_TYPE_DESCRIPTIONS[result_type]}, got {checked.return_type().name()}"
             )
         try:
             steps = estimate_cost(parse_checked(checked.serialize()), self._bounds).steps if self._bounded else 0
@@ -263,12 +253,12 @@ class Environment:
             return CelFailure(str(error))
         if steps > MAX_COST:
             return CelFailure(
-                f"it may take {steps} steps, allowed are {MAX_COST}; bound what it reads with maxLength or maxItems"
+                f"estimated cost of {steps} steps exceeds the limit of {MAX_COST}; add maxLength or maxItems to the schema"
             )
         return Expression(text, steps, compiled)
 
     def bind(self, values: Mapping[str, object]) -> Bindings | CelFailure:
-        """Return the values of the variables, by name, as expressions read them; or why they cannot be read."""
+        """Check variable values against their size limits and convert them for evaluation."""
         try:
             data = {
                 name: convert_input(values.get(name), shape, name, bounded=self._bounded)
@@ -316,20 +306,20 @@ def _declare_cached_matches() -> Any:
 
 _TYPE_DESCRIPTIONS: Final = {
     ResultType.BOOL: "bool",
-    ResultType.OBJECT: "a map with text keys, such as {'options': self.options}",
+    ResultType.OBJECT: "a map with string keys, such as {'options': self.options}",
 }
 _INVALID_CHARS: Final = re.compile("[\0\ud800-\udfff]")
 _NOISE: Final = re.compile(r"\s*\[INVALID_ARGUMENT\]|^[A-Z_]+: |ERROR: <input>:")
 
 
 def _has_type(actual: Any, result_type: ResultType) -> bool:
-    """Only exactly the type counts: DYN is a type that the checker knows nothing of."""
+    """Return whether the static type matches exactly. DYN never matches."""
     if result_type is ResultType.BOOL:
         return bool(actual == engine.Type.BOOL)
     return bool(actual.name().startswith("MAP<STRING,"))
 
 
 def _format_engine_error(message: str) -> str:
-    """Return the engine's words without its codes and the drawing of where they point; its positions stay as line:column."""
+    """Reduce an engine error to one line, without status codes or the source excerpt."""
     lines = [line for line in message.splitlines() if not line.lstrip().startswith("|")]
     return "; ".join(cleaned for line in lines if (cleaned := _NOISE.sub("", line).strip()))

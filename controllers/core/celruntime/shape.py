@@ -1,14 +1,6 @@
-"""`Shape`: what a value may look like to an expression, made from its OpenAPI v3 schema.
+"""Types and size limits of CEL inputs, derived from OpenAPI schemas.
 
-Both the static types and the cost of an expression follow from it. Never validates a value.
-
-`Bound`: how large a value can be at most, as an expression meets it.
-
-Pure arithmetic over upper bounds. Knows neither syntax nor what anything costs.
-
-Input of expressions: JSON values brought into the sizes and types that their shapes promise.
-
-Owns the run-time half of the bounds that the estimate of an expression's cost rests on. Never changes what it is given.
+Cost estimation assumes the limits in a `Shape`, and `convert_input` enforces them at run time.
 """
 
 from __future__ import annotations
@@ -21,10 +13,10 @@ from enum import Enum
 from typing import Any, Final
 
 MAX_INPUT_BYTES: Final = 512 * 1024
-"""Weight of everything that one evaluation reads."""
+"""Maximum total size of an input value."""
 MAX_TEXT_BYTES: Final = 4096
 MAX_ITEMS: Final = 1024
-"""Items of a list or a map whose schema allows more or does not say."""
+"""Maximum size of a list or map, whatever its schema allows."""
 MAX_DEPTH: Final = 32
 
 _FIELD_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
@@ -32,7 +24,7 @@ _KEYWORDS: Final = frozenset({"in", "true", "false", "null"})
 
 
 class ShapeKind(Enum):
-    """What kind of value a shape stands for; ANY is a value that no schema describes."""
+    """The type of a shape. ANY is used where the schema specifies no type."""
 
     TEXT = "string"
     INTEGER = "integer"
@@ -46,7 +38,7 @@ class ShapeKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """One value: the fields of an OBJECT, the element of a MAP or LIST, and how large it may be."""
+    """The type and size limits of a value. An OBJECT has `fields`; a MAP or LIST has an `element`."""
 
     kind: ShapeKind
     fields: Mapping[str, Shape] = field(default_factory=dict)
@@ -63,7 +55,6 @@ TEXT: Final = Shape(ShapeKind.TEXT)
 
 
 def shape_from_schema(schema: Mapping[str, Any], depth: int = 0) -> Shape:
-    """Return the shape that a schema describes; what it leaves open becomes ANY."""
     if depth > MAX_DEPTH:
         return ANY
     nullable = schema.get("nullable") is True
@@ -103,12 +94,12 @@ def _object_shape(schema: Mapping[str, Any], depth: int) -> Shape:
 
 
 def _is_identifier(name: object) -> bool:
-    """Say whether `value.name` can be written; objects with other names are maps, read as `value['other-name']`."""
+    """Return whether `value.name` is valid CEL. Objects with other property names are treated as maps."""
     return isinstance(name, str) and _FIELD_NAME.match(name) is not None and name not in _KEYWORDS
 
 
 def _max_string_bytes(schema: Mapping[str, Any]) -> int:
-    """Octets that a text may take: four for each character in UTF-8, and the longest choice of an enum."""
+    """Return the maximum UTF-8 size of a string: the longest enum value, or four bytes per character."""
     choices = schema.get("enum")
     if isinstance(choices, list) and all(isinstance(choice, str) for choice in choices):
         return max((len(choice.encode("utf-8", "replace")) for choice in choices), default=0)
@@ -121,15 +112,15 @@ def _get_limit(schema: Mapping[str, Any], keyword: str, maximum: int) -> int:
 
 
 VALUE_OVERHEAD_BYTES: Final = 16
-"""Weight of any value beside the octets of its text."""
+"""Size charged for every value, in addition to its string content."""
 
 
 @dataclass(frozen=True, slots=True)
 class SizeBound:
-    """Upper bounds of a value: octets if it is a text, items if it is a list or map, and the weight of it with all it holds.
+    """Upper bounds on a value's string length (`octets`), element count (`items`) and total bytes (`weight`).
 
-    `element` bounds each item of a list and each value of a map, `fields` those of an object; where neither says anything the
-    value may be anything that input can hold. `keyed` is true for what a loop visits by its keys.
+    `element` bounds list items and map values, and `fields` bounds object fields. Without either, the global
+    input limits apply.
     """
 
     octets: int = 0
@@ -140,34 +131,33 @@ class SizeBound:
     is_map: bool = False
 
     def select(self, name: str) -> SizeBound:
-        """Bound of the field of that name."""
+        """Return the bound of a field."""
         return self.fields.get(name) or self.item
 
     @property
     def item(self) -> SizeBound:
-        """Bound of what an index gives."""
+        """The bound of an indexed element."""
         return self.element or (DYNAMIC_BOUND if self.items else SCALAR_BOUND)
 
     @property
     def loop_variable(self) -> SizeBound:
-        """Bound of what a loop variable holds."""
+        """The bound of the loop variable, which is the key when iterating over a map."""
         return KEY_BOUND if self.is_map else self.item
 
     @property
     def min_full_bytes(self) -> int:
-        """Octets that a value of texts takes at least when one of its texts is as long as it may be; 0 when that is unknown."""
+        """The minimum size of the value if one of its strings has maximum length, or 0 if unknown."""
         inner = list(self.fields.values())
         if self.items or any(item.items or item.fields for item in inner):
             return 0
         return min((octets for octets in (self.octets, *(item.octets for item in inner)) if octets), default=0)
 
     def as_empty(self) -> SizeBound:
-        """The same value with every text and list in it empty."""
+        """Return the bound of this value when all its strings and lists are empty."""
         return SizeBound(fields={name: value.as_empty() for name, value in self.fields.items()}, is_map=self.is_map)
 
 
 def bound_from_shape(shape: Shape) -> SizeBound:
-    """Return the bound of any input that has a shape."""
     match shape.kind:
         case ShapeKind.TEXT:
             return text_bound(shape.max_bytes)
@@ -189,12 +179,11 @@ def bound_from_shape(shape: Shape) -> SizeBound:
 
 
 def text_bound(octets: int) -> SizeBound:
-    """Return the bound of a text of so many octets."""
     return SizeBound(octets, 0, VALUE_OVERHEAD_BYTES + octets)
 
 
 def union_bound(first: SizeBound, second: SizeBound) -> SizeBound:
-    """Return what bounds a value that is one of the two."""
+    """Return a bound that covers both arguments."""
     if first is second:
         return first
     fields = {
@@ -215,7 +204,7 @@ def union_bound(first: SizeBound, second: SizeBound) -> SizeBound:
 
 
 def concat_bound(first: SizeBound, second: SizeBound) -> SizeBound:
-    """Return the bound of two texts or lists put together."""
+    """Return the bound of two concatenated strings or lists."""
     widest = union_bound(first, second)
     return SizeBound(
         first.octets + second.octets,
@@ -239,19 +228,20 @@ _INTEGER_BITS: Final = 63
 
 
 class InputError(ValueError):
-    """A value that expressions cannot read: too large, too deep or no JSON; the text names the place and the limit."""
+    """A CEL input that is too large, too deeply nested or not valid JSON."""
 
 
 def convert_input(value: object, shape: Shape, name: str, *, bounded: bool = True) -> Any:
-    """Return a value as expressions read it: absent and unknown fields left out, numbers in the type of their schema.
+    """Prepare a value for CEL: drop null and undeclared fields, and convert numbers to their schema type.
 
-    `name` is the variable's, for messages. Raises InputError.
+    Raises:
+        InputError: The value is invalid or exceeds a limit. The path in the message starts with `name`.
     """
     return _InputConverter(bounded=bounded).read(value, shape, name, 0)
 
 
 class _InputConverter:
-    """One pass over a value that keeps account of its weight."""
+    """A single-use converter that tracks the total size of its input."""
 
     def __init__(self, *, bounded: bool) -> None:
         self._bounded = bounded
@@ -260,7 +250,7 @@ class _InputConverter:
     def read(self, value: object, shape: Shape, path: str, depth: int) -> Any:
         self._add_weight(VALUE_OVERHEAD_BYTES, path)
         if depth > MAX_DEPTH:
-            raise InputError(f"{path} is nested more than {MAX_DEPTH} deep")
+            raise InputError(f"{path} is nested more than {MAX_DEPTH} levels deep")
         match value:
             case str():
                 return self._read_string(value, shape, path)
@@ -275,7 +265,7 @@ class _InputConverter:
             case int() | float():
                 return _convert_number(value, shape, path)
             case _:
-                raise InputError(f"{path} is no JSON value")
+                raise InputError(f"{path} is not a JSON value")
 
     def _read_object(self, value: Mapping[Any, Any], shape: Shape, path: str, depth: int) -> dict[str, Any]:
         if shape.kind is ShapeKind.OBJECT:
@@ -292,31 +282,31 @@ class _InputConverter:
         return {str(key): self.read(item, element, f"{path}.{key}", depth + 1) for key, item in value.items()}
 
     def _read_string(self, value: str, shape: Shape, path: str) -> str:
-        if "\0" in value:  # the engine would read only what stands before it
-            raise InputError(f"{path} holds a NUL character")
+        if "\0" in value:  # the engine would truncate the string at the NUL
+            raise InputError(f"{path} contains a NUL character")
         max_bytes = shape.max_bytes if shape.kind is ShapeKind.TEXT else MAX_TEXT_BYTES
         try:
             octets = len(value) if value.isascii() else len(value.encode())
         except UnicodeEncodeError:
-            raise InputError(f"{path} holds half of a surrogate pair") from None
+            raise InputError(f"{path} contains an unpaired surrogate") from None
         if self._bounded and octets > max_bytes:
-            raise InputError(f"{path} takes {octets} octets, allowed are {max_bytes}")
+            raise InputError(f"{path} must be at most {max_bytes} bytes, got {octets}")
         self._add_weight(octets, path)
         return value
 
     def _check_item_count(self, items: int, shape: Shape, path: str) -> None:
         if self._bounded and items > shape.max_items:
-            raise InputError(f"{path} has {items} items, allowed are {shape.max_items}")
+            raise InputError(f"{path} must have at most {shape.max_items} items, got {items}")
 
     def _add_weight(self, octets: int, path: str) -> None:
         self._weight += octets
         if self._bounded and self._weight > MAX_INPUT_BYTES:
-            raise InputError(f"everything up to {path} takes more than {MAX_INPUT_BYTES} octets")
+            raise InputError(f"total input size exceeds {MAX_INPUT_BYTES} bytes at {path}")
 
 
 def _convert_number(value: float, shape: Shape, path: str) -> float:
     if isinstance(value, int) and value.bit_length() > _INTEGER_BITS:
         raise InputError(f"{path} does not fit in 64 bits")
     if not math.isfinite(value):
-        raise InputError(f"{path} is no finite number")
+        raise InputError(f"{path} is not a finite number")
     return float(value) if shape.kind is ShapeKind.NUMBER else value

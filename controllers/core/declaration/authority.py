@@ -132,11 +132,12 @@ class ZoneDirectory:
         zone, unit = self.zone(_zone_key(parent)), self.unit_of(child)
         if self._grants(zone, namespace, name, RecordType.NS):
             return ACCEPTED
-        # A delegation to somebody else's servers is not consent: our servers would answer from the child instead of referring.
+        # A delegation to third-party servers is not consent: our servers would answer from the child instead of
+        # referring.
         servers = _name_servers(unit)
         if child.spec.provider.name == parent.spec.provider.name:
             servers |= _name_servers(parent)
-        # A delegation names no namespace, so it must not admit a stranger to a name that is granted to someone else.
+        # A delegation does not identify a namespace, so it must not override a grant to a specific namespace.
         reserved = unit is None and zone is not None and is_granted_to_anyone(zone, name, RecordType.NS)
         delegation = None if reserved else self._delegation(parent, name)
         if delegation is not None and delegation.ns is not None and servers.issuperset(delegation.ns.name_servers):

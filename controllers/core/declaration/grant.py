@@ -1,8 +1,7 @@
-"""Who may use what across namespaces: `allowedZones` of a class, `allowedRecordSets` of a zone.
+"""Cross-namespace access control: ZoneClass `allowedZones` and Zone `allowedRecordSets`.
 
-A namespace whose labels are not known is let in by nothing that asks for labels, not even for their absence: it waits. Patterns come from
-tenants and are evaluated by RE2, which is linear in its input. Messages are coarse on purpose: they never
-carry selectors, labels, patterns or positions.
+If a namespace's labels are not cached yet, selectors evaluate to Unknown. Denial messages are deliberately vague,
+so they do not reveal selectors or patterns to other tenants.
 """
 
 from __future__ import annotations
@@ -62,9 +61,9 @@ def _check_namespace(
 
 
 def evaluate_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str, str] | None) -> ConditionResult:
-    """Say whether the Zone lets this RecordSet in; its own namespace needs no grant.
+    """Check a RecordSet against its Zone's grants. The Zone's own namespace is always allowed.
 
-    `labels` are those of the claim's namespace, None when they are unknown.
+    `labels` are the labels of the RecordSet's namespace, or None if unknown.
     """
     if claim.meta.namespace == zone.meta.namespace:
         return ACCEPTED
@@ -74,7 +73,7 @@ def evaluate_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str,
 
 
 def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_type: str) -> ConditionResult:
-    """Say whether one of the Zone's grants gives a namespace with these labels a name and type."""
+    """Check whether the Zone grants a name and type to a namespace with these labels."""
     grants = [grant for grant in zone.spec.allowed_record_sets if _matches_namespace(grant, labels)]
     if not grants:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
@@ -109,7 +108,7 @@ def _matches_name(record: RecordGrant, name: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _compile(text: str) -> Pattern | None:
-    """Return the compiled pattern, or None (which grants nothing) for one that admission would have refused."""
+    """Compile a pattern. Return None, which grants nothing, if it is invalid."""
     try:
         return Pattern(text)
     except PatternError:

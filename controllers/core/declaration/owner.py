@@ -1,18 +1,9 @@
-"""The authority rule inside a zone: a new record neither hides another namespace's records nor is hidden by them.
+"""Conflict resolution between the RecordSets of one zone.
 
-A zone cut hides everything at and below it (RFC 1034 section 4.2.1). An empty non-terminal stops a wildcard from matching
-(RFC 4592 section 2.2.2). Records that are already in the ZoneUnit are never evicted.
-
-Whether two record sets may stand at one owner name in one zone.
-
-A CNAME stands alone (RFC 1034 section 3.6.2) unless the Provider's storage version switches that off for the pair; beside that, its own
-rules over pairs hold. A pair has no order: a rule must be true both ways round, a validation is off when it is off either way round.
-Pure; who of the two has to give way is not decided here.
-
-Who owns a record: one (name, type) has one owner in a zone, and what stands at one name must go together.
-
-The ledger's owner keeps what it has; among newcomers the oldest claim wins, then namespace/name. The outcome does not depend on the
-order in which claims are looked at.
+- Each (name, type) has one owner. A RecordSet in the ZoneUnit is never evicted; among new ones, the oldest wins.
+- A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
+- A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
+  4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2).
 """
 
 from __future__ import annotations
@@ -112,17 +103,17 @@ CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
 _COEXISTENCE: Final = "forbid-cname-coexistence"
 
 PairValidator = Callable[[UnitRecordSet, UnitRecordSet], str | None]
-"""Returns why two record sets of one owner name and different types cannot stand together, or None."""
+"""A check of two record sets with the same name and different types. Returns the conflict message, or None."""
 
 
 def validate_cname_exclusivity(first: UnitRecordSet, other: UnitRecordSet) -> str | None:
-    """Judge a pair where the Provider says nothing about pairs."""
+    """Apply the default pair rule: a CNAME cannot coexist with another type."""
     return CNAME_CONFLICT if RecordType.CNAME in (first.type, other.type) else None
 
 
 @dataclass(frozen=True, slots=True)
 class PairRules:
-    """What a storage version says of pairs in one zone; call it as a PairJudge."""
+    """A PairValidator that evaluates the Provider's CEL rules."""
 
     rule_set: RuleSet
     zone: Zone
@@ -130,11 +121,11 @@ class PairRules:
 
     @classmethod
     def from_contract(cls, storage: Contract, zone: Zone) -> PairRules | None:
-        """Return the rules of a version, None when it has none."""
+        """Return the pair rules of a Provider version, or None if it has none."""
         return cls(storage.pair_rules, zone, storage.version.name) if storage.pair_rules is not None else None
 
     def __call__(self, first: UnitRecordSet, other: UnitRecordSet) -> str | None:
-        """Judge a pair."""
+        """Validate a pair. A rule must pass in both orders; a toggle applies if it matches in either order."""
         bindings = [self._bind(first, other), self._bind(other, first)]
         values = [item for item in bindings if isinstance(item, Bindings)]
         if len(values) < len(bindings):
@@ -165,7 +156,7 @@ class PairRules:
 
 @dataclass(frozen=True, slots=True)
 class OwnedRecord:
-    """A record set that somebody owns; `claimed` is False while the owner's claim has not come back."""
+    """A ZoneUnit item. `claim_exists` is false if its RecordSet is missing, for example during a restore."""
 
     item: UnitRecordSet
     claim_exists: bool
@@ -176,17 +167,17 @@ class OwnedRecord:
 
 @dataclass(slots=True)
 class OwnerIndex:
-    """The records that are taken, by owner name."""
+    """The owned record sets of a zone, indexed by DNS name."""
 
     validate_pair: PairValidator = validate_cname_exclusivity
     _by_name: dict[str, list[OwnedRecord]] = field(default_factory=dict)
 
     def add(self, item: UnitRecordSet, *, claim_exists: bool) -> None:
-        """Enter an owner that is not asked: it stands in the ledger."""
+        """Add an item without checking for conflicts."""
         self._by_name.setdefault(item.name, []).append(OwnedRecord(item, claim_exists))
 
     def admit(self, item: UnitRecordSet, occlusion: OcclusionIndex) -> ConditionResult:
-        """Enter a newcomer unless a record set that is already there stands against it."""
+        """Add a new item unless it conflicts with an existing one."""
         result = self._check_conflicts(item, self._by_name.get(item.name, ()))
         if result.accepted:
             result = occlusion.check(item)
@@ -196,9 +187,7 @@ class OwnerIndex:
         return result
 
     def update(self, items: Iterable[UnitRecordSet]) -> dict[ObjectKey, ConditionResult]:
-        """Let owners' items take the place of their former ones, as far as all that stands at a name goes together; an owner that
-        is refused keeps its former item. Earlier items go before later ones. Returns the objections.
-        """
+        """Replace existing items and return the conflicts. Earlier items win; a rejected item keeps its old value."""
         by_name: dict[str, list[UnitRecordSet]] = {}
         for item in items:
             by_name.setdefault(item.name, []).append(item)
@@ -208,7 +197,7 @@ class OwnerIndex:
         return errors
 
     def _update_name(self, name: str, desired: list[UnitRecordSet], errors: dict[ObjectKey, ConditionResult]) -> None:
-        """Each refusal brings a former item back, with which the others have to go: so all are looked at again after one."""
+        """Repeat until stable, because each rejection restores an old item that other updates may conflict with."""
         while True:
             updated = {item.key for item in desired}
             owned = [entry for entry in self._by_name[name] if entry.item.key not in updated]
@@ -235,14 +224,13 @@ class OwnerIndex:
 
 
 def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
-    """Return claims in the order in which they win: oldest first, then namespace and name."""
+    """Sort RecordSets by precedence: oldest first, then by namespace and name."""
     return sorted(claims, key=lambda claim: (claim.meta.creation_timestamp, claim.key))
 
 
 def build_owner_index(
     items: Iterable[UnitRecordSet], claims: Collection[ObjectKey], validator: PairValidator = validate_cname_exclusivity
 ) -> OwnerIndex:
-    """Return a register that holds what the ledger owns."""
     owners = OwnerIndex(validator)
     for item in items:
         owners.add(item, claim_exists=item.key in claims)
@@ -252,6 +240,7 @@ def build_owner_index(
 def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:
     if not existing.claim_exists:
         return condition_unknown(
-            Reason.OWNER_STATE_NOT_RESOLVED, f"{existing} in the ledger and has not come back yet."
+            Reason.OWNER_STATE_NOT_RESOLVED,
+            f"{existing} according to the ZoneUnit, but is missing. Waiting for it to be restored.",
         )
     return condition_false(Reason.RECORD_SET_CONFLICT, f"{existing}{message}.")

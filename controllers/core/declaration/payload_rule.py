@@ -1,11 +1,7 @@
-"""Whether a claim's opaque payloads, and the claim under the Provider's own rules, satisfy the version that it names.
+"""Validation of a claim against its Provider version, and conversion of its payloads to the storage version.
 
-Admission says the same to whoever applies a claim; this holds it against what came around admission, and against a Provider that has
-changed since. Pure.
-
-The payloads of a claim in the Provider's storage version, as composition needs them.
-
-Pure: what only a webhook can tell is a question first, and an answer among the inputs later.
+This repeats the admission checks, because admission can be bypassed and a Provider can change later. The
+functions do no I/O: a webhook conversion is returned as a request, and a later reconcile receives its result.
 """
 
 from __future__ import annotations
@@ -43,30 +39,30 @@ _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
     RecordType.AAAA: "require-aaaa-addresses",
     RecordType.TXT: "require-txt-values",
 }
-"""Core validations that a Provider may switch off, by the type whose body they require."""
+"""The validation that a Provider disables to make the body of each record type optional."""
 
 
 @dataclass(slots=True)
 class _PayloadEvaluation:
-    """What the rules of a version say of one claim; `disabled` are the core validations that they switch off."""
+    """The validation errors of one claim and the core validations that are disabled for it."""
 
     errors: list[FieldError] = field(default_factory=list)
     disabled: set[str] = field(default_factory=set)
 
 
 def evaluate_zone_payload(zone: Zone, contract: Contract) -> ConditionResult:
-    """Judge a Zone's adoption and the rules over Zones."""
+    """Validate a Zone against the Provider's adoption schema and CEL rules."""
     return _result_from_errors(_evaluate_payloads(ClaimKind.ZONE, zone, contract).errors)
 
 
 def evaluate_record_set_payload(claim: RecordSet, contract: Contract) -> ConditionResult:
-    """Judge a RecordSet's options, adoption and records, and the rules over RecordSets."""
+    """Validate a RecordSet's records, and apply the Provider's schemas and CEL rules."""
     findings = _evaluate_payloads(ClaimKind.RECORD_SET, claim, contract)
     return _result_from_errors([*findings.errors, *_validate_records(claim, findings.disabled)])
 
 
 def payloads_of(target: ClaimKind, claim: Zone | RecordSet) -> dict[str, Any]:
-    """Return the payloads of a claim by name, absent ones as None."""
+    """Return a claim's provider-specific fields by name. Unset fields are None."""
     return {name: getattr(claim.spec, name) for name in target.payloads}
 
 
@@ -87,7 +83,7 @@ def _evaluate_payloads(target: ClaimKind, claim: Zone | RecordSet, contract: Con
     result.disabled.update(name for name, disabled in rule_set.evaluate_toggles(values) if disabled is True)
     evaluation = rule_set.evaluate(values)
     result.errors += evaluation.errors
-    if not result.errors:  # a rule that fails mostly does so for a fault that has been named
+    if not result.errors:  # evaluation failures are usually caused by an error that is already reported
         result.errors += evaluation.failures
     return result
 
@@ -97,22 +93,20 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
     body_optional = _BODY_TOGGLES.get(spec.type) in disabled
     invalid_fields = [item for item in spec.invalid_fields if item.field != spec.type.field or not body_optional]
     yield from (
-        FieldError(f"spec.{item.path}", describe_value(item.value), f"a value of which holds: {item.message}")
+        FieldError(f"spec.{item.path}", describe_value(item.value), f"a valid value ({item.message})")
         for item in invalid_fields
     )
     reported = {item.field for item in invalid_fields}
     if spec.ttl is None and "require-ttl" not in disabled and "ttl" not in reported:
-        yield FieldError("spec.ttl", "nothing", "seconds", FieldErrorType.REQUIRED)
+        yield Field("spec.ttl", None).error("a TTL in seconds", FieldErrorType.REQUIRED)
     if spec.type is RecordType.CNAME and spec.name == APEX and "forbid-cname-apex" not in disabled:
-        yield FieldError("spec.name", f'"{APEX}"', "any name below the apex for a CNAME (RFC 1034 section 3.6.2)")
+        yield FieldError("spec.name", f'"{APEX}"', "a name below the apex for a CNAME (RFC 1034 section 3.6.2)")
     body_missing = getattr(spec, spec.type.field) is None
     if body_missing and not body_optional:
         if spec.type.field not in reported:
-            yield FieldError(
-                f"spec.{spec.type.field}", "nothing", f"the records of type {spec.type}", FieldErrorType.REQUIRED
-            )
+            yield Field(f"spec.{spec.type.field}", None).error(f"{spec.type} record data", FieldErrorType.REQUIRED)
         return
-    # The ledger's own admission refuses an item with any of these faults, and with it all that is written beside it.
+    # Any of these errors would make admission reject the entire ZoneUnit write, including other items.
     printable = not disabled & {"require-txt-values", "forbid-txt-non-printable-ascii"}
     strict = CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII if printable else None
     body_errors = validate_body(
@@ -126,12 +120,11 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
         encode_bodies(spec)
     except ValueError as error:
         yield FieldError(
-            f"spec.{spec.type.field}", f"values without a wire form: {error}", f"records of type {spec.type}"
+            f"spec.{spec.type.field}", f"values that cannot be encoded: {error}", f"valid {spec.type} record data"
         )
 
 
 def _dump_records(claim: RecordSet) -> dict[str, Any]:
-    """Return what a claim says of its records, as a manifest says it."""
     bodies = {item.field: getattr(claim.spec, item.field) for item in RecordType}
     present = {name: body.dump() for name, body in bodies.items() if body is not None}
     return {"type": claim.spec.type.value, "name": claim.spec.name, **present}
@@ -147,11 +140,11 @@ def _result_from_errors(errors: list[FieldError]) -> ConditionResult:
 
 
 AcceptanceResult = ConditionResult | Converted | ConversionRequest
-"""What can be said before any webhook is asked: an objection, the converted payloads, or the question."""
+"""A rejection, the converted payloads, or a request for a conversion webhook."""
 
 
 def convert_zone(zone: Zone, inputs: ZoneInputs, served: Contract, storage: Contract) -> AcceptanceResult:
-    """Return a Zone's payloads in the storage version, or what stands against that."""
+    """Convert a Zone's payloads to the storage version."""
     context = {"zone": _zone_context(zone)}
     return _convert(
         ClaimKind.ZONE,
@@ -166,7 +159,7 @@ def convert_zone(zone: Zone, inputs: ZoneInputs, served: Contract, storage: Cont
 def convert_record_set(
     claim: RecordSet, zone: Zone, inputs: ZoneInputs, served: Contract, storage: Contract
 ) -> AcceptanceResult:
-    """Return a RecordSet's payloads in the storage version, or what stands against that."""
+    """Convert a RecordSet's payloads to the storage version."""
     payloads = payloads_of(ClaimKind.RECORD_SET, claim)
     context = _record_set_context(zone, claim.meta.namespace, claim.meta.name, claim.spec.name, claim.spec.type)
     return _convert(
@@ -177,18 +170,18 @@ def convert_record_set(
 def convert_item(
     item: UnitRecordSet, zone: Zone, inputs: ZoneInputs, previous: Contract, storage: Contract
 ) -> AcceptanceResult:
-    """Return the payloads of an item of the ledger, which is written in the version `former`, in the storage version."""
+    """Convert a ZoneUnit item's payloads from the `previous` storage version to the current one."""
     payloads = {"options": item.options, "adoption": item.adoption}
     context = _record_set_context(zone, item.record_set_namespace, item.record_set_name, item.name, item.type)
-    # The claim may be gone or changed: the item is a subject of its own.
-    key = _conversion_key(f"ledger/{item.key}", item.observed_generation, inputs.provider)
+    # The RecordSet may have changed or been deleted, so the item needs its own key.
+    key = _conversion_key(f"zoneunit/{item.key}", item.observed_generation, inputs.provider)
     return _convert(ClaimKind.RECORD_SET, payloads, previous, storage, key, context)
 
 
 def resolve_conversion(
     acceptance: AcceptanceResult, conversion_results: Mapping[ConversionKey, ConversionOutcome], storage: Contract
 ) -> ConditionResult | Converted:
-    """Return a ruling with the answer to its question in place."""
+    """Replace a conversion request with its result, or with an Unknown condition while it is pending."""
     if not isinstance(acceptance, ConversionRequest):
         return acceptance
     outcome = get_validated_result(acceptance, conversion_results, storage)

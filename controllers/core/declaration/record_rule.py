@@ -1,7 +1,4 @@
-"""Whether a RecordSet can be composed into its zone, other claims left aside.
-
-Each rule looks at one thing and either objects or passes; the first objection is the verdict.
-"""
+"""Acceptance rules for a single RecordSet. Rules run in order and the first failure is reported."""
 
 from __future__ import annotations
 
@@ -34,7 +31,7 @@ _UNKNOWN_REASONS: Final = RECORD_SET_REASONS[ConditionType.ACCEPTED, ConditionSt
 
 
 def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-    """Return the first rule's objection, or what is known of the payloads when none objects; the zone itself is accepted."""
+    """Return the first failed rule, or else the payload conversion. The Zone must be accepted."""
     for rule in RULES:
         if not (result := rule(claim, zone, inputs)).accepted:
             return result
@@ -42,25 +39,25 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
 
 
 def evaluate_zone_ref(claim: RecordSet) -> ConditionResult:
-    """Object to a reference that no Zone can ever be meant by."""
+    """Reject a `zoneRef` that can never refer to a Zone."""
     ref = claim.spec.zone_ref
-    errors = list(validate_reference(Field("spec.zoneRef", ref.dump()), "the Zone of the record set"))
+    errors = list(validate_reference(Field("spec.zoneRef", ref.dump()), "a Zone reference"))
     if errors:
         return condition_false(Reason.INVALID_ZONE_REF, f"{format_errors(errors)}.")
     if PART_NAME.fullmatch(ref.name):
         return condition_false(
             Reason.INVALID_ZONE_REF,
-            f'spec.zoneRef.name: found "{ref.name}", allowed: the name of a Zone, which does not end in .part-<digits>.',
+            f'spec.zoneRef.name: must not end in .part-<digits>, which is reserved for ZoneUnits; got "{ref.name}".',
         )
     return ACCEPTED
 
 
 def inherit_zone_result(zone_result: ConditionResult) -> ConditionResult:
-    """Return what a claim gets when its zone is refused or not decided yet."""
+    """Return the Accepted result of a RecordSet whose Zone is rejected or pending."""
     if zone_result.status is ConditionStatus.FALSE:
         return condition_false(Reason.ZONE_NOT_ACCEPTED, f"The Zone is not accepted: {zone_result.reason}.")
     reason = zone_result.reason if zone_result.reason in _UNKNOWN_REASONS else Reason.ZONE_NOT_RESOLVED
-    return condition_unknown(reason, f"The Zone is not decided yet: {zone_result.reason}.")
+    return condition_unknown(reason, f"Waiting for the Zone to be accepted: {zone_result.reason}.")
 
 
 def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
@@ -68,7 +65,7 @@ def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) ->
         expected, actual = zone.spec.provider, claim.spec.provider
         return condition_false(
             Reason.PROVIDER_MISMATCH,
-            f"spec.provider is {actual.name}/{actual.version}, the Zone has {expected.name}/{expected.version}.",
+            f"spec.provider must match the Zone's provider {expected.name}/{expected.version}, got {actual.name}/{actual.version}.",
         )
     return ACCEPTED
 
@@ -79,18 +76,22 @@ def _check_type_supported(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> C
         if claim.spec.type not in supported:
             return condition_false(
                 Reason.INVALID_PROVIDER,
-                f'spec.type: found "{claim.spec.type}", allowed: a type that {contract.label} supports: {", ".join(supported)}.',
+                f'spec.type: must be a type that {contract.label} supports ({", ".join(supported)}), got "{claim.spec.type}".',
             )
     return ACCEPTED
 
 
 def _check_name(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Admission refuses such names already; one that came in while nobody was asked is not published either."""
+    """Reject invalid names that bypassed admission."""
     name = Field("spec.name", claim.spec.name)
     if errors := [*require_string(name, EXPECTED_OWNER), *validate_owner_field(name, claim.spec.type)]:
         return condition_false(Reason.INVALID_ZONE_REF, f"{format_errors(errors)}.")
     error = validate_name_length(OwnerName(claim.spec.name), Fqdn(zone.spec.domain_name))
-    return ACCEPTED if error is None else condition_false(Reason.INVALID_ZONE_REF, f"In this Zone {error}.")
+    return (
+        ACCEPTED
+        if error is None
+        else condition_false(Reason.INVALID_ZONE_REF, f"spec.name is too long for this Zone: {error}.")
+    )
 
 
 def _check_grant(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:

@@ -1,7 +1,4 @@
-"""Whether a Zone can be composed: its class, its provider and the ledger that is already there.
-
-Each rule looks at one thing and either objects or passes; the first objection is the verdict.
-"""
+"""Acceptance rules for a Zone. Rules run in order and the first failure is reported."""
 
 from __future__ import annotations
 
@@ -36,12 +33,12 @@ _UNKNOWN_REASONS: Final = ZONE_REASONS[ConditionType.ACCEPTED, ConditionStatus.U
 
 
 def validate_references(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Return the first rule's objection, or acceptance when none objects; the Zone's own payload is left aside."""
+    """Check a Zone against its ZoneClass, its Provider, its existing ZoneUnits and other Zones."""
     return next((result for rule in RULES if not (result := rule(zone, inputs)).accepted), ACCEPTED)
 
 
 def evaluate_and_convert_payload(zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-    """Return what stands against the Zone's payload, or what is known of it; the surroundings are accepted."""
+    """Validate a Zone's payload and convert it to the storage version. `validate_references` must have passed."""
     served, storage = contracts_of(inputs)
     result = evaluate_zone_payload(zone, served)
     return convert_zone(zone, inputs, served, storage) if result.accepted else result
@@ -49,7 +46,7 @@ def evaluate_and_convert_payload(zone: Zone, inputs: ZoneInputs) -> AcceptanceRe
 
 def _check_class_ref(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     ref = Field("spec.zoneClassRef", zone.spec.zone_class_ref.dump())
-    errors = list(validate_reference(ref, "the ZoneClass of the zone"))
+    errors = list(validate_reference(ref, "a ZoneClass reference"))
     return condition_false(Reason.INVALID_ZONE_CLASS_REF, f"{format_errors(errors)}.") if errors else ACCEPTED
 
 
@@ -74,7 +71,7 @@ def _check_provider_matches(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
         expected, actual = zone_class.spec.provider, zone.spec.provider
         return condition_false(
             Reason.PROVIDER_MISMATCH,
-            f"spec.provider is {actual.name}/{actual.version}, the ZoneClass has {expected.name}/{expected.version}.",
+            f"spec.provider must match the ZoneClass's provider {expected.name}/{expected.version}, got {actual.name}/{actual.version}.",
         )
     return ACCEPTED
 
@@ -84,19 +81,19 @@ def _check_grant(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def _check_identity_ref(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """The Provider may have changed since the class was admitted."""
+    """Check `identityRef` again, because the Provider may have changed since the ZoneClass was admitted."""
     zone_class, (served, _) = _class_of(inputs), contracts_of(inputs)
     identity, ref = served.version.identity, zone_class.spec.identity_ref
     if identity is None and ref is not None:
         return condition_false(
             Reason.INVALID_IDENTITY_REF,
-            f'ZoneClass {zone_class.key} names the identity "{ref.name}", but {served.label} needs none.',
+            f'ZoneClass {zone_class.key} references identity "{ref.name}", but {served.label} does not use an identity.',
         )
     if identity is not None and ref is None:
         kind = f"{identity.resource.kind}.{identity.resource.group}"
         return condition_false(
             Reason.INVALID_IDENTITY_REF,
-            f"ZoneClass {zone_class.key} names no identity, but {served.label} needs one of kind {kind}.",
+            f"ZoneClass {zone_class.key} has no spec.identityRef, but {served.label} requires an identity of kind {kind}.",
         )
     return ACCEPTED
 
@@ -107,42 +104,42 @@ def _check_class_accepted(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     if condition is None or condition.observed_generation != zone_class.meta.generation:
         return condition_unknown(
             Reason.ZONE_CLASS_NOT_RESOLVED,
-            f"ZoneClass {zone_class.key} has not been judged yet by its controller {zone_class.spec.controller_name}.",
+            f"ZoneClass {zone_class.key} has not been reconciled yet by its controller {zone_class.spec.controller_name}.",
         )
     if condition.status is ConditionStatus.FALSE:
         return condition_false(
             Reason.ZONE_CLASS_NOT_ACCEPTED, f"ZoneClass {zone_class.key} is not accepted: {condition.reason}."
         )
     if condition.status is ConditionStatus.UNKNOWN:
-        # What the class waits for, the Zone waits for, too: an identity, say, that a person has to make.
+        # Propagate the reason, so the Zone shows what is missing (for example, an identity).
         reason = next(
-            (_unknown_reason for _unknown_reason in _UNKNOWN_REASONS if _unknown_reason == condition.reason),
+            (candidate for candidate in _UNKNOWN_REASONS if candidate == condition.reason),
             Reason.ZONE_CLASS_NOT_RESOLVED,
         )
-        return condition_unknown(reason, f"ZoneClass {zone_class.key} is not decided yet: {condition.reason}.")
+        return condition_unknown(reason, f"Waiting for ZoneClass {zone_class.key} to be accepted: {condition.reason}.")
     return ACCEPTED
 
 
 def has_only_foreign_finalizers(meta: ObjectMeta) -> bool:
-    """Say whether an object that is being deleted was let go by core and is kept by finalizers of others."""
+    """Return whether a terminating object has finalizers left, but not the core finalizer."""
     return meta.deleting and bool(meta.finalizers) and CORE_FINALIZER not in meta.finalizers
 
 
 def describe_finalizers(meta: ObjectMeta) -> str:
-    """Say what keeps such an object."""
-    return f"the object is kept by {', '.join(meta.finalizers)}"
+    return f"deletion is blocked by finalizers: {', '.join(meta.finalizers)}"
 
 
 def deletion_blocked_reason(inputs: ZoneInputs) -> str:
-    """Return why a deleted Zone does not go on though nothing of the product's is under way, and what a person can do; mostly empty.
+    """Explain why a Zone's deletion is stuck and how to fix it. Return "" if it is not stuck.
 
-    A class may have been deleted and made again for another provider, or with the name of a controller that nobody runs.
+    For example, the ZoneClass may have been recreated with another provider or with a controller that is not
+    running.
     """
     if inputs.zone is not None and not inputs.units and has_only_foreign_finalizers(inputs.zone.meta):
-        return f"Nothing of it is left; {describe_finalizers(inputs.zone.meta)}."
+        return f"Cleanup is complete; {describe_finalizers(inputs.zone.meta)}."
     if inputs.units and all(has_only_foreign_finalizers(unit.meta) for unit in inputs.units):
         first = inputs.units[0]
-        return f"Nothing of it is left but ZoneUnit {first.key}; {describe_finalizers(first.meta)}."
+        return f"Only ZoneUnit {first.key} remains; {describe_finalizers(first.meta)}."
     zone_class = inputs.zone_class
     if zone_class is None or not inputs.units:
         return ""
@@ -150,20 +147,20 @@ def deletion_blocked_reason(inputs: ZoneInputs) -> str:
     condition = find_condition(zone_class.status.conditions, ConditionType.ACCEPTED)
     if zone_class.spec.provider.name != provider:
         expected = zone_class.spec.provider.name
-        return f"ZoneClass {zone_class.key} is for {expected}: delete it and create it again for {provider}, which made the ledger."
+        return f"ZoneClass {zone_class.key} uses {expected}, but the zone was created by {provider}. Recreate the class with that provider."
     if condition is None or condition.observed_generation != zone_class.meta.generation:
-        message = f"Nobody has judged ZoneClass {zone_class.key}, whose controllerName is {controller}"
+        message = f"ZoneClass {zone_class.key} has not been reconciled by its controller {controller}"
     elif condition.reason == Reason.INVALID_PROVIDER:
         message = f"ZoneClass {zone_class.key} is not accepted by {controller}: {condition.reason}"
     else:
         return ""
     return (
-        f"{message}. Unless that controller serves {provider}, delete the class and create it with the one that does."
+        f"{message}. If that controller does not manage {provider}, recreate the class with the correct controllerName."
     )
 
 
 def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
-    """Object to a ledger of another domain, provider or class: what they have made is never taken over, nor cleaned up in passing."""
+    """Reject a Zone whose existing ZoneUnit belongs to another domain, Provider or ZoneClass."""
     for unit in inputs.units:
         existing, zone_class = unit.spec.zone, class_key_of(zone)
         for description, expected, actual in (
@@ -185,8 +182,8 @@ def _check_parts_complete(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
         return ACCEPTED
     return condition_unknown(
         Reason.OWNER_STATE_NOT_RESOLVED,
-        f"ZoneUnit {inputs.key.namespace}/{part_name(inputs.key.name, missing)}, which belongs to the ledger, is not there; "
-        "what it owns is not known.",
+        f"ZoneUnit {inputs.key.namespace}/{part_name(inputs.key.name, missing)} is missing, "
+        "so record ownership cannot be determined.",
     )
 
 
@@ -195,14 +192,14 @@ def _check_authority(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 
 def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:
-    """Return the number of a part that the ledger must have and that is not there; without any unit there is no ledger yet."""
+    """Return the lowest part number that is referenced but does not exist, if any."""
     existing = {unit.spec.part for unit in units}
     desired = {0, *(part for unit in units for part in unit.spec.parts)} if units else set()
     return min(desired - existing, default=None)
 
 
 def _class_of(inputs: ZoneInputs) -> ZoneClass:
-    assert inputs.zone_class is not None, "ruled out by _class_exists, which stands before"
+    assert inputs.zone_class is not None, "_check_class_exists must run first"
     return inputs.zone_class
 
 

@@ -1,22 +1,7 @@
-"""Rules, toggles and conversions of a Provider version: compiled expressions and what their results mean for a claim.
+"""Compilation of the schemas, CEL rules and conversions of one Provider version.
 
-An expression that fails when it is evaluated is a refusal that names it, never a crash and never a pass.
-
-What a Provider version speaks of: the three kinds of claims, their opaque payloads and the field each stands in.
-
-Names and tables only.
-
-The variables that the expressions of a Provider version read, typed by the core kinds and the version's own schemas.
-
-A payload without a schema is no field: expressions cannot speak of what nobody described.
-
-The shape of a conversion in a Provider: exactly one of an expression or a webhook, and how the webhook is reached.
-
-Never calls a webhook.
-
-Compiling one version of a Provider: every schema checked, every expression compiled in the environment it will run in.
-
-Works on the raw version, so that a Provider with several faults has all of them named. Never evaluates an expression.
+The input is the raw manifest, so that all errors can be reported at once. Expressions can read only payloads that
+have a schema. An expression that fails at run time rejects the object.
 """
 
 from __future__ import annotations
@@ -56,7 +41,7 @@ from zonemodel.model import Model
 
 @dataclass(frozen=True, slots=True)
 class CompiledRule:
-    """An expression that must be true; `place` is its path in the Provider."""
+    """A CEL rule that must evaluate to true. `path` is its field path in the Provider."""
 
     expression: Expression
     message: str | None
@@ -65,7 +50,7 @@ class CompiledRule:
 
 @dataclass(frozen=True, slots=True)
 class CompiledToggle:
-    """An expression that switches the core validation `name` off where it is true."""
+    """A CEL expression that disables the core validation `name` when it is true."""
 
     name: str
     expression: Expression
@@ -74,7 +59,7 @@ class CompiledToggle:
 
 @dataclass(frozen=True, slots=True)
 class RuleEvaluation:
-    """What rules say: `faults` are about the claim, `failures` are rules that could not be evaluated on it."""
+    """The rules that evaluated to false (`errors`) and those that could not be evaluated (`failures`)."""
 
     errors: tuple[FieldError, ...] = ()
     failures: tuple[FieldError, ...] = ()
@@ -82,7 +67,7 @@ class RuleEvaluation:
 
 @dataclass(frozen=True, slots=True)
 class RuleSet:
-    """The expressions over one kind of claim, in one environment."""
+    """The compiled rules and toggles for one kind."""
 
     label: str
     environment: Environment
@@ -90,16 +75,15 @@ class RuleSet:
     toggles: tuple[CompiledToggle, ...] = ()
 
     def bind(self, variables: Mapping[str, object]) -> Bindings | FieldError:
-        """Return what the expressions read, or the fault that a claim is too large for them."""
+        """Bind the CEL variables, or return an error if the object exceeds the input limits."""
         values = self.environment.bind(variables)
         if isinstance(values, CelFailure):
             return FieldError(
-                "spec", f"a claim that the rules of {self.label} cannot read: {values.reason}", "a smaller one"
+                "spec", f"unsupported input: {values.reason}", f"an object within the CEL input limits of {self.label}"
             )
         return values
 
     def evaluate(self, values: Bindings) -> RuleEvaluation:
-        """Evaluate the rules."""
         errors, failures = [], []
         for rule in self.rules:
             result = rule.expression.evaluate(values)
@@ -110,7 +94,7 @@ class RuleSet:
         return RuleEvaluation(tuple(errors), tuple(failures))
 
     def evaluate_toggles(self, values: Bindings) -> Iterator[tuple[str, bool | FieldError]]:
-        """Yield each toggle's validation with whether it is off, or the fault that the toggle could not be evaluated."""
+        """Yield each toggle's name with whether it disables the validation, or with its evaluation error."""
         for toggle in self.toggles:
             result = toggle.expression.evaluate(values)
             if isinstance(result, CelFailure):
@@ -121,34 +105,34 @@ class RuleSet:
 
 @dataclass(frozen=True, slots=True)
 class CelConversion:
-    """A conversion of a kind's payloads to the storage version by an expression."""
+    """A CEL expression that converts payloads to the storage version."""
 
     environment: Environment
     expression: Expression
 
     def convert(self, payloads: Mapping[str, Any]) -> dict[str, Any] | CelFailure:
-        """Return the payloads in the storage version, or why there are none."""
         values = self.environment.bind({"self": payloads})
         if isinstance(values, CelFailure):
             return values
         result = self.expression.evaluate(values)
         if isinstance(result, CelFailure):
             return result
-        return result if isinstance(result, dict) else CelFailure("the expression gave no object")
+        return result if isinstance(result, dict) else CelFailure("the expression did not return an object")
 
 
 def _violation_error(label: str, rule: CompiledRule) -> FieldError:
-    description = f"values that {label} refuses by its rule {describe_value(rule.expression.text)}"
-    return FieldError("spec", description, rule.message or "what makes the rule true")
+    found = f"values that violate rule {describe_value(rule.expression.text)}"
+    expected = f"valid for {label}"
+    return FieldError("spec", found, f"{expected} ({rule.message})" if rule.message else expected)
 
 
 def _evaluation_error(label: str, path: str, expression: Expression, failure: CelFailure) -> FieldError:
-    description = f"values on which {path} of {label}, {describe_value(expression.text)}, fails: {failure.reason}"
-    return FieldError("spec", description, "values that the rule can be evaluated on")
+    found = f"an evaluation error in {describe_value(expression.text)}: {failure.reason}"
+    return FieldError("spec", found, f"valid input for {path} of {label}")
 
 
 class ClaimKind(Enum):
-    """A kind that the version has a contract for; the value is the field of the version that holds it."""
+    """A kind that a Provider version has rules for. The value is its field name in the version."""
 
     ZONE_CLASS = "zoneClass"
     ZONE = "zone"
@@ -156,21 +140,21 @@ class ClaimKind(Enum):
 
     @property
     def payloads(self) -> tuple[str, ...]:
-        """Names of the opaque fields of the kind's spec, which are also the names of their schemas."""
+        """The kind's provider-specific spec fields. Each has a schema of the same name."""
         return _PAYLOADS[self]
 
     @property
     def kind(self) -> str:
-        """The kind as manifests spell it."""
+        """The Kubernetes kind name."""
         return f"{self.value[0].upper()}{self.value[1:]}"
 
     @property
     def reasons(self) -> Mapping[Any, frozenset[Any]] | None:
-        """Core condition reasons by type and status, None when the version cannot add to them."""
+        """The core condition reasons by (type, status), or None if Providers cannot add reasons for this kind."""
         return _REASONS.get(self)
 
     def spec_schema(self) -> Mapping[str, Any]:
-        """Return the schema of the kind's spec with every constraint of its type."""
+        """Return the schema of the kind's spec, including value constraints."""
         return _spec_schema(self)
 
 
@@ -197,7 +181,7 @@ def _spec_schema(target: ClaimKind) -> dict[str, Any]:
 
 @cache
 def item_schema() -> Mapping[str, Any]:
-    """Return the schema of a record set in a ledger."""
+    """Return the schema of a record set in a ZoneUnit."""
     return structural_schema(UnitRecordSet, strict=True)
 
 
@@ -222,10 +206,7 @@ def claim_environment(target: ClaimKind, schemas: Schemas) -> Environment:
 
 
 def pair_environment(schemas: Schemas) -> Environment:
-    """Return the environment of rules over two record sets of one owner name in a ledger: `self` and `other`.
-
-    `zone` has namespace, name and domainName, `provider` name and version; `toVersion` is the storage version's name.
-    """
+    """Return the CEL environment for two ZoneUnit items with the same DNS name, `self` and `other`."""
     item = shape_from_schema(_with_payloads(item_schema(), ClaimKind.RECORD_SET.payloads, schemas))
     zone = shape_from_schema(
         _object_schema({"namespace": _NAME_SCHEMA, "name": _NAME_SCHEMA, "domainName": _NAME_SCHEMA})
@@ -237,12 +218,12 @@ def pair_environment(schemas: Schemas) -> Environment:
 
 
 def conversion_environment(target: ClaimKind, schemas: Schemas) -> Environment:
-    """Return the environment of a conversion: `self` has the payloads of the claim that are present."""
+    """Return the CEL environment for a conversion, in which `self` contains the payloads."""
     return Environment({"self": shape_from_schema(_with_payloads(_object_schema({}), target.payloads, schemas))})
 
 
 def claim_variables(manifest: Mapping[str, Any]) -> dict[str, object]:
-    """Return the variables of a claim's environment."""
+    """Return the variable values for `claim_environment`."""
     metadata = manifest.get("metadata")
     visible = (
         {name: metadata.get(name) for name in _METADATA_SCHEMA["properties"]} if isinstance(metadata, Mapping) else {}
@@ -260,14 +241,14 @@ def _object_schema(properties: Mapping[str, Any]) -> dict[str, Any]:
 
 
 MAX_TIMEOUT_S: Final = 30
-EXPECTED_CA_BUNDLE: Final = "PEM certificates in base64, which the server's certificate must chain to"
+EXPECTED_CA_BUNDLE: Final = "a base64-encoded PEM CA bundle"
 
 
 def validate_conversion(to_storage: Field) -> Iterator[FieldError]:
-    """Object to a conversion that is not exactly one of cel and webhook, or whose webhook cannot be reached safely."""
+    """Require exactly one of `cel` and `webhook`, and validate the webhook's settings."""
     cel, webhook = to_storage.child("cel"), to_storage.child("webhook")
     if cel.present == webhook.present:
-        allowed = "exactly one of cel and webhook"
+        allowed = "an object with exactly one of cel and webhook"
         yield to_storage.error(allowed, FieldErrorType.FORBIDDEN if cel.present else FieldErrorType.REQUIRED)
     if webhook.present:
         yield from _validate_webhook(webhook)
@@ -275,7 +256,7 @@ def validate_conversion(to_storage: Field) -> Iterator[FieldError]:
 
 def _validate_webhook(webhook: Field) -> Iterator[FieldError]:
     service = webhook.at("clientConfig.service")
-    errors = list(require_object(service, "namespace and name of a Service"))
+    errors = list(require_object(service, "a Service reference with namespace and name"))
     yield from errors
     if not errors:
         yield from require_object_name(service.child("namespace"))
@@ -307,11 +288,11 @@ def _require_ca_bundle(bundle: Field) -> Iterator[FieldError]:
 
 
 MAX_EXPRESSIONS: Final = 64
-"""Expressions of one list."""
+"""Maximum number of expressions in one list."""
 MAX_CLAIM_COST: Final = 2 * MAX_COST
-"""Steps that all expressions of one kind may take together."""
+"""Maximum combined cost of the expressions for one kind."""
 MAX_VERSION_CHARS: Final = 16_384
-"""Characters of all expressions of a version; what they cost to compile is bounded with them."""
+"""Maximum combined length of a version's expressions, which bounds compile time."""
 CLAIM_VALIDATIONS: Final = (
     "require-ttl",
     "require-a-addresses",
@@ -327,7 +308,7 @@ _OPEN_SCHEMA: Final[Mapping[str, Any]] = {}
 
 @dataclass(slots=True)
 class CompiledVersion:
-    """What compiling found: the compiled parts, and the faults of those that are none."""
+    """The parts of a version that compiled, and the errors of those that did not."""
 
     schemas: dict[tuple[ClaimKind, str], CompiledSchema] = field(default_factory=dict)
     rule_sets: dict[ClaimKind, RuleSet] = field(default_factory=dict)
@@ -339,7 +320,7 @@ class CompiledVersion:
 
 
 def expression_chars(version: Field) -> int:
-    """Return how many characters the expressions of a raw version have together; lists that are too long are not read."""
+    """Return the combined length of a version's expressions. Oversized lists are skipped."""
     sources = [version.child(target.value).at("conversion.toStorage.cel") for target in ClaimKind]
     for contract in (*(version.child(target.value) for target in ClaimKind), version.child("zoneUnit")):
         for name, key in (("validationRules", "rule"), ("disableValidations", "when")):
@@ -349,7 +330,7 @@ def expression_chars(version: Field) -> int:
 
 
 def compile_version(version: Field, label: str) -> CompiledVersion:
-    """Compile a raw version; `label` is how messages name it."""
+    """Compile a version from its raw manifest. `label` identifies the version in messages."""
     compiled = CompiledVersion()
     if (chars := expression_chars(version)) > MAX_VERSION_CHARS:
         compiled.errors.append(expressions_too_long_error(version, chars, MAX_VERSION_CHARS))
@@ -380,11 +361,10 @@ def compile_version(version: Field, label: str) -> CompiledVersion:
 
 
 def expressions_too_long_error(field: Field, chars: int, max_chars: int) -> FieldError:
-    """Return the fault that expressions have too many characters together."""
     return FieldError(
         field.path,
-        f"expressions of {chars} characters together",
-        f"at most {max_chars} characters of them",
+        f"{chars} characters",
+        f"at most {max_chars} characters of CEL in total",
         FieldErrorType.TOO_LONG,
     )
 
@@ -403,7 +383,7 @@ def _compile_schema(parent: Field, errors: list[FieldError]) -> CompiledSchema |
 
 
 def _payload_schemas(target: ClaimKind, compiled: CompiledVersion) -> dict[str, Mapping[str, Any]]:
-    """Schemas of a kind's payloads; a faulty one says nothing, so that expressions are not blamed for its faults."""
+    """Return a kind's payload schemas. An invalid schema is treated as untyped to avoid follow-on CEL errors."""
     unknown = {name: _OPEN_SCHEMA for name in target.payloads if (target, name) in compiled.invalid_schemas}
     return unknown | {
         name: compiled.schemas[target, name].schema for name in target.payloads if (target, name) in compiled.schemas
@@ -415,22 +395,20 @@ def _compile_rule_set(
 ) -> RuleSet:
     rules, toggles = contract.child("validationRules"), contract.child("disableValidations")
     compiled_rules = [
-        _compile_rule(item, environment, errors) for item in _list_items(rules, "rule and message", errors)
+        _compile_rule(item, environment, errors) for item in _list_items(rules, "validation rules", errors)
     ]
     compiled_toggles = [
         _compile_toggle(item, environment, validations, errors)
-        for item in _list_items(toggles, "name and when", errors)
+        for item in _list_items(toggles, "objects with name and when", errors)
     ]
     rule_set = RuleSet(label, environment, tuple(filter(None, compiled_rules)), tuple(filter(None, compiled_toggles)))
     steps = sum(rule.expression.steps for rule in rule_set.rules)
     steps += sum(toggle.expression.steps for toggle in rule_set.toggles)
     if steps > MAX_CLAIM_COST:
-        allowed = f"at most {MAX_CLAIM_COST} of them; bound what the expressions read with maxLength or maxItems"
-        errors.append(
-            FieldError(
-                contract.path, f"expressions that may take {steps} steps together", allowed, FieldErrorType.TOO_MANY
-            )
+        allowed = (
+            f"within the total CEL cost limit of {MAX_CLAIM_COST} steps (add maxLength or maxItems to the schemas)"
         )
+        errors.append(FieldError(contract.path, f"an estimated {steps} steps", allowed, FieldErrorType.TOO_MANY))
     return rule_set
 
 
@@ -463,7 +441,7 @@ def _compile_expression(
     source: Field, environment: Environment, result_type: ResultType, errors: list[FieldError]
 ) -> Expression | None:
     required = (
-        "a CEL expression of type bool" if result_type is ResultType.BOOL else "a CEL expression that gives an object"
+        "a CEL expression of type bool" if result_type is ResultType.BOOL else "a CEL expression that returns an object"
     )
     field_errors = list(require_string(source, required))
     errors.extend(field_errors)
@@ -471,7 +449,7 @@ def _compile_expression(
         return None
     compiled = environment.compile(source.text, result_type)
     if isinstance(compiled, CelFailure):
-        errors.append(source.error(f"{required}; this one is refused: {compiled.reason}"))
+        errors.append(source.error(f"{required} ({compiled.reason})"))
         return None
     return compiled
 

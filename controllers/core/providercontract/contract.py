@@ -1,11 +1,4 @@
-"""Which version of a Provider is meant: the one helper that admission, the composer and the providers' controllers share.
-
-Owns the InvalidProvider decision. Never compiles or validates a payload.
-
-`Contract`: one version of a Provider, compiled, as admission and composition use it.
-
-Owns what the version says of claims, and the cache of compiled versions. Never resolves references, never reads an API.
-"""
+"""Resolution of a provider reference to a compiled, cached Provider version."""
 
 from __future__ import annotations
 
@@ -32,7 +25,7 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class UnresolvedVersion:
-    """Why no version is meant: the field of the reference that is wrong (`name` or `version`), and what is allowed."""
+    """A provider reference that cannot be resolved. `field` is the invalid part: `name` or `version`."""
 
     field: str
     found: str
@@ -40,11 +33,11 @@ class UnresolvedVersion:
 
     @property
     def message(self) -> str:
-        return f"spec.provider.{self.field}: found {self.found}, allowed: {self.allowed}"
+        return str(FieldError(f"spec.provider.{self.field}", self.found, self.allowed))
 
 
 def resolve_version(provider: Provider | None, ref: ProviderRef) -> ProviderVersion | UnresolvedVersion:
-    """Return the served version that a reference names; `provider` is the Provider of that name, None when there is none."""
+    """Return the served version that `ref` refers to. `provider` is None if the Provider does not exist."""
     if provider is None:
         return provider_not_found(ref.name)
     version = find_version(provider, ref.version)
@@ -52,18 +45,14 @@ def resolve_version(provider: Provider | None, ref: ProviderRef) -> ProviderVers
 
 
 def version_not_served(provider: Provider, ref: ProviderRef) -> UnresolvedVersion:
-    """Return the answer for a version that a Provider does not serve or does not have."""
-    served = (
-        ", ".join(version.name for version in provider.spec.versions if version.served)
-        or "none, for no version is served"
-    )
+    """Return the error for a version that is unknown or not served."""
+    served = ", ".join(version.name for version in provider.spec.versions if version.served) or "none"
     exists = find_version(provider, ref.version) is not None
-    actual = f'"{ref.version}", which is {"no longer served" if exists else "no version of it"}'
-    return UnresolvedVersion("version", actual, f"a served version of {ref.name}: {served}")
+    actual = f'"{ref.version}", which {"is no longer served" if exists else "does not exist"}'
+    return UnresolvedVersion("version", actual, f"a served version of {ref.name} ({served})")
 
 
 def provider_not_found(name: str) -> UnresolvedVersion:
-    """Return the answer for a Provider that does not exist."""
     return UnresolvedVersion("name", f'"{name}", which does not exist', "the name of an installed Provider")
 
 
@@ -73,7 +62,7 @@ def find_version(provider: Provider, name: str) -> ProviderVersion | None:
 
 
 def storage_version(provider: Provider | None) -> ProviderVersion | None:
-    """Return the version that ledgers are written in, or None when there is not exactly one."""
+    """Return the version that ZoneUnits use, or None unless exactly one is marked as storage."""
     versions = [version for version in provider.spec.versions if version.storage] if provider is not None else []
     return versions[0] if len(versions) == 1 else None
 
@@ -83,7 +72,7 @@ CACHE_SIZE: Final = 256
 
 @dataclass(frozen=True, slots=True)
 class Contract:
-    """One version of a Provider; build it with `compile_contract`."""
+    """A compiled Provider version, created by `compile_contract`."""
 
     provider: str
     version: ProviderVersion
@@ -91,24 +80,23 @@ class Contract:
 
     @property
     def label(self) -> str:
-        """The version as messages name it."""
+        """The `provider/version` string used in messages."""
         return f"{self.provider}/{self.version.name}"
 
     @property
     def pair_rules(self) -> RuleSet | None:
-        """Rules and toggles over two record sets of one owner name, None when there are none."""
+        """The rules for two record sets with the same DNS name, if any."""
         return self._compiled.pair_rules
 
     def rule_set(self, target: ClaimKind) -> RuleSet | None:
-        """Return the rules and toggles over a kind of claim, None when there are none."""
         return self._compiled.rule_sets.get(target)
 
     def conversion(self, target: ClaimKind) -> CelConversion | None:
-        """Return the expression that converts a kind's payloads to the storage version, when the version has one."""
+        """Return the CEL conversion to the storage version, if any."""
         return self._compiled.conversions.get(target)
 
     def webhook(self, target: ClaimKind) -> ConversionWebhook | None:
-        """Return the webhook that converts a kind's payloads to the storage version, when the version has one."""
+        """Return the webhook that converts to the storage version, if any."""
         declared = {
             ClaimKind.ZONE_CLASS: self.version.zone_class.conversion,
             ClaimKind.ZONE: self.version.zone.conversion,
@@ -117,40 +105,35 @@ class Contract:
         return declared.to_storage.webhook if declared is not None else None
 
     def validate_type(self, record_type: Field) -> Iterator[FieldError]:
-        """Object to a record type that the version does not support."""
+        """Reject a record type that this version does not support."""
         supported = [supported_type.value for supported_type in self.version.record_set.supported_types]
         if record_type.text in list(RecordType) and record_type.text not in supported:
-            allowed = f"a type that {self.label} supports: {', '.join(supported)}"
+            allowed = f"a type that {self.label} supports ({', '.join(supported)})"
             yield record_type.error(allowed, FieldErrorType.NOT_SUPPORTED)
 
     def validate_payload(
         self, target: ClaimKind, name: str, spec: Field, *, required: bool = False
     ) -> Iterator[FieldError]:
-        """Object to the payload `name` of a claim's spec.
+        """Validate the payload `name` of a spec against its schema.
 
-        An absent payload is judged as an empty object when it is `required`; one that the version has no schema for is refused.
+        A missing payload is validated as `{}` if it is `required`. A payload that has no schema is rejected.
         """
         yield from self._validate(self._compiled.schemas.get((target, name)), spec.child(name), required)
 
     def validate_status_data(self, target: ClaimKind, data: Field) -> Iterator[FieldError]:
-        """Object to the public provider data in a status."""
+        """Validate `status.provider.data` of a Zone or RecordSet."""
         yield from self._validate(self._compiled.schemas.get((target, STATUS_DATA)), data, required=False)
 
     def validate_withdrawal_data(self, data: Field) -> Iterator[FieldError]:
-        """Object to the public evidence in the status of a withdrawal."""
+        """Validate `status.provider.data` of a RecordWithdrawal."""
         yield from self._validate(self._compiled.withdrawal_schema, data, required=False)
 
     def declares_reason(self, target: ClaimKind, kind: str, status: str, reason: str) -> bool:
-        """Say whether the version declares a condition reason of its own."""
+        """Return whether the reason is listed in `additionalConditionReasons`."""
         declared = self.version.zone if target is ClaimKind.ZONE else self.version.record_set
         return any(
-            (
-                additional_condition_reason.condition_type,
-                additional_condition_reason.status.value,
-                additional_condition_reason.reason,
-            )
-            == (kind, status, reason)
-            for additional_condition_reason in declared.additional_condition_reasons
+            (entry.condition_type, entry.status.value, entry.reason) == (kind, status, reason)
+            for entry in declared.additional_condition_reasons
         )
 
     def _validate(self, schema: CompiledSchema | None, payload: Field, required: bool) -> Iterator[FieldError]:
@@ -158,53 +141,51 @@ class Contract:
             if payload.present or required:
                 yield from schema.validate(payload if payload.present else Field(payload.path, {}))
         elif payload.present and payload.value != {}:
-            yield payload.error(f"nothing; {self.label} has no schema for it", FieldErrorType.INVALID_PROVIDER)
+            yield payload.error(f"omitted ({self.label} has no schema for it)", FieldErrorType.INVALID_PROVIDER)
 
 
 @lru_cache(maxsize=16)
 def _compile(version_json: str, label: str) -> CompiledVersion:
-    """Compile a version once for admission and the controller, each of which has its own `Contracts`."""
+    """Share compiled versions between the webhook and the controller, which have separate ContractCaches."""
     return compile_version(Field("", json.loads(version_json)), label)
 
 
 def compile_contract(provider: str, version: ProviderVersion) -> Contract | UnresolvedVersion:
-    """Return a version compiled; it is unresolved when it has faults, for which admission would have refused the Provider."""
+    """Compile a version. An invalid version, which can exist only if admission was bypassed, is unresolved."""
     label = f"{provider}/{version.name}"
     compiled = _compile(json.dumps(version.dump()), label)
     if compiled.errors:
         return UnresolvedVersion(
-            "version", f'"{version.name}", which is broken: {compiled.errors[0]}', "a version without faults"
+            "version", f'"{version.name}", which does not compile: {compiled.errors[0]}', "a valid Provider version"
         )
     return Contract(provider, version, compiled)
 
 
 class ContractCache:
-    """Compiled versions, each compiled once for as long as its Provider says the same."""
+    """A cache of compiled Provider versions. An entry is recompiled when its version changes."""
 
     def __init__(self) -> None:
         self._compiled: dict[tuple[str, str], tuple[ProviderVersion, Contract | UnresolvedVersion]] = {}
 
     def resolve(self, provider: Provider | None, ref: ProviderRef) -> Contract | UnresolvedVersion:
-        """Return the contract that a reference means; `provider` is the Provider of that name, None when there is none."""
+        """Return the contract of a served version. `provider` is None if the Provider does not exist."""
         version = resolve_version(provider, ref)
         return version if isinstance(version, UnresolvedVersion) else self._get(ref.name, version)
 
     def find(self, provider: Provider | None, ref: ProviderRef) -> Contract | UnresolvedVersion:
-        """Return the contract of a version that a ledger may still be written in, served or not."""
+        """Return the contract of a version even if it is not served, because a ZoneUnit may still use it."""
         if provider is None:
             return provider_not_found(ref.name)
         version = find_version(provider, ref.version)
         return self._get(ref.name, version) if version is not None else version_not_served(provider, ref)
 
     def storage(self, provider: Provider | None, name: str) -> Contract | UnresolvedVersion:
-        """Return the contract that ledgers and statuses under the Provider `name` are written in."""
+        """Return the contract of the Provider's storage version."""
         if provider is None:
             return provider_not_found(name)
         version = storage_version(provider)
         if version is None:
-            return UnresolvedVersion(
-                "name", f'"{name}", which has not exactly one storage version', "a Provider with exactly one"
-            )
+            return UnresolvedVersion("name", f'"{name}"', "a Provider with exactly one storage version")
         return self._get(name, version)
 
     def _get(self, provider: str, version: ProviderVersion) -> Contract | UnresolvedVersion:

@@ -1,21 +1,7 @@
-"""What became of a conversion, as a value.
+"""Conversion of payloads to the storage version, by CEL or by a ProviderConversionReview webhook.
 
-`ConversionRequest`: one question to a conversion webhook, and its form on the wire (ProviderConversionReview).
-
-What a payload is in the storage version: what has to be done for it, and whether what came of it may stand there.
-
-Pure. A claim without payloads has none in any version, so nothing is converted for it. Never asks a webhook.
-
-The answer of a conversion webhook, from octets to an outcome.
-
-An answer that is none (another kind, another uid, not the fields that it must have) is a failure, never a guess. Nothing of a
-body reaches a message but the reason and the message that the webhook wrote for people, both cut to size.
-
-`ConversionClient`: asks a conversion webhook one question over HTTPS.
-
-Owns sessions, trust and bounds: the server must prove the name `<name>.<namespace>.svc` under the Provider's own CA bundle, the whole
-exchange ends within the Provider's timeout, and an answer past ANSWER_LIMIT_BYTES is refused unread. Follows no redirect, keeps no
-cookie, uses no proxy. Never retries.
+A webhook must present a certificate for `<name>.<namespace>.svc` that chains to the Provider's CA bundle. Request
+time and response size are limited. The client does not use redirects, cookies, proxies or retries.
 """
 
 from __future__ import annotations
@@ -51,21 +37,21 @@ from zonemodel.field import Field, FieldError, describe_value
 
 @dataclass(frozen=True, slots=True)
 class Converted:
-    """Payloads by name; what a webhook gave is unchecked until `judge_output` has looked at it."""
+    """Converted payloads by name. Webhook output must still pass `validate_output`."""
 
     payloads: Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class ConversionFailed:
-    """No retry of the same question helps; the message completes "the conversion failed: "."""
+    """A permanent failure. The message is shown after "the conversion failed: "."""
 
     message: str
 
 
 @dataclass(frozen=True, slots=True)
 class ConversionUnavailable:
-    """The same question may be answered later; `reached` is true when the webhook itself said so."""
+    """A retryable failure. `reachable` is true if the webhook itself reported it."""
 
     message: str
     reachable: bool = False
@@ -78,11 +64,7 @@ KIND: Final = "ProviderConversionReview"
 
 
 class ConversionKey(NamedTuple):
-    """Identity of a question: two with the same key have the same answer.
-
-    `subject` is unique to the object that holds the payload (its uid), so that a recreated object never gets its predecessor's
-    answer.
-    """
+    """The cache key of a conversion. `object_id` is a UID, so a recreated object never gets a stale result."""
 
     object_id: str
     generation: int
@@ -92,9 +74,10 @@ class ConversionKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ConversionRequest:
-    """What is to be converted, by whom, and what the payload belongs to.
+    """A request to a conversion webhook.
 
-    `context` has `zone` (namespace, name, domainName) and `recordSet` (namespace, name, recordName, type) as far as they exist.
+    Where applicable, `context` contains `zone` (namespace, name, domainName) and `recordSet` (namespace, name,
+    recordName, type).
     """
 
     key: ConversionKey
@@ -112,16 +95,15 @@ class ConversionRequest:
 
     @property
     def input_key(self) -> tuple[str, int, str, str]:
-        """What is converted to what, whichever state of the Provider says how."""
+        """A key that identifies the input and the versions, regardless of the Provider's generation."""
         return self.key.object_id, self.key.generation, self.from_version, self.to_version
 
     @property
     def description(self) -> str:
-        """Who has to answer what, as a phrase for people."""
         return describe_conversion(self.webhook, self.payload, self.from_version, self.to_version)
 
     def encode_review(self, uid: str) -> bytes:
-        """Return the body of the request; `uid` names this one attempt."""
+        """Return the request body. `uid` must be unique to this attempt."""
         request = {
             "uid": uid,
             "provider": {"name": self.provider},
@@ -135,10 +117,10 @@ class ConversionRequest:
 
 
 def describe_conversion(webhook: ConversionWebhook, payloads: Iterable[str], from_version: str, to_version: str) -> str:
-    """Return who has to convert which payloads, as a phrase for people."""
+    """Describe a pending webhook conversion, as a phrase that follows "Waiting for"."""
     service = webhook.client_config.service
     description = " and ".join(f"spec.{name}" for name in payloads)
-    return f"the conversion webhook, Service {service.namespace}/{service.name}, to give {description} of {from_version} in {to_version}"
+    return f"conversion webhook {service.namespace}/{service.name} to convert {description} from {from_version} to {to_version}"
 
 
 _MAX_INTEGER: Final = 2**63
@@ -147,51 +129,53 @@ _MAX_INTEGER: Final = 2**63
 def plan_conversion(
     target: ClaimKind, payloads: Mapping[str, Any], served: Contract, storage: Contract
 ) -> Converted | ConversionFailed | ConversionWebhook:
-    """Return payloads that satisfy `served` in the version `storage`, or why there are none, or the webhook to be asked."""
+    """Convert valid payloads from `served` to `storage`, or return the webhook that must convert them."""
     present = {name: payloads[name] for name in target.payloads if payloads.get(name) is not None}
     if served.version.name == storage.version.name or not present:
         return Converted(present)
     if (expression := served.conversion(target)) is not None:
         result = expression.convert(present)
         if isinstance(result, CelFailure):
-            return ConversionFailed(f"its expression fails: {result.reason}")
+            return ConversionFailed(f"CEL evaluation error: {result.reason}")
         return validate_output(target, result, storage)
     if (webhook := served.webhook(target)) is not None:
         return webhook
-    return ConversionFailed(f"{served.label} does not say how a {target.kind} is converted")
+    return ConversionFailed(f"{served.label} defines no conversion for {target.kind}")
 
 
 def get_validated_result(
     request: ConversionRequest, conversion_results: Mapping[ConversionKey, ConversionOutcome], storage: Contract
 ) -> ConversionOutcome | None:
-    """Return the answer to a question, looked at by the storage version; None while there is none."""
+    """Return a request's result, validated against the storage version, or None while it is pending."""
     outcome = conversion_results.get(request.key)
     return validate_output(request.target, outcome.payloads, storage) if isinstance(outcome, Converted) else outcome
 
 
 def validate_output(target: ClaimKind, output: Mapping[str, Any], storage: Contract) -> Converted | ConversionFailed:
-    """Return what a conversion gave, unless it may not stand in the storage version; a null is an absent payload."""
+    """Validate conversion output against the storage version. A null payload is treated as absent."""
     present = {name: payload for name, payload in output.items() if payload is not None}
     unexpected = [name for name in present if name not in target.payloads]
     if unexpected:
-        return ConversionFailed(f"it gave {unexpected[0][:64]!r} beside {' and '.join(target.payloads)}")
+        return ConversionFailed(
+            f"the output may contain only {' and '.join(target.payloads)}, got {unexpected[0][:64]!r}"
+        )
     try:
         check_size(present)
     except SizeError as error:
-        return ConversionFailed(f"what it gave is too large: {error}")
+        return ConversionFailed(f"the output is too large: {error}")
     if not _is_json(present):
-        return ConversionFailed("it gave a value that has no form in JSON")
+        return ConversionFailed("the output cannot be represented as JSON")
     root = Field("", present)
     errors = [field_error for name in target.payloads for field_error in storage.validate_payload(target, name, root)]
     return (
-        ConversionFailed(f"{storage.label} refuses what it gave: {format_errors(errors)}")
+        ConversionFailed(f"the output is invalid for {storage.label}: {format_errors(errors)}")
         if errors
         else Converted(present)
     )
 
 
 def _is_json(value: object) -> bool:
-    """Say whether a value stands in a manifest as it is: expressions also know octets, durations and numbers beyond all bounds."""
+    """Return whether a value is valid in a manifest. CEL can also produce bytes, durations and infinities."""
     match value:
         case None | bool() | str():
             return True
@@ -212,11 +196,11 @@ MAX_MESSAGE_CHARS: Final = 512
 
 
 def parse_response(body: bytes, uid: str) -> ConversionOutcome:
-    """Return the outcome that a body states; `uid` is that of the request."""
+    """Parse the webhook's response to the request with this `uid`."""
     try:
         review = Field("", orjson.loads(body))
     except orjson.JSONDecodeError:
-        return ConversionFailed("the answer is no JSON")
+        return ConversionFailed("the response is not valid JSON")
     errors = [*_require_equal(review.child("apiVersion"), API_VERSION), *_require_equal(review.child("kind"), KIND)]
     errors += _require_equal(review.at("response.uid"), uid)
     result = review.at("response.result")
@@ -227,9 +211,9 @@ def parse_response(body: bytes, uid: str) -> ConversionOutcome:
         errors.append(retryable.error("true or false"))
     payload = review.at("response.payload")
     if not errors and status.value == "Success" and not isinstance(payload.value, dict):
-        errors.append(payload.error("an object, since status is Success"))
+        errors.append(payload.error("an object when status is Success"))
     if errors:
-        return ConversionFailed(f"the answer is not what it must be: {errors[0]}")
+        return ConversionFailed(f"invalid response: {errors[0]}")
     if isinstance(payload.value, dict) and status.value == "Success":
         return Converted(payload.value)
     message = _format_failure(result)
@@ -241,10 +225,9 @@ def _require_equal(field: Field, value: str) -> list[FieldError]:
 
 
 def _format_failure(result: Field) -> str:
-    """Return what the webhook tells people, in one line."""
     reason = _sanitize_line(result.child("reason").text, MAX_REASON_CHARS) or "Failure"
     message = _sanitize_line(result.child("message").text, MAX_MESSAGE_CHARS)
-    return f"the webhook says {reason}: {message}" if message else f"the webhook says {reason}"
+    return f"the webhook returned {reason}: {message}" if message else f"the webhook returned {reason}"
 
 
 def _sanitize_line(text: str | None, max_chars: int) -> str:
@@ -261,9 +244,9 @@ _RETRYABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.T
 
 
 class ConversionClient:
-    """Asks webhooks; use it as an asynchronous context, in one event loop.
+    """An HTTPS client for conversion webhooks. Use it as an async context manager.
 
-    `resolver` turns the name of a Service into addresses; without one the system's resolver does.
+    `resolver` overrides the system resolver for Service names.
     """
 
     def __init__(self, resolver: AbstractResolver | None = None) -> None:
@@ -285,50 +268,49 @@ class ConversionClient:
             self._session = None
 
     async def convert(self, request: ConversionRequest) -> ConversionOutcome:
-        """Ask once; every way in which that can end is an outcome."""
+        """Send one request. Failures are returned, not raised."""
         service, timeout_s = request.service, request.webhook.timeout_seconds
         try:
             context = _ssl_context(request.webhook.client_config.ca_bundle)
         except (ValueError, ssl.SSLError):
-            return ConversionUnavailable("the caBundle of the webhook holds no certificates that can be read")
+            return ConversionUnavailable("the webhook's caBundle contains no valid certificates")
         service_label = f"Service {service.namespace}/{service.name}"
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._post(request, context, service_label)
         except TimeoutError:
-            return ConversionUnavailable(f"{service_label} did not answer within {timeout_s} s")
-        except aiohttp.ClientSSLError as error:  # a certificate that does not prove the name stands below it too
-            return ConversionUnavailable(f"{service_label} cannot be trusted: {_describe_network_error(error)}")
+            return ConversionUnavailable(f"{service_label} did not respond within {timeout_s} s")
+        except aiohttp.ClientSSLError as error:  # includes hostname mismatches
+            return ConversionUnavailable(f"{service_label} failed TLS verification: {_describe_network_error(error)}")
         except (aiohttp.ClientError, OSError) as error:
             return ConversionUnavailable(f"{service_label} cannot be reached: {_describe_network_error(error)}")
 
     async def _post(self, request: ConversionRequest, context: ssl.SSLContext, service_label: str) -> ConversionOutcome:
-        assert self._session is not None, "used outside of its context"
+        assert self._session is not None, "ConversionClient must be used with `async with`"
         uid = str(uuid4())
         async with self._session.post(
             webhook_url(request), data=request.encode_review(uid), ssl=context, allow_redirects=False
         ) as response:
             if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR or response.status in _RETRYABLE_STATUSES:
-                return ConversionUnavailable(f"{service_label} answered with HTTP status {response.status}")
+                return ConversionUnavailable(f"{service_label} returned HTTP status {response.status}")
             if response.status != HTTPStatus.OK:
                 return ConversionFailed(
-                    f"{service_label} answered with HTTP status {response.status}, allowed is {HTTPStatus.OK:d}"
+                    f"{service_label} returned HTTP status {response.status}, expected {HTTPStatus.OK:d}"
                 )
             body = await _read_limited(response)
             if body is None:
-                return ConversionFailed(f"the answer of {service_label} is larger than {MAX_RESPONSE_BYTES} octets")
+                return ConversionFailed(f"the response from {service_label} is larger than {MAX_RESPONSE_BYTES} bytes")
             return parse_response(body, uid)
 
 
 def webhook_url(request: ConversionRequest) -> URL:
-    """Return where a request goes."""
     service = request.service
     host = f"{service.name}.{service.namespace}.svc"
     return URL.build(scheme="https", host=host, port=service.port, path=service.path)
 
 
 async def _read_limited(response: aiohttp.ClientResponse) -> bytes | None:
-    """Return the body, or None for one past the limit, whose rest is not read."""
+    """Read the body. Stop and return None once it exceeds MAX_RESPONSE_BYTES."""
     body = bytearray()
     async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
         body += chunk
@@ -340,23 +322,23 @@ async def _read_limited(response: aiohttp.ClientResponse) -> bytes | None:
 
 @lru_cache(maxsize=64)
 def _ssl_context(ca_bundle: str) -> ssl.SSLContext:
-    """Trust in a bundle (PEM, base64) and in nothing else. Raises ValueError or ssl.SSLError."""
+    """Return a context that trusts only this base64 PEM bundle. Raise ValueError or ssl.SSLError if it is invalid."""
     try:
         pem = base64.b64decode(ca_bundle, validate=True).decode("ascii")
     except (binascii.Error, UnicodeDecodeError) as error:
-        raise ValueError("no PEM in base64") from error
-    if not pem.strip():  # with nothing to trust, the standard library would trust the whole system
-        raise ValueError("an empty bundle")
+        raise ValueError("caBundle is not base64-encoded PEM") from error
+    if not pem.strip():  # `ssl` would fall back to the system trust store
+        raise ValueError("caBundle is empty")
     return client_context(cadata=pem)
 
 
 def _describe_network_error(error: BaseException) -> str:
-    """Return what the network says, in few words and without addresses of any depth below it."""
+    """Summarize a connection error for a condition message."""
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         inner = error.certificate_error
         return getattr(inner, "verify_message", "") or type(inner).__name__
     if isinstance(error, aiohttp.ClientConnectorDNSError):
-        return "its name cannot be resolved"
+        return "DNS lookup failed"
     if isinstance(error, OSError) and error.strerror:
         return error.strerror
     return type(error).__name__

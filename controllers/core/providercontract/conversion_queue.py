@@ -1,13 +1,7 @@
-"""`ConversionDesk`: the questions to conversion webhooks that are open, and the answers that are known.
+"""Background calls to conversion webhooks, with an in-memory result cache.
 
-Whoever needs conversions says which (`ask`) and gets what is known at once; the rest is asked in the background, and `notify` is called
-when more is known. Each webhook has a lane of its own with bounded parallel calls, in which owners take turns, so that neither a slow
-webhook nor an owner with thousands of questions holds up others. Answers live in memory: a restart asks again.
-
-ZoneClasses in the storage version, for the controllers of a provider: those read parameters of one version only.
-
-A class may name any version that its Provider serves; its parameters are judged by that version and converted. Reasons are those that a
-ZoneClass can have. Never writes a status.
+Each webhook has its own work queue and processes owners in round-robin batches, so a slow webhook or a large zone
+does not delay others.
 """
 
 from __future__ import annotations
@@ -43,16 +37,16 @@ from kube.ratelimit import Backoff
 from zonemodel.field import Field, FieldError
 
 WORKERS_PER_WEBHOOK: Final = 4
-"""Owners that one webhook serves at a time."""
+"""Number of owners whose requests are sent to one webhook concurrently."""
 BATCH_SIZE: Final = 8
-"""Questions of one owner that are asked together in its turn."""
+"""Number of concurrent requests for one owner."""
 RETRY_BACKOFF: Final = Backoff(first_s=0.5, base_s=1.0, cap_s=60.0)
 RECHECK_BACKOFF: Final = Backoff(first_s=600.0, base_s=600.0, cap_s=600.0)
-"""After which a failure is asked about again: a webhook can be mended without any object changing."""
+"""Permanent failures are retried too, because a webhook can be fixed without any object changing."""
 
 
 class Converter(Protocol):
-    """Asks one question once; open while it is entered."""
+    """A conversion webhook client, used as an async context manager."""
 
     async def __aenter__(self) -> object: ...
 
@@ -61,12 +55,12 @@ class Converter(Protocol):
     ) -> None: ...
 
     async def convert(self, request: ConversionRequest) -> ConversionOutcome:
-        """Return what became of it."""
+        """Send one request and return its outcome."""
 
 
 @dataclass(slots=True)
 class _WebhookState:
-    """One webhook: `trouble` is what kept it from answering, and until `resume_s` nobody tries again."""
+    """The work queue and backoff state of one webhook. No request is sent before `resume_s`."""
 
     webhook: ConversionWebhook
     controller: Controller[ObjectKey]
@@ -75,7 +69,7 @@ class _WebhookState:
     resume_s: float = 0.0
 
     def record(self, outcomes: Sequence[ConversionOutcome], now: float) -> None:
-        """Take the answers of one turn as a sign of how the webhook is."""
+        """Back off if no request in the batch reached the webhook; otherwise reset the backoff."""
         unreachable = [
             outcome for outcome in outcomes if isinstance(outcome, ConversionUnavailable) and not outcome.reachable
         ]
@@ -92,7 +86,7 @@ class _WebhookState:
 
 @dataclass(slots=True)
 class _QueuedConversion:
-    """One question; until it has been asked, `outcome` is that of an earlier state of the Provider, if any."""
+    """A request and its latest outcome, which may come from an earlier generation of the Provider."""
 
     request: ConversionRequest
     webhook_state: _WebhookState
@@ -102,7 +96,7 @@ class _QueuedConversion:
     done: bool = False
 
     def record(self, outcome: ConversionOutcome, now: float) -> bool:
-        """Take the answer; returns whether it says something else than was known."""
+        """Store an outcome, schedule any retry, and return whether the outcome changed."""
         changed = outcome != self.outcome
         if changed:
             self.outcome = outcome
@@ -117,7 +111,7 @@ class _QueuedConversion:
 
 @dataclass(slots=True)
 class ConversionQueue:
-    """Keeps questions by owner, the zone or class that waits for them; `run` has to run for any to be asked."""
+    """Conversion requests grouped by owner (a Zone or ZoneClass). `notify` is called when an owner's results change."""
 
     client: Converter
     notify: Callable[[ObjectKey], None]
@@ -127,7 +121,7 @@ class ConversionQueue:
     _new_webhooks: asyncio.Queue[_WebhookState] = field(default_factory=asyncio.Queue)
 
     def submit(self, owner: ObjectKey, requests: Iterable[ConversionRequest]) -> dict[ConversionKey, ConversionOutcome]:
-        """Return the answers that are known to the owner's questions, which are these and no others from now on."""
+        """Replace the owner's requests and return the results that are already available."""
         before = self._entries.pop(owner, {})
         entries: dict[str, _QueuedConversion] = {}
         for request in requests:
@@ -141,11 +135,11 @@ class ConversionQueue:
         return {value.request.key: value.outcome for value in entries.values() if value.outcome is not None}
 
     def forget(self, owner: ObjectKey) -> None:
-        """Drop an owner that has gone."""
+        """Drop an owner's requests and results."""
         self._entries.pop(owner, None)
 
     async def run(self) -> None:
-        """Ask until cancelled."""
+        """Process requests until cancelled."""
         async with self.client, asyncio.TaskGroup() as tasks:
             while True:
                 state = await self._new_webhooks.get()
@@ -169,13 +163,13 @@ class ConversionQueue:
             )
             state = self._webhooks[address] = _WebhookState(webhook, controller)
             self._new_webhooks.put_nowait(state)
-        elif state.webhook != webhook:  # perhaps what was wrong with it has been mended
+        elif state.webhook != webhook:  # the new configuration may have fixed the failure
             state.webhook = webhook
             state.reset_backoff()
         return state
 
     async def _process_batch(self, address: tuple[str, str, int, str], owner: ObjectKey) -> Requeue | None:
-        """Ask some of the owner's questions; one that meets a webhook in trouble asks a single one, or none before its time."""
+        """Send one batch of an owner's requests. A failing webhook gets a single request after its backoff."""
         state, now = self._webhooks[address], self.clock()
         due = [item for item in self._pending_entries(owner, state) if item.due_s <= now]
         changed = False
@@ -207,7 +201,7 @@ class ConversionQueue:
 CONVERSION_PENDING: Final = condition_unknown(
     Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED, "Waiting for the conversion of the parameters to the storage version."
 )
-"""The answer while a webhook has been asked and has not spoken yet: nothing is known, so nothing should be said."""
+"""The result while the webhook has not responded. Callers should leave the status unchanged."""
 
 ConvertedClass = ZoneClass | ConditionResult
 ClassConversionPlan = ConditionResult | Converted | ConversionFailed | ConversionRequest
@@ -215,7 +209,7 @@ ClassConversionPlan = ConditionResult | Converted | ConversionFailed | Conversio
 
 @dataclass(slots=True)
 class _CachedClass:
-    """What was found out about one state of a class under one state of its Provider."""
+    """The conversion state for one revision of a ZoneClass and its Provider."""
 
     zone_class: ZoneClass
     provider: Provider
@@ -226,9 +220,9 @@ class _CachedClass:
 
 @dataclass(slots=True)
 class ZoneClassConverter:
-    """Gives classes in the storage version; `runs` is the version of the Provider that the controllers are written for.
+    """A converter of ZoneClass parameters to `provider_ref`, the version that a provider's controllers implement.
 
-    The desk's owners are classes: whoever is notified of one looks at it again.
+    The queue's `notify` callback must requeue the ZoneClass.
     """
 
     queue: ConversionQueue
@@ -237,10 +231,10 @@ class ZoneClassConverter:
     _cache: dict[ObjectKey, _CachedClass] = field(default_factory=dict)
 
     def get(self, zone_class: ZoneClass, provider: Provider | None) -> ConvertedClass:
-        """Return the class with its parameters in the version `runs`, or what stands against that.
+        """Return the ZoneClass with converted parameters, or the condition that explains why it is unavailable.
 
-        A class that names another Provider, or one whose storage version is not `runs`, is returned as it is: it is for the
-        controller to refuse.
+        If the Provider or its storage version differs from `provider_ref`, the ZoneClass is returned unchanged
+        for the controller to reject.
         """
         ref = zone_class.spec.provider
         if provider is None or ref.name != self.provider_ref.name or ref.version == self.provider_ref.version:
@@ -256,7 +250,7 @@ class ZoneClassConverter:
         return self._convert(zone_class, provider, served, storage)
 
     def forget(self, key: ObjectKey) -> None:
-        """Drop a class that has gone."""
+        """Drop the cached state of a deleted ZoneClass."""
         self._cache.pop(key, None)
         self.queue.forget(key)
 

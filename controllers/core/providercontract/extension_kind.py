@@ -1,4 +1,4 @@
-"""Kinds that a provider brings along, such as its identity: their definition, and what admission says of them beyond their schema."""
+"""Registration of provider-specific kinds, such as identities."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from controllers.api.crd import KindDefinition
 from zonemodel.field import FieldError
 
 ObjectValidator = Callable[[Mapping[str, Any], Mapping[str, Any] | None], Sequence[FieldError]]
-"""Names every fault of an object, given as API JSON together with its former state (None when it is being created)."""
+"""A function that returns all errors in an object, given the new manifest and the old one (None on create)."""
 
 
 @dataclass(frozen=True, slots=True)
 class ExtensionKind:
-    """One kind. `judge_spec` is asked when spec is new or has changed, `judge_status` likewise; None asks nobody.
+    """A provider-specific kind. Its optional validators run when the spec or the status changes.
 
-    A kind that `publishes_zone` is generated from the Zone of the same name and has no `judge_spec`. Its `spec.domainName` may be set
-    only to the domain that this Zone holds.
+    A kind with `publishes_zone` is generated from the Zone of the same name and has no `validate_spec`. Its
+    `spec.domainName` must be the domain of that accepted Zone.
     """
 
     kind: KindDefinition

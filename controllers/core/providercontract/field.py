@@ -11,17 +11,15 @@ from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, r
 
 
 def format_errors(errors: Iterable[FieldError]) -> str:
-    """Return faults as the message of a condition, all that fit in it."""
+    """Join errors into a condition message, truncated to the length limit."""
     text = "; ".join(str(error) for error in errors)
     return truncate(text, MAX_MESSAGE_CHARS - len("..."))
 
 
 MAX_NAME_CHARS: Final = 253
 MAX_LABEL_CHARS: Final = 63
-EXPECTED_OBJECT_NAME: Final = (
-    "the name of an object: lowercase letters, digits, hyphens and dots, at most 253 characters"
-)
-EXPECTED_NAMESPACE_NAME: Final = "the name of a namespace: lowercase letters, digits and hyphens, at most 63 characters"
+EXPECTED_OBJECT_NAME: Final = "an object name (at most 253 lowercase letters, digits, hyphens and dots)"
+EXPECTED_NAMESPACE_NAME: Final = "a namespace name (at most 63 lowercase letters, digits and hyphens)"
 
 _LABEL: Final = r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
 _NAMESPACE: Final = re.compile(rf"{_LABEL}\Z")
@@ -29,15 +27,15 @@ _SUBDOMAIN: Final = re.compile(rf"{_LABEL}(?:\.{_LABEL})*\Z")
 
 
 def require_object_name(field: Field) -> Iterator[FieldError]:
-    """Object to a field that cannot be the name of an object (RFC 1123 subdomain)."""
+    """Require a valid object name (an RFC 1123 subdomain)."""
     yield from require_string(field, EXPECTED_OBJECT_NAME)
     if field.text and not is_subdomain(field.text):
         yield field.error(EXPECTED_OBJECT_NAME)
 
 
 def validate_reference(field: Field, description: str) -> Iterator[FieldError]:
-    """Object to a field that is no `{namespace?, name}` reference; `what` says what it must name."""
-    errors = list(require_object(field, f"{description}: name, and namespace when it is another one"))
+    """Require a reference with a name and an optional namespace. `description` is used in the error message."""
+    errors = list(require_object(field, f"{description} with a name and an optional namespace"))
     if errors:
         yield from errors
         return
@@ -48,13 +46,13 @@ def validate_reference(field: Field, description: str) -> Iterator[FieldError]:
 
 
 def validate_immutable(new: Field, old: Field, names: Sequence[str]) -> Iterator[FieldError]:
-    """Object to each field below `new` that differs from the one below `old`."""
+    """Reject changes to the named fields."""
     for name in names:
         before, after = old.at(name), new.at(name)
         if before.value != after.value:
-            yield after.error(f"{describe_value(before.value)}, since the field is immutable", FieldErrorType.FORBIDDEN)
+            yield after.error(f"{describe_value(before.value)} (field is immutable)", FieldErrorType.FORBIDDEN)
 
 
 def is_subdomain(text: str) -> bool:
-    """Say whether a text is a lowercase RFC 1123 subdomain of at most 253 characters."""
+    """Return whether `text` is a lowercase RFC 1123 subdomain of at most 253 characters."""
     return len(text) <= MAX_NAME_CHARS and _SUBDOMAIN.match(text) is not None

@@ -1,23 +1,8 @@
-"""The formats that payload schemas may ask for, as predicates; a format that is not here is a remark and checks nothing.
+"""Validation of payload schemas (a subset of OpenAPI 3.0) and of payloads against them.
 
-The dialect of payload schemas: OpenAPI 3.0 Schema Objects, closed under what a manifest can carry.
-
-Owns which keywords exist and how each validates. References are no part of it, so that nothing is ever fetched; patterns are
-RE2 and work is counted, so that no value can stall a schema. The one module that touches `jsonschema`.
-
-How large a JSON value may be before anything recursive looks at it.
-
-Objections of a schema in words: which field, what was found, what is allowed.
-
-`PayloadSchema`: one schema of a Provider, compiled, and what it says of payloads.
-
-As in a CustomResourceDefinition, an object whose schema names properties has these and no others, so that a misspelt field is
-refused and not passed over; `additionalProperties` or `x-kubernetes-preserve-unknown-fields` open it. Never fetches anything,
-never fills in defaults.
-
-Whether a payload schema is one: a closed OpenAPI 3.0 Schema Object for a JSON object, described throughout.
-
-Owns the schema of schemas. Never looks at a payload.
+`$ref` is unsupported, patterns use RE2 and work is limited, so validation cannot fetch anything or stall. Unknown
+fields are rejected unless `additionalProperties` or `x-kubernetes-preserve-unknown-fields` allows them. Unknown
+formats are ignored and defaults are not applied.
 """
 
 from __future__ import annotations
@@ -87,14 +72,14 @@ FORMATS: Final[Mapping[str, Callable[[object], bool]]] = {
 
 
 MAX_WORK: Final = 30_000
-"""Keywords that one validation applies, some counting more than once: past them a payload is too large to be judged."""
+"""Work budget of one validation, roughly in keyword evaluations."""
 _PATTERN_STEPS_PER_WORK: Final = 3_000
 
 _remaining_work: ContextVar[list[int]] = ContextVar("schema_work_left")
 
 
 class WorkLimitError(Exception):
-    """A payload that its schema cannot be applied to within WORK_LIMIT."""
+    """A validation that exceeded MAX_WORK."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +98,7 @@ Keyword = Callable[[Any, Any, Any, Any], Iterator[ValidationError] | None]
 
 
 def find_violations(validator: Any, value: object, limit: int) -> list[SchemaViolation]:
-    """Return at most `limit` objections of a validator that `validator` made. Raises TooMuchWorkError."""
+    """Return at most `limit` violations. Raise WorkLimitError if the work budget runs out."""
     token = _remaining_work.set([MAX_WORK])
     try:
         errors = [error for error, _ in zip(validator.iter_errors(value), range(limit), strict=False)]
@@ -128,22 +113,22 @@ def find_violations(validator: Any, value: object, limit: int) -> list[SchemaVio
 
 
 def make_payload_validator(schema: Mapping[str, Any]) -> Any:
-    """Return the validator of a schema that the dialect admits."""
+    """Return a validator for a schema that has passed `validate_schema`."""
     return _PayloadValidator(schema, format_checker=_formats)
 
 
 def make_validator(keywords: Mapping[str, Keyword], schema: Mapping[str, Any]) -> Any:
-    """Return a validator of a schema in this dialect with further keywords."""
+    """Return a validator that supports additional keywords."""
     return _make_validator_class({**_KEYWORDS, **keywords})(schema, format_checker=_formats)
 
 
 def keyword_error(detail: str = "") -> ValidationError:
-    """Return a keyword's objection to the value that it was asked about."""
+    """Return an error for the value being validated."""
     return ValidationError(detail)
 
 
 def property_error(name: str, value: object, schema: Mapping[str, Any]) -> ValidationError:
-    """Return a keyword's objection to the field `name` of the object that it was asked about."""
+    """Return an error for one property of the object being validated."""
     return ValidationError("", path=(name,), instance=value, schema=schema)
 
 
@@ -207,7 +192,7 @@ def _check_additional_properties(validator: Any, value: Any, instance: Any, sche
 
 
 def _canonical_json(value: Any) -> bytes:
-    """Return what equal values share; numbers past 64 bits, which the fast encoder does not take, are spelled by the slow one."""
+    """Serialize a value for comparison. Fall back to `json` for integers over 64 bits, which orjson rejects."""
     try:
         return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
     except TypeError:
@@ -287,21 +272,21 @@ MAX_NODES: Final = 20_000
 
 
 class SizeError(ValueError):
-    """A value that is nested too deep or holds too much; the text says which."""
+    """A JSON value that is too large or too deeply nested."""
 
 
 def check_size(value: object) -> None:
-    """Raise SizeError for a value nested more than DEPTH_LIMIT deep or holding more than NODE_LIMIT values."""
+    """Raise SizeError if a value exceeds MAX_DEPTH or MAX_NODES."""
     level: list[object] = [value]
     nodes = 0
     for _ in range(MAX_DEPTH + 1):
         nodes += len(level)
         if nodes > MAX_NODES:
-            raise SizeError(f"it holds more than {MAX_NODES} values")
+            raise SizeError(f"more than {MAX_NODES} values")
         level = [inner for outer in level for inner in _children(outer)]
         if not level:
             return
-    raise SizeError(f"it is nested more than {MAX_DEPTH} deep")
+    raise SizeError(f"more than {MAX_DEPTH} levels of nesting")
 
 
 def _children(value: object) -> list[object]:
@@ -319,12 +304,11 @@ _TYPE_DESCRIPTIONS: Final = {
     "integer": "an integer",
     "number": "a number",
     "object": "an object",
-    "string": "a text",
+    "string": "a string",
 }
 
 
 def to_field_error(root: str, violation: SchemaViolation) -> FieldError:
-    """Return the fault that an objection is, with its path below `root`."""
     formatter, reason = _FORMATTERS.get(violation.keyword, (_describe_default, FieldErrorType.INVALID))
     return FieldError(_format_path(root, violation.path), describe_value(violation.value), formatter(violation), reason)
 
@@ -338,7 +322,7 @@ def _format_path(root: str, path: Iterable[str | int]) -> str:
 def _describe_required(violation: SchemaViolation) -> str:
     allowed = _TYPE_DESCRIPTIONS.get(violation.schema.get("type", ""), "a value")
     description = violation.schema.get("description")
-    return f"{allowed}: {description}" if description else allowed
+    return f"{allowed} ({description})" if description else allowed
 
 
 def _describe_unknown_field(violation: SchemaViolation) -> str:
@@ -346,14 +330,14 @@ def _describe_unknown_field(violation: SchemaViolation) -> str:
     name = str(violation.path[-1])[:_MAX_NAME_CHARS]
     close = get_close_matches(name, properties, n=1)
     if close:
-        return f"{close[0]}, if that is what is meant"
-    return f"only the fields {_format_choices(properties)}" if properties else "no fields at all"
+        return f"a known field (did you mean {close[0]}?)"
+    return f"a known field ({_format_choices(properties)})" if properties else "omitted (the schema has no fields)"
 
 
 def _describe_unknown_keyword(violation: SchemaViolation) -> str:
     close = get_close_matches(str(violation.path[-1]), list(violation.schema.get("properties", {})), n=1)
-    suggestion = f"; {close[0]}, if that is what is meant" if close else ""
-    return f"only keywords of OpenAPI 3.0 schemas without references{suggestion}"
+    suggestion = f" (did you mean {close[0]}?)" if close else ""
+    return f"an OpenAPI 3.0 schema keyword other than $ref{suggestion}"
 
 
 def _format_choices(choices: Iterable[object]) -> str:
@@ -378,34 +362,34 @@ def _describe_maximum(violation: SchemaViolation) -> str:
 
 def _describe_pattern(violation: SchemaViolation) -> str:
     description = violation.schema.get("description")
-    allowed = f"a text that matches {violation.expected}"
-    return f"{allowed}: {description}" if description else allowed
+    allowed = f"a string that matches {violation.expected}"
+    return f"{allowed} ({description})" if description else allowed
 
 
 def _describe_default(violation: SchemaViolation) -> str:
-    return "a value in one of the forms that the schema describes"
+    return "a value that matches the schema"
 
 
 _FORMATTERS: Final[Mapping[str, tuple[Callable[[SchemaViolation], str], FieldErrorType]]] = {
     "required": (_describe_required, FieldErrorType.REQUIRED),
-    "itemSchema": (lambda _: "the schema of the items of the list", FieldErrorType.REQUIRED),
+    "itemSchema": (lambda _: "a schema for the array's items", FieldErrorType.REQUIRED),
     "additionalProperties": (_describe_unknown_field, FieldErrorType.FORBIDDEN),
     "known": (_describe_unknown_keyword, FieldErrorType.FORBIDDEN),
     "type": (_describe_type, FieldErrorType.TYPE_INVALID),
     "enum": (lambda violation: f"one of {_format_choices(violation.expected)}", FieldErrorType.NOT_SUPPORTED),
     "pattern": (_describe_pattern, FieldErrorType.INVALID),
-    "format": (lambda violation: f"a value of the format {violation.expected}", FieldErrorType.INVALID),
+    "format": (lambda violation: f"a valid {violation.expected} value", FieldErrorType.INVALID),
     "minimum": (_describe_minimum, FieldErrorType.INVALID),
     "maximum": (_describe_maximum, FieldErrorType.INVALID),
     "multipleOf": (lambda violation: f"a multiple of {violation.expected}", FieldErrorType.INVALID),
-    "minLength": (lambda violation: f"a text of at least {violation.expected} characters", FieldErrorType.INVALID),
-    "maxLength": (lambda violation: f"a text of at most {violation.expected} characters", FieldErrorType.TOO_LONG),
+    "minLength": (lambda violation: f"a string of at least {violation.expected} characters", FieldErrorType.INVALID),
+    "maxLength": (lambda violation: f"a string of at most {violation.expected} characters", FieldErrorType.TOO_LONG),
     "minItems": (lambda violation: f"a list of at least {violation.expected} items", FieldErrorType.INVALID),
     "maxItems": (lambda violation: f"a list of at most {violation.expected} items", FieldErrorType.TOO_MANY),
-    "uniqueItems": (lambda _: "a list with each item once", FieldErrorType.DUPLICATE),
-    "minProperties": (lambda violation: f"an object of at least {violation.expected} fields", FieldErrorType.INVALID),
-    "maxProperties": (lambda violation: f"an object of at most {violation.expected} fields", FieldErrorType.TOO_MANY),
-    "re2": (lambda violation: f"an RE2 expression; this one is refused: {violation.detail}", FieldErrorType.INVALID),
+    "uniqueItems": (lambda _: "a list without duplicates", FieldErrorType.DUPLICATE),
+    "minProperties": (lambda violation: f"an object with at least {violation.expected} fields", FieldErrorType.INVALID),
+    "maxProperties": (lambda violation: f"an object with at most {violation.expected} fields", FieldErrorType.TOO_MANY),
+    "re2": (lambda violation: f"a valid RE2 pattern ({violation.detail})", FieldErrorType.INVALID),
 }
 
 
@@ -413,7 +397,7 @@ MAX_PAYLOAD_ERRORS: Final = 100
 
 
 class CompiledSchema:
-    """A schema that the dialect admits; build it once and judge any number of payloads."""
+    """A reusable validator for one payload schema."""
 
     __slots__ = ("_validator", "schema")
 
@@ -422,26 +406,23 @@ class CompiledSchema:
         self._validator: Any = make_payload_validator(_forbid_unknown_fields(schema))
 
     def validate(self, payload: Field) -> Iterator[FieldError]:
-        """Object to a payload that the schema does not allow, at the paths of its own fields."""
         try:
             check_size(payload.value)
             violations = find_violations(self._validator, payload.value, MAX_PAYLOAD_ERRORS)
         except SizeError as error:
-            yield FieldError(
-                payload.path, f"a value that is too large: {error}", "a smaller one", FieldErrorType.TOO_LONG
-            )
+            yield FieldError(payload.path, str(error), "within the payload size limits", FieldErrorType.TOO_LONG)
         except WorkLimitError:
             yield FieldError(
-                payload.path, "a value that takes too long to check", "a smaller one", FieldErrorType.TOO_LONG
+                payload.path, "a value that takes too long to validate", "a smaller value", FieldErrorType.TOO_LONG
             )
         else:
             yield from (to_field_error(payload.path, item) for item in violations)
 
 
 def _forbid_unknown_fields(schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the schema with every object closed that names its properties and is not open on purpose.
+    """Default `additionalProperties` to false for every object that declares properties.
 
-    Alternatives and combinations stay as they are: they speak of some properties of an object, not of all.
+    Subschemas of allOf, anyOf and oneOf are skipped, because each may list only some of the properties.
     """
     out = dict(schema)
     if "properties" in schema:
@@ -459,13 +440,16 @@ TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
 
 
 def validate_schema(schema: Field) -> Iterator[FieldError]:
-    """Object to a schema that is not in the dialect, does not speak of an object or leaves a property without description."""
+    """Require an object schema that uses only supported keywords and describes every property."""
     try:
         check_size(schema.value)
         violations = find_violations(_META_VALIDATOR, schema.value, MAX_SCHEMA_ERRORS)
     except (SizeError, WorkLimitError):
         yield FieldError(
-            schema.path, "a very large schema", "a schema of some hundred properties at most", FieldErrorType.TOO_LONG
+            schema.path,
+            "a very large schema",
+            "a schema with at most a few hundred properties",
+            FieldErrorType.TOO_LONG,
         )
         return
     yield from (to_field_error(schema.path, item) for item in violations)
@@ -473,19 +457,16 @@ def validate_schema(schema: Field) -> Iterator[FieldError]:
         return
     kind = schema.child("type")
     if kind.value != "object":
-        yield kind.error('"object", which payloads are')
+        yield kind.error('"object"')
     yield from _validate_descriptions(schema)
 
 
 def _validate_descriptions(schema: Field) -> Iterator[FieldError]:
-    """Object to properties at any depth that have no description for people to read."""
     properties = schema.child("properties")
     for name in properties.names():
         item = properties.child(name)
         if not item.child("description").text:
-            yield item.child("description").error(
-                "a text that tells a user what the property is", FieldErrorType.REQUIRED
-            )
+            yield item.child("description").error("a description of the property", FieldErrorType.REQUIRED)
         yield from _validate_descriptions(item)
     for name in ("items", "additionalProperties", "not"):
         if isinstance(schema.child(name).value, Mapping):
@@ -493,7 +474,6 @@ def _validate_descriptions(schema: Field) -> Iterator[FieldError]:
 
 
 def _check_subschema(validator: Any, value: Any, instance: Any, schema: Any) -> Iterator[Any]:
-    """Keyword of the schema of schemas: the value is a schema itself."""
     yield from validator.descend(instance, META_SCHEMA)
 
 
@@ -503,7 +483,7 @@ def _check_schema_or_boolean(validator: Any, value: Any, instance: Any, schema: 
 
 
 def _check_known_keywords(validator: Any, value: Any, instance: Any, schema: Any) -> Iterator[Any]:
-    """Keyword of the schema of schemas: no keyword that the dialect would pass over in silence."""
+    """Reject keywords that the validator would silently ignore."""
     if isinstance(instance, Mapping):
         yield from (property_error(name, instance[name], META_SCHEMA) for name in _unknown_keywords(instance))
 

@@ -1,6 +1,6 @@
-"""The waiver controller: keeps Accepted of every waiver, whatever has become of its claim or of the Zone.
+"""Reconciliation of the Accepted condition of RecordWithdrawalWaivers.
 
-Owns the status of waivers. Whether a waiver takes effect is the composition's to say; both go by the same rule.
+The ZoneUnit controller applies waivers. Both controllers use `waiver_mismatch`, so they agree.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from kube.timestamp import format_time, utc_now
 
 
 class WaiverReconciler:
-    """Keeps the status of waivers; `controller` is what the manager runs."""
+    """The reconciler of waiver status. The manager runs its `controller`."""
 
     def __init__(
         self,
@@ -56,11 +56,11 @@ class WaiverReconciler:
         self._watches.watch(informers.claims, self._keys_for_claim, self.controller)
 
     def close(self) -> None:
-        """Stop following the caches."""
+        """Remove the informer event handlers."""
         self._watches.close()
 
     async def reconcile(self, key: ObjectKey) -> None:
-        """Bring the status of one waiver to what its claim says now."""
+        """Update a waiver's status to show whether it matches its RecordWithdrawal."""
         waiver = self._informers.waivers.get(key)
         if waiver is None:
             return
@@ -75,7 +75,7 @@ class WaiverReconciler:
             self._recorder.event(regarding, kind, item.reason, summarize_condition(item), None)
 
     def _keys_for_claim(self, change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
-        """The waivers that name the claim; a change of its status concerns none."""
+        """Yield the waivers that reference a RecordWithdrawal. Status-only changes are ignored."""
         old, new = change.old, change.new
         if old is not None and new is not None and (old.meta.uid, old.spec) == (new.meta.uid, new.spec):
             return
@@ -85,7 +85,7 @@ class WaiverReconciler:
 def build_status(
     waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | None, now: str
 ) -> RecordWithdrawalWaiverStatus:
-    """Return the status that a waiver has to have; `claim` is the one of the name that it gives."""
+    """Return a waiver's desired status. `claim` is the referenced RecordWithdrawal, or None if it is missing."""
     error = waiver_mismatch(waiver, claim)
     accepted = Condition(
         type=WithdrawalCondition.ACCEPTED,

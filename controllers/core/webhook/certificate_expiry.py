@@ -1,4 +1,4 @@
-"""How long certificates last, read from their PEM form. Owns nothing else; whether somebody trusts them is not judged."""
+"""Expiry times of PEM certificates."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from cryptography import x509
 
 
 def read_expiry_times(pem: bytes) -> tuple[datetime, ...]:
-    """Return when each certificate of a file ends, in UTC and in the file's order; raises ValueError when it holds none."""
+    """Return each certificate's expiry time in UTC, in file order. Raise ValueError if there are no certificates."""
     return tuple(item.not_valid_after_utc for item in x509.load_pem_x509_certificates(pem))

@@ -1,35 +1,7 @@
-"""What Zones, ZoneClasses and RecordSets have in common at admission: the provider reference and its resolution.
+"""Spec validation for ZoneClasses, Zones, RecordSets, RecordWithdrawals and waivers.
 
-Owns no kind's own rules.
-
-Label selectors in grants: their shape, as the Kubernetes API defines it (metav1.LabelSelector).
-
-An empty selector selects everything; a grant that means everything has to say so, hence empty ones are refused.
-
-Validation of ZoneClasses.
-
-Judges what the class and its declared Provider tell by themselves. Whether the identity exists and the parameters can be
-carried out is the provider controller's.
-
-Validation of `spec.allowedRecordSets`: the grants of a Zone to RecordSets of other namespaces.
-
-Patterns come from tenants: they are bounded in number and size, and only RE2 reads them.
-
-Validation of Zone claims.
-
-Judges what the claim and its declared Provider tell by themselves. Whether the class exists, has the same Provider and lets
-the Zone in is the composer's, since claims may be applied in any order.
-
-Validation of RecordSet claims.
-
-Judges what the claim and its declared Provider tell by themselves. Access, conflicts and Provider mismatch with the zone are
-the composer's, since claims may be applied in any order.
-
-Validation of RecordWithdrawals and RecordWithdrawalWaivers.
-
-Judges what the object and its declared Provider tell by themselves; who grants what, and whether a waiver fits its claim, is the
-composer's. Nothing may hold such an object up or take it along with another one: it is archived by a person, so it has neither
-finalizers nor owners.
+Objects can be applied in any order, so references, grants and conflicts are left to the controllers. In each
+validator, `old` is the stored object on an update and None on a create.
 """
 
 from __future__ import annotations
@@ -85,7 +57,7 @@ from zonemodel.records.model import (
 
 Manifest = Mapping[str, Any]
 Resolution = Contract | UnresolvedVersion | None
-"""The contract that a claim means, why it means none, or None when the reference itself is malformed."""
+"""The result of resolving `spec.provider`, or None if the reference is malformed."""
 
 
 def provider_ref(manifest: Manifest) -> ProviderRef | None:
@@ -96,9 +68,8 @@ def provider_ref(manifest: Manifest) -> ProviderRef | None:
 
 
 def require_provider(spec: Field) -> Iterator[FieldError]:
-    """Object to a spec without a well-formed provider reference."""
     provider = spec.child("provider")
-    errors = list(require_object(provider, "name and version of an installed Provider"))
+    errors = list(require_object(provider, "the name and version of an installed Provider"))
     yield from errors
     if not errors:
         yield from require_object_name(provider.child("name"))
@@ -106,17 +77,17 @@ def require_provider(spec: Field) -> Iterator[FieldError]:
 
 
 def validate_resolution(spec: Field, resolution: Resolution) -> Iterator[FieldError]:
-    """Object to a reference that means no served version."""
+    """Reject a provider reference that does not resolve to a served version."""
     if isinstance(resolution, UnresolvedVersion):
         field = spec.child("provider").child(resolution.field)
         yield FieldError(field.path, resolution.found, resolution.allowed, FieldErrorType.INVALID_PROVIDER)
 
 
 class ClaimRules:
-    """The expressions of a contract on one claim, which reads them once.
+    """A Provider's CEL rules and toggles, bound to one object.
 
-    `failures` are expressions that could not be evaluated: most often because of a fault that has been named already, hence
-    they are to be told only when there is none.
+    `failures` collects evaluation errors. They usually follow from another error, so report them only if there is
+    no other.
     """
 
     def __init__(self, contract: Contract | None, target: ClaimKind, manifest: Manifest) -> None:
@@ -134,7 +105,7 @@ class ClaimRules:
             self._values = activation
 
     def evaluate_toggles(self) -> ToggleLookup:
-        """Return whether each core validation holds for the claim: all do unless the Provider says otherwise."""
+        """Return a lookup of which core validations are enabled for the object."""
         if not self._has_contract or self._size_error is not None:
             return lambda _: ToggleState.UNKNOWN
         states: dict[str, ToggleState] = {}
@@ -147,7 +118,7 @@ class ClaimRules:
         return lambda validation: states.get(validation.value, ToggleState.ON)
 
     def validate(self) -> Iterator[FieldError]:
-        """Object to a claim that breaks a rule, or that is too large for rules to read."""
+        """Yield rule violations, or an error if the object exceeds the CEL input limits."""
         if self._size_error is not None:
             yield self._size_error
         elif self._rule_set is not None and self._values is not None:
@@ -158,15 +129,15 @@ class ClaimRules:
 
 MAX_REQUIREMENTS: Final = 64
 EXPECTED_LABEL_KEY: Final = (
-    "a label key: letters, digits, '-', '_' and '.', at most 63 characters, after an optional DNS prefix and '/'"
+    "a label key (an optional DNS prefix and '/', then at most 63 letters, digits, '-', '_' and '.')"
 )
-EXPECTED_LABEL_VALUE: Final = "a label value: letters, digits, '-', '_' and '.', at most 63 characters"
+EXPECTED_LABEL_VALUE: Final = "a label value (at most 63 letters, digits, '-', '_' and '.')"
 
 _LABEL_NAME: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?\Z")
 
 
 def require_selector(selector: Field) -> Iterator[FieldError]:
-    """Object to a selector that is absent, empty or malformed."""
+    """Require a valid label selector. An empty selector is rejected because it matches everything."""
     allowed = "a selector with matchLabels, matchExpressions or both"
     errors = list(require_object(selector, allowed))
     yield from errors
@@ -174,7 +145,7 @@ def require_selector(selector: Field) -> Iterator[FieldError]:
         return
     labels, expressions = selector.child("matchLabels"), selector.child("matchExpressions")
     if not labels.names() and not expressions.size:
-        yield selector.error(f"{allowed}; an empty one would select every namespace")
+        yield selector.error(f"{allowed} (an empty selector would match every namespace)")
     yield from _validate_labels(labels)
     if expressions.size:
         yield from _validate_requirements(expressions)
@@ -213,9 +184,9 @@ def _validate_requirements(expressions: Field) -> Iterator[FieldError]:
 def _validate_values(values: Field, operator: str | None) -> Iterator[FieldError]:
     if operator in {SelectorOperator.EXISTS, SelectorOperator.DOES_NOT_EXIST}:
         if values.size:
-            yield values.error(f"nothing with operator {operator}", FieldErrorType.FORBIDDEN)
+            yield values.error(f"omitted when operator is {operator}", FieldErrorType.FORBIDDEN)
         return
-    errors = list(require_list(values, f"a list with at least one item, {EXPECTED_LABEL_VALUE}", MAX_REQUIREMENTS))
+    errors = list(require_list(values, "a non-empty list of label values", MAX_REQUIREMENTS))
     yield from errors
     if not errors:
         yield from (
@@ -240,7 +211,7 @@ def _is_label_value(value: str) -> bool:
 
 ZONE_CLASS_IMMUTABLE_FIELDS: Final = ("provider", "controllerName")
 EXPECTED_CONTROLLER_NAME: Final = (
-    "a DNS subdomain, a slash and a path, such as hosted.dns.appthrust.io/controller, at most 253 characters"
+    "a domain-prefixed path of at most 253 characters, such as hosted.dns.appthrust.io/controller"
 )
 
 MAX_DOMAINS: Final = 1024
@@ -250,10 +221,6 @@ _PATH: Final = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+\Z")
 
 
 def validate_zone_class(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
-    """Return everything that is wrong with a ZoneClass.
-
-    `old` is the stored object on an update; `resolution` what its spec.provider means.
-    """
     spec = Field("", new).child("spec")
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.ZONE_CLASS, new)
@@ -287,16 +254,16 @@ def _validate_identity(identity_ref: Field, contract: Contract) -> Iterator[Fiel
     identity = contract.version.identity
     if identity is None:
         if identity_ref.present:
-            yield identity_ref.error(f"nothing; {contract.label} needs no identity", FieldErrorType.FORBIDDEN)
+            yield identity_ref.error(f"omitted ({contract.label} does not use an identity)", FieldErrorType.FORBIDDEN)
         return
     kind = f"{identity.resource.kind}.{identity.resource.group}"
     if not identity_ref.present:
-        yield identity_ref.error(f"the name of a {kind} in the namespace of the class", FieldErrorType.REQUIRED)
+        yield identity_ref.error(f"a reference to a {kind} in the ZoneClass's namespace", FieldErrorType.REQUIRED)
         return
     yield from require_object_name(identity_ref.child("name"))
     for key in identity_ref.names():
         if key != "name":
-            allowed = f"only name; a {kind} is looked up in the namespace of the class"
+            allowed = f"omitted (the {kind} is looked up by name in the ZoneClass's namespace)"
             yield identity_ref.child(key).error(allowed, FieldErrorType.FORBIDDEN)
 
 
@@ -306,13 +273,13 @@ def _validate_allowed_zones(namespaces: Field) -> Iterator[FieldError]:
     if source.value == NamespacesFrom.SELECTOR:
         yield from require_selector(selector)
     elif selector.present:
-        yield selector.error("nothing unless from is Selector", FieldErrorType.FORBIDDEN)
+        yield selector.error("omitted unless from is Selector", FieldErrorType.FORBIDDEN)
 
 
 def _validate_domains(domains: Field) -> Iterator[FieldError]:
     if not domains.present:
         return
-    yield from require_list(domains, "a list with at least one item of selector and names", MAX_DOMAINS)
+    yield from require_list(domains, "a non-empty list of objects with selector and names", MAX_DOMAINS)
     for entry in domains.items():
         yield from require_selector(entry.child("selector"))
         yield from require_list(entry.child("names"), "a list with at least one domain name", MAX_DOMAINS)
@@ -333,13 +300,13 @@ def _validate_change_guard(guard: Field) -> Iterator[FieldError]:
 
 MAX_GRANTS: Final = 64
 MAX_PATTERNS: Final = 128
-"""Patterns of one Zone: each costs up to a millisecond to compile."""
+"""Maximum number of patterns per Zone. Each takes up to a millisecond to compile."""
 MAX_PATTERN_INSTRUCTIONS: Final = 16_384
-"""Instructions of all patterns of one Zone: at worst, each RecordSet of another namespace runs all of them for each octet of its name."""
+"""Maximum combined RE2 program size per Zone, which bounds the cost of matching a RecordSet name."""
 
 
 def validate_grants(grants: Field) -> Iterator[FieldError]:
-    """Object to grants that are malformed, empty in some part, or too many; no grants at all are fine."""
+    """Validate the optional `spec.allowedRecordSets` and limit the number and size of its patterns."""
     if not grants.present or grants.value == []:
         return
     errors = list(require_list(grants, "a list of grants", MAX_GRANTS))
@@ -351,7 +318,7 @@ def validate_grants(grants: Field) -> Iterator[FieldError]:
         yield FieldError(
             grants.path,
             f"{patterns} name patterns",
-            f"at most {MAX_PATTERNS} of them in one Zone",
+            f"at most {MAX_PATTERNS} name patterns per Zone",
             FieldErrorType.TOO_MANY,
         )
         return
@@ -361,18 +328,18 @@ def validate_grants(grants: Field) -> Iterator[FieldError]:
     if sum(sizes) > MAX_PATTERN_INSTRUCTIONS:
         yield FieldError(
             grants.path,
-            f"name patterns of {sum(sizes)} instructions together",
-            f"at most {MAX_PATTERN_INSTRUCTIONS} of them; counted repetitions such as {{0,61}} cost most",
+            f"{sum(sizes)} instructions",
+            f"at most {MAX_PATTERN_INSTRUCTIONS} RE2 instructions in total (avoid counted repetitions such as {{0,61}})",
             FieldErrorType.TOO_MANY,
         )
 
 
 def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
-    """Object to one grant; `sizes` gets the sizes of its patterns."""
+    """Validate one grant and append the sizes of its patterns to `sizes`."""
     namespaces, records = grant.child("namespaces"), grant.child("records")
-    errors = list(require_object(namespaces, "a selector of namespaces"))
+    errors = list(require_object(namespaces, "an object with a namespace selector"))
     yield from errors or require_selector(namespaces.child("selector"))
-    errors = list(require_list(records, "a list with at least one item of name and types", MAX_PATTERNS))
+    errors = list(require_list(records, "a non-empty list of objects with name and types", MAX_PATTERNS))
     yield from errors
     if errors:
         return
@@ -382,7 +349,7 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
 
 
 def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
-    allowed = "an RE2 expression that the whole relative name must match"
+    allowed = "a valid RE2 pattern"
     errors = list(require_string(pattern, allowed))
     yield from errors
     if errors or pattern.text is None:
@@ -390,7 +357,7 @@ def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
     try:
         sizes.append(Pattern(pattern.text).size)
     except PatternError as error:
-        yield pattern.error(f"{allowed}; this one is refused: {error}")
+        yield pattern.error(f"{allowed} ({error})")
 
 
 def _validate_types(types: Field) -> Iterator[FieldError]:
@@ -408,16 +375,12 @@ ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider")
 
 
 def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
-    """Return everything that is wrong with a Zone.
-
-    `old` is the stored object on an update; `resolution` what its spec.provider means.
-    """
     spec = Field("", new).child("spec")
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.ZONE, new)
     errors = [] if old is not None else list(_validate_zone_name(Field("", new).at("metadata.name")))
     errors += require_string(spec.child("domainName"), EXPECTED_HOST)
-    errors += validate_reference(spec.child("zoneClassRef"), "the ZoneClass of the zone")
+    errors += validate_reference(spec.child("zoneClassRef"), "a ZoneClass reference")
     errors += require_provider(spec)
     if old is not None:
         errors += validate_immutable(spec, Field("spec", old.get("spec")), ZONE_IMMUTABLE_FIELDS)
@@ -430,9 +393,9 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
 
 
 def _validate_zone_name(name: Field) -> Iterator[FieldError]:
-    """Object to a name that a further part of another zone's ledger would have."""
+    """Reject a name that could collide with a ZoneUnit part of another Zone."""
     if name.text and PART_NAME.fullmatch(name.text):
-        yield name.error("a name that does not end in .part-<digits>; such names belong to the parts of ledgers")
+        yield name.error("a name that does not end in .part-<digits> (reserved for ZoneUnits)")
 
 
 RECORD_SET_IMMUTABLE_FIELDS: Final = ("zoneRef", "provider", "type", "name")
@@ -441,11 +404,7 @@ RECORD_SET_IMMUTABLE_FIELDS: Final = ("zoneRef", "provider", "type", "name")
 def validate_record_set(
     new: Manifest, old: Manifest | None, resolution: Resolution, domain: str | None
 ) -> list[FieldError]:
-    """Return everything that is wrong with a RecordSet.
-
-    `old` is the stored object on an update; `resolution` what its spec.provider means; `domain` the domain name of its Zone
-    when the Zone is known.
-    """
+    """Return all errors in a RecordSet. `domain` is its Zone's domain name, or None if the Zone does not exist."""
     spec = Field("", new).child("spec")
     contract = resolution if isinstance(resolution, Contract) else None
     rules = ClaimRules(contract, ClaimKind.RECORD_SET, new)
@@ -467,7 +426,7 @@ def validate_record_set(
 
 
 def _require_record_identity(spec: Field) -> Iterator[FieldError]:
-    yield from validate_reference(spec.child("zoneRef"), "the Zone of the record set")
+    yield from validate_reference(spec.child("zoneRef"), "a Zone reference")
     yield from require_provider(spec)
     yield from require_string(spec.child("type"), f"one of {', '.join(RecordType)}")
     if spec.child("type").text:
@@ -481,16 +440,16 @@ def _validate_ttl(ttl: Field, required: ToggleState) -> Iterator[FieldError]:
 
 
 def _validate_name_length(name: Field, domain: str | None) -> Iterator[FieldError]:
-    """Object to a name that is well-formed but does not fit in its zone (RFC 1035 section 2.3.4)."""
+    """Reject a name that is too long once the zone's domain is appended (RFC 1035 section 2.3.4)."""
     if domain is None or not name.text or validate_owner_name(name.text, allow_underscore=True):
         return
     if error := validate_name_length(OwnerName(name.text), Fqdn(domain)):
-        yield name.error(f"a name that fits in the zone {domain}; {error}")
+        yield name.error(f"a name that fits in the zone {domain} ({error})")
 
 
-EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a zone"
+EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6) without a scope ID"
 EXPECTED_DIGEST: Final = (
-    "sha256: and 64 hex digits, the digest of the claim's spec as JSON with sorted keys and no spaces"
+    "sha256:<64 hex digits>, the digest of the RecordWithdrawal's spec as compact JSON with sorted keys"
 )
 MAX_UID_CHARS: Final = 128
 MAX_KIND_CHARS: Final = 63
@@ -502,11 +461,11 @@ _KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]*\Z")
 
 
 def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
-    """Return everything that is wrong with a RecordWithdrawal; `resolution` is None when its spec was judged before."""
+    """Return all errors in a RecordWithdrawal. `resolution` is None if the spec is unchanged."""
     root = Field("", new)
     spec, metadata = root.child("spec"), root.child("metadata")
     errors = list(_forbid_owners_and_finalizers(metadata))
-    errors += validate_reference(spec.child("zoneRef"), "the Zone that the name belongs to")
+    errors += validate_reference(spec.child("zoneRef"), "a Zone reference")
     errors += require_provider(spec)
     errors += require_string(spec.child("name"), EXPECTED_OWNER)
     errors += validate_owner_field(spec.child("name"), RecordType.A)
@@ -519,19 +478,18 @@ def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolut
 
 
 def validate_waiver(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with a RecordWithdrawalWaiver."""
     root = Field("", new)
     spec = root.child("spec")
     errors = list(_forbid_owners_and_finalizers(root.child("metadata")))
     claim = spec.child("claimRef")
-    shape_errors = list(require_object(claim, "name and uid of a RecordWithdrawal in the same namespace"))
+    shape_errors = list(require_object(claim, "the name and uid of a RecordWithdrawal in the same namespace"))
     errors += shape_errors
     if not shape_errors:
         errors += require_object_name(claim.child("name"))
         errors += _require_bounded(claim.child("uid"), "the UID of the RecordWithdrawal", MAX_UID_CHARS)
     errors += _require_digest(spec.child("specDigest"))
     errors += _require_address(spec.child("address"))
-    message = f"why the address is released, 1 to {MAX_REASON_CHARS} characters"
+    message = f"a justification of 1 to {MAX_REASON_CHARS} characters"
     errors += _require_bounded(spec.child("reason"), message, MAX_REASON_CHARS)
     errors += require_reservation(spec.child("reservationRef"))
     if old is not None:
@@ -540,9 +498,11 @@ def validate_waiver(new: Manifest, old: Manifest | None) -> list[FieldError]:
 
 
 def require_reservation(ref: Field) -> Iterator[FieldError]:
-    """Object to a reference to a reservation that has not the shape of one; what it names is nobody's business here."""
+    """Validate the format of a reservation reference. The referenced object is not looked up."""
     shape_errors = list(
-        require_object(ref, "group, kind, name and uid of what holds the address, and its namespace if it has one")
+        require_object(
+            ref, "a reference to the address reservation, with group, kind, name, uid and an optional namespace"
+        )
     )
     yield from shape_errors
     if shape_errors:
@@ -550,7 +510,7 @@ def require_reservation(ref: Field) -> Iterator[FieldError]:
     group, namespace, kind = ref.child("group"), ref.child("namespace"), ref.child("kind")
     if not group.present or group.text is None:
         reason = FieldErrorType.TYPE_INVALID if group.present else FieldErrorType.REQUIRED
-        yield group.error("an API group, empty for the core group", reason)
+        yield group.error("an API group (empty for the core group)", reason)
     elif group.text:
         yield from require_object_name(group)
     yield from require_string(kind, "a kind in CamelCase")
@@ -566,7 +526,7 @@ def _forbid_owners_and_finalizers(metadata: Field) -> Iterator[FieldError]:
     for name in ("ownerReferences", "finalizers"):
         if metadata.child(name).size:
             yield metadata.child(name).error(
-                "nothing; the object is kept and deleted by people alone", FieldErrorType.FORBIDDEN
+                "omitted (this object is an audit record and is deleted manually)", FieldErrorType.FORBIDDEN
             )
 
 
@@ -583,7 +543,7 @@ def _validate_address_label(labels: Field, address: Field) -> Iterator[FieldErro
     label, expected = Field(f"{labels.path}[{ADDRESS_LABEL}]", actual), address_label(address.text)
     if actual != expected:
         reason = FieldErrorType.INVALID if label.present else FieldErrorType.REQUIRED
-        yield label.error(f'"{expected}", the hex of the packed address', reason)
+        yield label.error(f'"{expected}" (spec.address in hex)', reason)
 
 
 def _require_digest(digest: Field) -> Iterator[FieldError]:

@@ -1,15 +1,7 @@
-"""AdmissionReview (admission.k8s.io/v1): what an API server asks and what it is answered.
+"""AdmissionReview (admission.k8s.io/v1) handlers for each resource and subresource.
 
-Owns the two shapes and the words of a refusal. Decides nothing.
-
-What admission asks about other objects: a small protocol that the manager backs by its informers.
-
-Owns no cache. An answer of None means that the object is known not to exist; whoever cannot tell raises LookupUnavailableError.
-
-Handlers of AdmissionReviews, one for each resource and subresource: gather what the object names, judge, answer.
-
-The same handlers stand behind the TLS server and in process in the embedded API. They have no side effects, so a dry run is
-like any other request.
+The webhook server and the embedded API server share these handlers. They have no side effects, so dry runs need
+no special handling.
 """
 
 from __future__ import annotations
@@ -57,7 +49,7 @@ MAX_REPORTED_ERRORS: Final = 200
 
 
 class Operation(StrEnum):
-    """What the request does to the object."""
+    """The operation of an admission request."""
 
     CREATE = "CREATE"
     UPDATE = "UPDATE"
@@ -66,12 +58,12 @@ class Operation(StrEnum):
 
 
 class ReviewError(ValueError):
-    """A body that is no AdmissionReview request; the text names the field, what was found and what is allowed."""
+    """A request body that is not a valid AdmissionReview."""
 
 
 @dataclass(frozen=True, slots=True)
 class AdmissionRequest:
-    """One question of an API server; `new` is None on a DELETE, `old` on a CREATE."""
+    """A parsed admission request. `new` is None for DELETE and `old` is None for CREATE."""
 
     uid: str
     operation: Operation
@@ -84,25 +76,25 @@ class AdmissionRequest:
 
     @property
     def object(self) -> Mapping[str, Any]:
-        """The object that the request writes, an empty one when it writes none."""
+        """The new object, or an empty mapping for DELETE."""
         return self.new or {}
 
 
 def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
-    """Read the request of a review. Raises ReviewError."""
+    """Parse an AdmissionReview. Raise ReviewError if it is malformed."""
     if review.get("apiVersion") != API_VERSION or review.get("kind") != KIND:
         result = f"{review.get('apiVersion')!r}, {review.get('kind')!r}"
-        raise ReviewError(f"apiVersion and kind: found {result}, allowed: {API_VERSION}, {KIND}")
+        raise ReviewError(f"apiVersion and kind: must be {API_VERSION} and {KIND}, got {result}")
     request = _get_object(review, "request")
     uid = request.get("uid")
     if not isinstance(uid, str) or not uid:
-        raise ReviewError(f"request.uid: found {uid!r}, allowed: a text that is not empty")
+        raise ReviewError(f"request.uid: must be a non-empty string, got {uid!r}")
     kind = _get_object(request, "kind")
     operation = _parse_operation(request.get("operation"))
     new, old = request.get("object"), request.get("oldObject")
     needed = "oldObject" if operation is Operation.DELETE else "object"
     if not isinstance(request.get(needed), Mapping):
-        raise ReviewError(f"request.{needed}: found {type(request.get(needed)).__name__}, allowed: an object")
+        raise ReviewError(f"request.{needed}: must be an object, got {type(request.get(needed)).__name__}")
     return AdmissionRequest(
         uid=uid,
         operation=operation,
@@ -116,16 +108,15 @@ def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
 
 
 def allow(uid: str) -> dict[str, Any]:
-    """Return the review that lets the request pass."""
     return _build_review({"uid": uid, "allowed": True})
 
 
 def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, Any]:
-    """Return the review that refuses the request and names its faults (code 422, reason Invalid)."""
+    """Return a 422 Invalid response that lists the errors."""
     reported = errors[:MAX_REPORTED_ERRORS]
     rest = len(errors) - len(reported)
     lines = [f"- {error}" for error in reported] + ([f"- and {rest} more"] if rest else [])
-    count = "1 fault" if len(errors) == 1 else f"{len(errors)} faults"
+    count = "1 error" if len(errors) == 1 else f"{len(errors)} errors"
     causes = [{"reason": error.reason.value, "message": error.message, "field": error.field} for error in reported]
     details = {"name": request.name, "group": request.group, "kind": request.kind, "causes": causes}
     message = f"{request.kind} {request.name or 'without a name'} has {count}:\n" + "\n".join(lines)
@@ -133,13 +124,13 @@ def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, A
 
 
 def forbid(request: AdmissionRequest, message: str) -> dict[str, Any]:
-    """Return the review that refuses the request as such (code 403, reason Forbidden)."""
+    """Return a 403 Forbidden response."""
     details = {"name": request.name, "group": request.group, "kind": request.kind}
     return _build_denial(request.uid, 403, "Forbidden", message, details)
 
 
 def deny_retryable(request: AdmissionRequest, message: str) -> dict[str, Any]:
-    """Return the review that refuses the request for now (code 503, reason ServiceUnavailable)."""
+    """Return a 503 ServiceUnavailable response that asks the client to retry."""
     details = {"name": request.name, "group": request.group, "kind": request.kind, "retryAfterSeconds": 1}
     return _build_denial(request.uid, 503, "ServiceUnavailable", message, details)
 
@@ -165,7 +156,7 @@ def _build_review(response: Mapping[str, Any]) -> dict[str, Any]:
 def _get_object(parent: Mapping[str, Any], field: str) -> Mapping[str, Any]:
     value = parent.get(field)
     if not isinstance(value, Mapping):
-        raise ReviewError(f"{field}: found {type(value).__name__}, allowed: an object")
+        raise ReviewError(f"{field}: must be an object, got {type(value).__name__}")
     return value
 
 
@@ -173,15 +164,15 @@ def _parse_operation(value: object) -> Operation:
     try:
         return Operation(str(value))
     except ValueError:
-        raise ReviewError(f"request.operation: found {value!r}, allowed: {', '.join(Operation)}") from None
+        raise ReviewError(f"request.operation: must be one of {', '.join(Operation)}, got {value!r}") from None
 
 
 class LookupUnavailableError(Exception):
-    """The object cannot be read at the moment; the request is refused as one to repeat."""
+    """A temporary failure to read a referenced object. The request is denied as retryable."""
 
 
 class ObjectReader(Protocol):
-    """Reads of single objects. Implementations confirm a miss of their cache at the API server before they answer None."""
+    """A reader of referenced objects. It must confirm a cache miss with the API server before returning None."""
 
     async def provider(self, name: str) -> Provider | None:
         """Return the Provider of that name. Raises LookupUnavailableError."""
@@ -191,15 +182,13 @@ class ObjectReader(Protocol):
 
 
 class NullReader:
-    """Reads nothing: for whoever wants to know where admission stands and never asks it to judge."""
+    """A reader whose lookups always fail, for callers that only list the hooks."""
 
     async def provider(self, name: str) -> Provider | None:
-        """Raises LookupUnavailableError."""
-        raise LookupUnavailableError(f"Provider {name} is not read here")
+        raise LookupUnavailableError(f"cannot read Provider {name}: no API client is configured")
 
     async def zone(self, key: ObjectKey) -> Zone | None:
-        """Raises LookupUnavailableError."""
-        raise LookupUnavailableError(f"Zone {key} is not read here")
+        raise LookupUnavailableError(f"cannot read Zone {key}: no API client is configured")
 
 
 _log = structlog.get_logger(__name__)
@@ -214,7 +203,7 @@ WRITES: Final = frozenset({Operation.CREATE, Operation.UPDATE})
 
 @dataclass(frozen=True, slots=True)
 class AdmissionHook:
-    """One place where admission stands: the resource, its subresource, the operations it is asked about, and the handler."""
+    """An admission handler and the resource, subresource and operations that it validates."""
 
     resource: ResourceRef
     subresource: str | None
@@ -229,7 +218,7 @@ class AdmissionHook:
 
 
 class AdmissionHandlers:
-    """Validating admission of the core kinds, and of those that providers bring along.
+    """The admission handlers for the core kinds and for provider-specific kinds.
 
     `cached_unit` reads a ZoneUnit from a cache that may lag.
     """
@@ -246,7 +235,6 @@ class AdmissionHandlers:
         self._contracts = ContractCache()
 
     def hooks(self) -> tuple[AdmissionHook, ...]:
-        """Return every hook, for the embedded API to mount, the server to route and the webhook configuration to list."""
         return (
             AdmissionHook(PROVIDERS, None, WRITES, _make_handler("spec", self._validate_provider)),
             AdmissionHook(ZONE_CLASSES, None, WRITES, _make_handler("spec", self._validate_zone_class)),
@@ -257,7 +245,7 @@ class AdmissionHandlers:
             AdmissionHook(RECORD_SETS, "status", UPDATES, _make_handler("status", self._validate_record_set_status)),
             AdmissionHook(ZONE_UNITS, None, WRITES | DELETES, self._unit_handler()),
             AdmissionHook(ZONE_UNITS, "status", UPDATES, _make_handler("status", self._validate_zone_unit_status)),
-            # What these may have in their metadata is a rule of theirs, so that a change of it is judged too.
+            # Withdrawals and waivers have metadata rules, so metadata-only updates are validated too.
             AdmissionHook(RECORD_WITHDRAWALS, None, WRITES, _make_handler(None, self._validate_withdrawal)),
             AdmissionHook(
                 RECORD_WITHDRAWALS, "status", UPDATES, _make_handler("status", self._validate_withdrawal_status)
@@ -353,17 +341,15 @@ class AdmissionHandlers:
         return forbid(request, error) if error else allow(request.uid)
 
     async def _resolve(self, request: AdmissionRequest) -> Resolution:
-        """Return what `spec.provider` of an object means."""
         ref = provider_ref(request.object)
         return self._contracts.resolve(await self._reader.provider(ref.name), ref) if ref else None
 
     async def _resolve_storage(self, request: AdmissionRequest) -> StorageResolution:
-        """Return the storage version of an object's Provider."""
         ref = provider_ref(request.object)
         return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
 
     async def _lookup_domain(self, request: AdmissionRequest) -> str | None:
-        """Return the domain name of the Zone that a RecordSet names, None when the Zone is not there."""
+        """Return the domain name of a RecordSet's Zone, or None if the Zone does not exist."""
         zone_ref = Field("", request.object).at("spec.zoneRef")
         namespace, name = zone_ref.child("namespace").text or request.namespace, zone_ref.child("name").text
         if not namespace or not name or not is_subdomain(name):
@@ -373,9 +359,9 @@ class AdmissionHandlers:
 
 
 def _make_handler(section: str | None, validate: Validator) -> Handler:
-    """Return the handler that refuses what `judge` finds faults with, unless `part` of the object stays as it was; None is all of it.
+    """Return a handler that runs `validate` when `section` changes, or on every write if `section` is None.
 
-    What was admitted stays so: a change of metadata needs no Provider, and no finalizer hangs on one that has gone.
+    Skipping unchanged sections allows finalizers to be removed after the Provider has been deleted.
     """
 
     async def respond(request: AdmissionRequest) -> dict[str, Any]:
@@ -393,18 +379,17 @@ def _make_handler(section: str | None, validate: Validator) -> Handler:
 async def _handle_request(
     request: AdmissionRequest, respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
 ) -> dict[str, Any]:
-    """Answer a request; one that needs an object that cannot be read at the moment is refused as one to repeat."""
+    """Call `respond` and turn a failed lookup into a retryable denial."""
     try:
         return await respond(request)
     except LookupUnavailableError as error:
         _log.warning("admission.lookup_unavailable", kind=request.kind, name=request.name, error=str(error))
         return deny_retryable(
-            request, f"{request.kind} {request.name} cannot be judged at the moment, try again: {error}"
+            request, f"{request.kind} {request.name} cannot be validated right now; try again: {error}"
         )
 
 
 def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:
-    """Yield the hooks at which the kinds of providers are judged, none for those that their schema says enough of."""
     for extension in kinds:
         if extension.validate_spec is not None:
             yield AdmissionHook(

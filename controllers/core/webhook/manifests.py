@@ -1,7 +1,6 @@
-"""What a cluster needs to call the webhook: the ValidatingWebhookConfiguration, the Service in front of the managers, certificates.
+"""Manifests for the webhook: its ValidatingWebhookConfiguration, Service and cert-manager resources.
 
-Made from the hooks themselves, so that no place of admission is forgotten. Certificates are cert-manager's: a root that stays, and a
-serving certificate below it that may be renewed at any moment without the API server noticing. Never talks to an API.
+A long-lived root CA signs the serving certificate, so renewals do not change the API server's caBundle.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ ROOT_CA_NAME: Final = "dns-api-webhook-root"
 SECRET_NAME: Final = "dns-api-webhook-tls"
 CONFIGURATION_NAME: Final = "dns-api"
 TIMEOUT_S: Final = 10
-"""More than a request may take in the server, so that a late answer still is the server's own."""
+"""Longer than the webhook's own request timeout, so that clients see the webhook's error message."""
 
 MANAGER_LABELS: Final = {"app.kubernetes.io/name": "dns-api", "app.kubernetes.io/component": "manager"}
 _CERT_MANAGER: Final = "cert-manager.io/v1"
@@ -30,7 +29,7 @@ _ROOT_VALIDITY: Final = "87600h0m0s"
 def webhook_manifests(
     hooks: Iterable[AdmissionHook], namespace: str = NAMESPACE
 ) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield (file name, manifest), those first that others name."""
+    """Yield (file name, manifest) pairs in dependency order."""
     self_signed: dict[str, Any] = {"selfSigned": {}}
     root = {
         "isCA": True,
@@ -59,10 +58,7 @@ def webhook_manifests(
 
 
 def validating_webhook_configuration(hooks: Iterable[AdmissionHook], namespace: str = NAMESPACE) -> dict[str, Any]:
-    """Return the ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1) with one webhook for each hook.
-
-    The authority that signs the serving certificate is filled in by cert-manager, as the annotation asks.
-    """
+    """Return a ValidatingWebhookConfiguration with one webhook per hook. cert-manager injects the caBundle."""
     return {
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingWebhookConfiguration",

@@ -1,7 +1,4 @@
-"""Validation of Providers: the contract itself, before any claim is written for it.
-
-Everything that claims are later judged by is compiled here, so that a broken contract is refused when it is applied.
-"""
+"""Validation of Providers. All schemas and rules are compiled, so errors surface when the Provider is applied."""
 
 from __future__ import annotations
 
@@ -42,11 +39,10 @@ _KIND: Final = re.compile(r"[A-Z][A-Za-z0-9]{0,62}\Z")
 
 
 def validate_provider(new: Manifest) -> list[FieldError]:
-    """Return everything that is wrong with a Provider."""
     root = Field("", new)
     spec, name = root.child("spec"), root.at("metadata.name").text or "the Provider"
     versions = spec.child("versions")
-    errors = list(require_string(spec.at("display.name"), "a name to show to people"))
+    errors = list(require_string(spec.at("display.name"), "a human-readable name"))
     field_errors = list(require_list(versions, "a list with at least one version", MAX_VERSIONS))
     errors += field_errors
     if field_errors:
@@ -77,7 +73,9 @@ def _validate_storage(versions: Field, items: list[Field]) -> Iterator[FieldErro
             yield from _require_bool(item.child(flag))
     count = sum(item.child("storage").value is True for item in items)
     if count != 1:
-        yield FieldError(versions.path, f"{count or 'no'} versions with storage: true", "exactly one")
+        yield FieldError(
+            versions.path, f"{count or 'no'} versions with storage: true", "a list with exactly one storage version"
+        )
 
 
 def _require_bool(flag: Field) -> Iterator[FieldError]:
@@ -128,11 +126,11 @@ def _validate_reason(item: Field, target: ClaimKind) -> Iterator[FieldError]:
     yield from require_string(reason, REASON_NAME)
     if reason.text and not _REASON.match(reason.text):
         yield reason.error(REASON_NAME)
-    yield from require_string(item.child("description"), "a text that says when the reason is given")
+    yield from require_string(item.child("description"), "a description of when the reason is reported")
     core = target.reasons or {}
     if any((kind.text, status.text) == pair and reason.text in core_reasons for pair, core_reasons in core.items()):
         yield reason.error(
-            f"a reason that core does not give itself with {kind.text}={status.text}", FieldErrorType.DUPLICATE
+            f"different from the built-in reasons for {kind.text}={status.text}", FieldErrorType.DUPLICATE
         )
 
 
@@ -145,32 +143,32 @@ def _validate_identity(identity: Field) -> Iterator[FieldError]:
     if not identity.present:
         return
     resource = identity.child("resource")
-    errors = list(require_object(resource, "group, kind and scope of the identity kind"))
+    errors = list(require_object(resource, "an object with the identity's group, kind and scope"))
     yield from errors
     if errors:
         return
     group, kind, scope = resource.child("group"), resource.child("kind"), resource.child("scope")
     yield from require_string(group, "an API group")
     if group.text and not is_subdomain(group.text):
-        yield group.error("an API group: a DNS subdomain")
+        yield group.error("an API group (a DNS subdomain)")
     yield from require_string(kind, "a kind in CamelCase")
     if kind.text and not _KIND.match(kind.text):
         yield kind.error("a kind in CamelCase")
     if scope.present and scope.value != "Namespaced":
-        yield scope.error("Namespaced, since an identity lives beside its ZoneClass", FieldErrorType.NOT_SUPPORTED)
+        yield scope.error(
+            "Namespaced (an identity is in the same namespace as its ZoneClass)", FieldErrorType.NOT_SUPPORTED
+        )
 
 
 def _validate_conversions(version: Field) -> Iterator[FieldError]:
-    """Object to a conversion on the storage version, and to its lack on a served version with payloads to convert."""
+    """Forbid conversions on the storage version, and require them on other served versions that have payloads."""
     storage, served = version.child("storage").value, version.child("served").value
     for target in ClaimKind:
         contract = version.child(target.value)
         conversion = contract.child("conversion")
         if storage is True and conversion.present:
-            yield conversion.error(
-                "nothing on the storage version, to which others are converted", FieldErrorType.FORBIDDEN
-            )
+            yield conversion.error("omitted on the storage version", FieldErrorType.FORBIDDEN)
         payloads = [name for name in target.payloads if contract.child("schemas").child(name).present]
         if storage is False and served is True and payloads and not conversion.present:
-            allowed = f"toStorage, which converts {' and '.join(payloads)} to the storage version"
+            allowed = f"a toStorage conversion for {' and '.join(payloads)}"
             yield conversion.error(allowed, FieldErrorType.REQUIRED)

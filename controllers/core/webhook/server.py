@@ -1,12 +1,4 @@
-"""The serving certificate of the webhook: loaded from files, and loaded again when they change.
-
-A new pair is tried before it is used, so that files caught between two writes change nothing. Connections that are open keep
-the certificate they began with.
-
-The webhook server: admission hooks over HTTPS, as an API server calls them, and health for whoever watches the process.
-
-Owns sockets, bounds and timeouts. Decides nothing and keeps nothing, so any number of replicas may serve at once.
-"""
+"""The stateless HTTPS server for admission hooks and health checks, with certificate reloading."""
 
 from __future__ import annotations
 
@@ -32,14 +24,14 @@ POLL_INTERVAL_S: Final = 10.0
 
 
 class CertificateError(ValueError):
-    """A certificate and key that cannot be used; the text names the files and why."""
+    """A certificate, key or client CA bundle that cannot be loaded."""
 
 
 class ServingCertificate:
-    """A certificate and its key; `context` is what a server listens with."""
+    """A reloadable TLS key pair. Servers listen with `context`."""
 
     def __init__(self, certificate: Path, key: Path) -> None:
-        """Load the pair. Raises CertificateError."""
+        """Load the key pair. Raise CertificateError if it is invalid."""
         self._certificate, self._key = certificate, key
         self._client_ca = ""
         self._loaded_versions = self._file_versions()
@@ -48,9 +40,10 @@ class ServingCertificate:
         self.context.sni_callback = self._select_context
 
     def set_client_ca(self, ca_pem: str) -> None:
-        """From now on ask clients for a certificate of these authorities; who has none may come in too, and is nobody then.
+        """Request optional client certificates signed by these CAs. Clients without one are anonymous.
 
-        Raises CertificateError when there is no authority in the text; everything stays as it was then.
+        Raises:
+            CertificateError: The bundle is invalid. The previous configuration stays in effect.
         """
         before, self._client_ca = self._client_ca, ca_pem
         try:
@@ -58,18 +51,18 @@ class ServingCertificate:
         except CertificateError:
             self._client_ca = before
             raise
-        # What a handshake asks for comes from the context that it began with, whom it trusts from the current one.
+        # OpenSSL takes the verify mode from the initial context and the trusted CAs from the selected one.
         self.context.verify_mode = ssl.CERT_OPTIONAL
 
     def reload(self) -> bool:
-        """Load the pair again when its files have changed; say whether a new one is in use."""
+        """Reload changed files and return whether a new key pair is in use. An invalid pair is logged and skipped."""
         versions = self._file_versions()
         if versions == self._loaded_versions:
             return False
         try:
             self._current = self._load()
         except CertificateError as error:
-            _log.warning("webhook.certificate_refused", error=str(error))
+            _log.warning("webhook.certificate_reload_failed", error=str(error))
             return False
         self._loaded_versions = versions
         _log.info("webhook.certificate_reloaded", file=str(self._certificate))
@@ -82,7 +75,7 @@ class ServingCertificate:
             self.reload()
 
     def _select_context(self, connection: ssl.SSLObject, server_name: str | None, context: ssl.SSLContext) -> None:
-        """Give each new connection the pair that is current: OpenSSL asks at every ClientHello, named or not."""
+        """Use the current key pair. OpenSSL calls this for every ClientHello, even without SNI."""
         connection.context = self._current
 
     def _load(self) -> ssl.SSLContext:
@@ -97,11 +90,11 @@ class ServingCertificate:
             try:
                 context.load_verify_locations(cadata=self._client_ca)
             except (ssl.SSLError, ValueError) as error:
-                raise CertificateError(f"authorities of clients: {error}") from error
+                raise CertificateError(f"invalid client CA bundle: {error}") from error
         return context
 
     def _file_versions(self) -> tuple[tuple[int, int, int] | None, ...]:
-        """What tells one writing of the files from the next; mounted Secrets are swapped by a link, hence the inode."""
+        """Fingerprint the files. The inode is included because the kubelet updates Secrets by swapping a symlink."""
         return tuple(_file_version(path) for path in (self._certificate, self._key))
 
 
@@ -116,7 +109,7 @@ def _file_version(path: Path) -> tuple[int, int, int] | None:
 DEFAULT_PORT: Final = 9443
 
 MAX_BODY_BYTES: Final = 8 * 1024 * 1024
-"""Two objects of the largest size that etcd takes, with what JSON and the request around them add."""
+"""Enough for the old and new object at etcd's size limit, plus encoding overhead."""
 
 _MAX_JSON_VALUES: Final = 750_000
 """A decoded JSON value takes about 100 bytes, however short its text is."""
@@ -130,9 +123,9 @@ _HTTP_LIMITS: Final = HttpLimits(connections=256, buffered_bytes=64 * 1024 * 102
 
 @dataclass(frozen=True, slots=True)
 class ServerLimits:
-    """Bounds of the server; times are those after which a connection or a request is given up.
+    """Size, concurrency and time limits of the webhook server.
 
-    A request is read before it takes one of the `in_flight` places, so that slow senders keep nobody from being answered.
+    A request counts toward `max_in_flight` only after its body is read, so slow clients cannot block others.
     """
 
     max_body_bytes: int = MAX_BODY_BYTES
@@ -145,12 +138,12 @@ Mount = Callable[[web.Application], None]
 
 
 class ListenError(OSError):
-    """The address cannot be taken; the text names it and says why."""
+    """A failure to bind the listen address."""
 
 
 @dataclass(frozen=True, slots=True)
 class WebhookConfig:
-    """Where hooks are served and with which certificate; a `host` of None means all addresses, port 0 any free one."""
+    """The webhook's listen address and certificate. `host=None` binds all addresses and port 0 picks a free port."""
 
     certificate: ServingCertificate
     host: str | None = None
@@ -159,7 +152,7 @@ class WebhookConfig:
 
 
 class WebhookServer:
-    """Serves hooks at their paths; an async context manager that listens while it is entered."""
+    """The webhook's HTTPS server. Use it as an async context manager."""
 
     def __init__(
         self,
@@ -172,7 +165,7 @@ class WebhookServer:
         mounts: Sequence[Mount] = (),
         drain_delay_s: float = 0.0,
     ) -> None:
-        """Take what to serve; `port` 0 takes any free one, a `host` of None all addresses. `mounts` add paths of their own."""
+        """Configure the routes. Each of `mounts` can add more; see WebhookConfig for `host` and `port`."""
         self._certificate = certificate
         self._limits = limits or ServerLimits()
         self._address = (host, port)
@@ -191,11 +184,11 @@ class WebhookServer:
 
     @property
     def port(self) -> int:
-        """The port that is listened on."""
+        """The bound port."""
         return self._listener.port
 
     async def __aenter__(self) -> WebhookServer:
-        """Listen. Raises ListenError."""
+        """Start listening. Raise ListenError if the address cannot be bound."""
         host, port = self._address
         try:
             await self._listener.listen(host, port)
@@ -235,15 +228,15 @@ class WebhookServer:
                 limits = self._limits
                 return _text_response(
                     504,
-                    f"the request was not read within {limits.read_timeout_s} s and answered within {limits.request_timeout_s} s",
+                    f"request timed out (limits: {limits.read_timeout_s} s to read the body, {limits.request_timeout_s} s in total)",
                 )
             except ReviewError as error:
                 return _text_response(400, str(error))
             except web.HTTPException:
                 raise
-            except Exception:  # noqa: BLE001 - the socket edge: one request must not end the server
+            except Exception:  # noqa: BLE001 - one failed request must not stop the server
                 _log.exception("webhook.failed", path=hook.path)
-                return _text_response(500, "the request could not be judged; the manager's log says why")
+                return _text_response(500, "internal error during validation; see the manager's log")
 
         return serve
 
@@ -260,7 +253,7 @@ class WebhookServer:
     async def _read(self, request: web.Request) -> bytes:
         if request.content_type != "application/json":
             raise web.HTTPUnsupportedMediaType(
-                text=f"Content-Type: found {request.content_type}, allowed: application/json"
+                text=f"Content-Type: must be application/json, got {request.content_type}"
             )
         async with asyncio.timeout(self._limits.read_timeout_s):
             return await request.read()
@@ -310,9 +303,9 @@ def _parse_review(body: bytes) -> dict[str, Any]:
     try:
         review = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise ReviewError(f"body: found no JSON ({error}), allowed: an AdmissionReview") from error
+        raise ReviewError(f"body: must be an AdmissionReview, got invalid JSON ({error})") from error
     if not isinstance(review, dict):
-        raise ReviewError(f"body: found {type(review).__name__}, allowed: an AdmissionReview")
+        raise ReviewError(f"body: must be an AdmissionReview, got {type(review).__name__}")
     return review
 
 

@@ -1,13 +1,7 @@
-"""Validation of `conditions` in a status: which types a kind has, and which reason may stand with which status.
+"""Validation of status subresources.
 
-Reasons are core's and those that the Provider's storage version adds. Judges words, never whether a condition is true.
-
-Validation of the status of claims and classes: the fields that every controller writes alike.
-
-Provider data and reasons are judged by the storage version of the Provider, since it is the one that controllers write in. What
-an update leaves as it was is not judged again.
-
-Validation of the status of withdrawals and waivers: a closed table of reasons, short messages, public evidence only.
+Provider data and reasons are validated against the Provider's storage version, which controllers write. Unchanged
+values are not validated again.
 """
 
 from __future__ import annotations
@@ -39,13 +33,13 @@ MAX_GENERATION: Final = 2**63 - 1
 ReasonTable = Mapping[Any, frozenset[Any]]
 """Reasons by (type, status)."""
 ReasonPredicate = Callable[[str, str, str], bool]
-"""Whether the Provider adds a reason, by type, status and reason."""
+"""A function that returns whether the Provider declares a (type, status, reason)."""
 
 
 def validate_conditions(
     conditions: Field, reasons: ReasonTable, declares_reason: ReasonPredicate, max_generation: int = MAX_GENERATION
 ) -> Iterator[FieldError]:
-    """Object to conditions outside the tables or decided for a generation past `limit_generation`."""
+    """Reject conditions with an unknown type or reason, or an observedGeneration above `max_generation`."""
     if not conditions.present or conditions.value == []:
         return
     errors = list(require_list(conditions, "a list of conditions", MAX_CONDITIONS))
@@ -68,7 +62,7 @@ def _validate_condition(item: Field, reasons: ReasonTable, declares_reason: Reas
     errors += [*require_string(status, f"one of {', '.join(ConditionStatus)}")] or [
         *validate_enum(status, list(ConditionStatus))
     ]
-    errors += require_string(reason, "a reason of the condition")
+    errors += require_string(reason, "a condition reason")
     yield from errors
     message = item.child("message")
     if message.text is not None and len(message.text) > MAX_MESSAGE_CHARS:
@@ -82,18 +76,17 @@ def _validate_condition(item: Field, reasons: ReasonTable, declares_reason: Reas
         for entry in allowed_reasons
     }
     if reason.text not in core_reasons and not declares_reason(kind.text, status.text, reason.text):
-        allowed = f"with {kind.text}={status.text} one of {', '.join(sorted(core_reasons))}, or what the Provider adds"
+        allowed = f"a reason for {kind.text}={status.text} ({', '.join(sorted(core_reasons))}, or one that the Provider declares)"
         yield reason.error(allowed, FieldErrorType.NOT_SUPPORTED)
 
 
 MAX_NAME_SERVERS: Final = 64
 
 StorageResolution = Contract | UnresolvedVersion | None
-"""The storage version of the object's Provider, why there is none, or None when the object names no Provider."""
+"""The result of resolving the Provider's storage version, or None if `spec.provider` is malformed."""
 
 
 def validate_zone_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
-    """Return everything that is wrong with the status of a Zone; `old` is the stored object."""
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
     errors = list(_validate_generation(status, new))
@@ -109,7 +102,6 @@ def validate_zone_status(new: Manifest, old: Manifest | None, storage: StorageRe
 
 
 def validate_record_set_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
-    """Return everything that is wrong with the status of a RecordSet; `old` is the stored object."""
     status, before = _status_field(new), _status_field(old)
     conditions, data = status.child("conditions"), status.at("provider.data")
     errors = list(_validate_generation(status, new))
@@ -124,7 +116,6 @@ def validate_record_set_status(new: Manifest, old: Manifest | None, storage: Sto
 
 
 def validate_zone_class_status(new: Manifest) -> list[FieldError]:
-    """Return everything that is wrong with the status of a ZoneClass."""
     status = _status_field(new)
     errors = list(_validate_generation(status, new))
     errors += validate_conditions(status.child("conditions"), ZONE_CLASS_REASONS, lambda *_: False, generation_of(new))
@@ -132,31 +123,31 @@ def validate_zone_class_status(new: Manifest) -> list[FieldError]:
 
 
 def generation_of(manifest: Manifest) -> int:
-    """Return `metadata.generation`, 0 when there is none."""
     return Field("", manifest).at("metadata.generation").integer or 0
 
 
 def provider_reason_predicate(storage: StorageResolution, target: ClaimKind) -> ReasonPredicate:
-    """Return what tells whether the Provider adds a reason for conditions of a kind."""
     if not isinstance(storage, Contract):
         return lambda *_: False
     return lambda kind, status, reason: storage.declares_reason(target, kind, status, reason)
 
 
 def validate_provider_data(data: Field, storage: StorageResolution, target: ClaimKind) -> Iterator[FieldError]:
-    """Object to public provider data that the storage version does not describe, or that nothing describes."""
+    """Validate `provider.data` against the storage version. It must be empty if that version is unresolved."""
     if isinstance(storage, Contract):
         yield from storage.validate_status_data(target, data)
     elif data.present and data.value != {}:
-        message = f": {storage.message}" if storage else ""
-        yield data.error(f"nothing while no Provider describes it{message}", FieldErrorType.INVALID_PROVIDER)
+        message = f" ({storage.message})" if storage else ""
+        yield data.error(
+            f"omitted while the Provider's storage version is unresolved{message}", FieldErrorType.INVALID_PROVIDER
+        )
 
 
 def validate_name_servers(servers: Field) -> Iterator[FieldError]:
-    """Object to names of servers that are not canonical or stand twice."""
+    """Reject invalid or duplicate name server hostnames."""
     if not servers.present or servers.value == []:
         return
-    errors = list(require_list(servers, "a list of names of servers", MAX_NAME_SERVERS))
+    errors = list(require_list(servers, "a list of name servers", MAX_NAME_SERVERS))
     yield from errors
     if errors:
         return
@@ -175,14 +166,14 @@ def _is_unchanged(field: Field, before: Field) -> bool:
 
 
 def _validate_generation(status: Field, manifest: Manifest) -> Iterator[FieldError]:
-    """Object to an observed generation that the object has not reached."""
+    """Reject an observedGeneration that is greater than the object's generation."""
     observed = status.child("observedGeneration")
     if observed.present:
         yield from require_integer(observed, 0, generation_of(manifest))
 
 
 def _validate_zone(zone: Field, manifest: Manifest) -> Iterator[FieldError]:
-    """Object to a zone that is not the one of the spec, and to anything beside its reference."""
+    """Require `status.zone` to contain only a reference that matches `spec.zoneRef`."""
     root = Field("", manifest)
     reference = root.at("spec.zoneRef")
     expected = {
@@ -191,25 +182,24 @@ def _validate_zone(zone: Field, manifest: Manifest) -> Iterator[FieldError]:
     }
     for name in zone.names():
         if name != "ref":
-            yield zone.child(name).error("only ref", FieldErrorType.FORBIDDEN)
+            yield zone.child(name).error("omitted (only ref is allowed)", FieldErrorType.FORBIDDEN)
     ref = zone.child("ref")
     if not ref.present:
         return
     for name in ref.names():
         if name not in expected:
-            yield ref.child(name).error("only namespace and name", FieldErrorType.FORBIDDEN)
+            yield ref.child(name).error("omitted (only namespace and name are allowed)", FieldErrorType.FORBIDDEN)
     for name, value in expected.items():
         if ref.child(name).value != value:
-            yield ref.child(name).error(f'"{value}", as spec.zoneRef says')
+            yield ref.child(name).error(f'"{value}" to match spec.zoneRef')
 
 
 def _forbid_state(status: Field) -> Iterator[FieldError]:
-    """Object to anything of the provider's beside its public data: private state has its place in the ledger."""
     provider = status.child("provider")
     for name in provider.names():
         if name != "data":
             yield provider.child(name).error(
-                "only data; private state stands in the ZoneUnit", FieldErrorType.FORBIDDEN
+                "omitted (only data is allowed; internal state belongs in the ZoneUnit)", FieldErrorType.FORBIDDEN
             )
 
 
@@ -217,25 +207,19 @@ MAX_MESSAGE_BYTES: Final = 2048
 
 
 def validate_withdrawal_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
-    """Return everything that is wrong with the status of a RecordWithdrawal; `old` is the stored object."""
     status, before = Field("", new).child("status"), Field("", old).child("status")
-    errors = list(_validate_withdrawal_generation(status, new))
+    errors = list(_validate_generation(status, new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WITHDRAWAL_REASONS, generation_of(new))
     data = status.at("provider.data")
     if data.value != before.at("provider.data").value:
         errors += validate_evidence(data, storage)
-    provider = status.child("provider")
-    for name in provider.names():
-        if name != "data":
-            allowed = "only data; private state stands in the ZoneUnit"
-            errors.append(provider.child(name).error(allowed, FieldErrorType.FORBIDDEN))
+    errors += _forbid_state(status)
     return errors
 
 
 def validate_waiver_status(new: Manifest) -> list[FieldError]:
-    """Return everything that is wrong with the status of a RecordWithdrawalWaiver."""
     status = Field("", new).child("status")
-    errors = list(_validate_withdrawal_generation(status, new))
+    errors = list(_validate_generation(status, new))
     errors += validate_withdrawal_conditions(status.child("conditions"), WAIVER_REASONS, generation_of(new))
     return errors
 
@@ -243,7 +227,7 @@ def validate_waiver_status(new: Manifest) -> list[FieldError]:
 def validate_withdrawal_conditions(
     conditions: Field, reasons: ReasonTable, max_generation: int
 ) -> Iterator[FieldError]:
-    """Object to conditions outside a table that no Provider adds to, and to long messages."""
+    """Validate conditions against a fixed reason table and limit the size of their messages."""
     yield from validate_conditions(conditions, reasons, lambda *_: False, max_generation)
     for item in conditions.items():
         message = item.child("message")
@@ -252,16 +236,8 @@ def validate_withdrawal_conditions(
 
 
 def validate_evidence(data: Field, storage: StorageResolution) -> Iterator[FieldError]:
-    """Object to evidence that the storage version of the Provider does not describe."""
+    """Validate a withdrawal's `provider.data` against the Provider's storage version."""
     if isinstance(storage, Contract):
         yield from storage.validate_withdrawal_data(data)
     elif data.present and data.value != {}:
-        yield data.error(
-            "nothing, since the Provider's storage version cannot be told", FieldErrorType.INVALID_PROVIDER
-        )
-
-
-def _validate_withdrawal_generation(status: Field, manifest: Manifest) -> Iterator[FieldError]:
-    observed = status.child("observedGeneration")
-    if observed.present:
-        yield from require_integer(observed, 0, generation_of(manifest))
+        yield data.error("omitted while the Provider's storage version is unresolved", FieldErrorType.INVALID_PROVIDER)

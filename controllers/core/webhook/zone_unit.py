@@ -1,13 +1,7 @@
-"""Validation of withdrawals in ledgers: what part 0 says is to be observed, and what was observed.
+"""Validation of ZoneUnit writes and deletions.
 
-Only what an update changes is judged, as with the rest of a ledger. Who the claim is and what it is about never changes for a UID: a
-result made for one thing must not be read for another.
-
-Validation of ZoneUnits: the ledger's spec, its status, and when it may be deleted.
-
-Controllers write ledgers; a person may apply one ahead of its claims for recovery. Only what an update changes is judged, so
-that a write of one item costs one item, and so that no old item can hold up a new one. A Provider that has gone stops nothing
-that does not need it.
+Only changed items are validated, so updates stay cheap and an old item cannot block a new one. An operator may
+restore a ZoneUnit before its Zone and RecordSets exist.
 """
 
 from __future__ import annotations
@@ -69,12 +63,12 @@ _DIGEST: Final = re.compile(DIGEST_PATTERN)
 
 
 def validate_withdrawals(spec: Field, before: Field) -> Iterator[FieldError]:
-    """Object to withdrawals in the spec of a part."""
+    """Validate `spec.withdrawals`. The name, type and address are immutable for a given claim UID."""
     items = spec.child("withdrawals")
     if items.value in (None, []):
         return
     if spec.child("part").integer:
-        yield items.error("nothing on a part other than 0", FieldErrorType.FORBIDDEN)
+        yield items.error("omitted except on part 0", FieldErrorType.FORBIDDEN)
     errors = list(require_list(items, "a list of withdrawals", MAX_WITHDRAWALS))
     yield from errors
     if errors:
@@ -88,7 +82,7 @@ def validate_withdrawals(spec: Field, before: Field) -> Iterator[FieldError]:
 
 
 def validate_withdrawal_results(status: Field, before: Field, storage: StorageResolution) -> Iterator[FieldError]:
-    """Object to results of withdrawals in the status of a part."""
+    """Validate `status.withdrawals`."""
     results = status.child("withdrawals")
     if results.value in (None, []):
         return
@@ -115,11 +109,11 @@ def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldErr
     if address.text and not is_canonical_address(address.text):
         yield address.error(EXPECTED_ADDRESS)
     elif address.text and kind.text in list(AddressType) and kind.text != address_type(address.text):
-        yield kind.error(f"{address_type(address.text)}, the type of such an address")
+        yield kind.error(f"{address_type(address.text)} to match the address")
     if previous.present and previous.child("claimUID").value == item.child("claimUID").value:
         for entry in WITHDRAWAL_TARGET_FIELDS:
             if previous.child(entry).value != item.child(entry).value:
-                allowed = f"{describe_value(previous.child(entry).value)}, since the claim is still the same"
+                allowed = f"{describe_value(previous.child(entry).value)} (immutable while claimUID is unchanged)"
                 yield item.child(entry).error(allowed, FieldErrorType.FORBIDDEN)
     yield from _validate_waiver(item, allowed=item.child("allowed").value is not False)
 
@@ -127,7 +121,7 @@ def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldErr
 def _validate_withdrawal_result(result: Field, previous: Field, storage: StorageResolution) -> Iterator[FieldError]:
     yield from _require_claim(result)
     zone_class = result.child("zoneClass")
-    errors = list(require_object(zone_class, "uid and generation of the ZoneClass that was observed under"))
+    errors = list(require_object(zone_class, "the uid and generation of the ZoneClass"))
     yield from errors
     if not errors:
         yield from _require_uid(zone_class.child("uid"))
@@ -161,13 +155,13 @@ def _validate_waiver(item: Field, *, allowed: bool) -> Iterator[FieldError]:
     if not waiver.present:
         return
     if not allowed:
-        yield waiver.error("nothing on a withdrawal that is not allowed", FieldErrorType.FORBIDDEN)
+        yield waiver.error("omitted when allowed is false", FieldErrorType.FORBIDDEN)
         return
     yield from require_object_name(waiver.child("name"))
     yield from _require_uid(waiver.child("uid"))
     if waiver.child("namespace").value != item.child("claimNamespace").value:
         yield waiver.child("namespace").error(
-            f"{describe_value(item.child('claimNamespace').value)}, the claim's namespace"
+            f"{describe_value(item.child('claimNamespace').value)} to match claimNamespace"
         )
     digest = waiver.child("specDigest")
     yield from require_string(digest, EXPECTED_DIGEST)
@@ -188,17 +182,16 @@ def _withdrawal_key(item: Any) -> Hashable | None:
 
 
 IMMUTABLE_FIELDS: Final = ("zone.ref", "zone.domainName", "zone.zoneClassRef", "provider.name", "part")
-"""What a ledger is of: all of it is immutable in a Zone, too, so that no composer ever changes it."""
+"""The fields that identify a ZoneUnit. The Zone fields that they come from are immutable too."""
 MAX_PART_NUMBER: Final = 9999
 CONTROL_FIELDS: Final = frozenset({"observedGeneration", "allowed", "deletionRequested"})
-"""Fields of an item that say what is to happen with the records; the others say what the records are."""
+"""Item fields that control reconciliation, as opposed to record content."""
 UNIT_REASONS: Final = {
     pair: ZONE_REASONS[pair] | RECORD_SET_REASONS[pair] for pair in ZONE_REASONS if pair[0].value == "Programmed"
 }
 
 
 def validate_zone_unit(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
-    """Return everything that is wrong with the spec of a ZoneUnit; `old` is the stored object on an update."""
     spec, before = Field("", new).child("spec"), Field("", old).child("spec")
     contract = storage if isinstance(storage, Contract) else None
     errors = list(require_provider(spec))
@@ -218,7 +211,6 @@ def validate_zone_unit(new: Manifest, old: Manifest | None, storage: StorageReso
 
 
 def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: StorageResolution) -> list[FieldError]:
-    """Return everything that is wrong with the status of a ZoneUnit; `old` is the stored object."""
     status, before = Field("", new).child("status"), Field("", old).child("status")
     errors: list[FieldError] = []
     observed = status.child("observedGeneration")
@@ -252,9 +244,10 @@ def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: Stor
 
 
 def validate_zone_unit_delete(unit: Manifest, zone_active: bool) -> str | None:
-    """Say why a ZoneUnit may not be deleted, or None when it may; `zone_lives` when its Zone exists and is not being deleted.
+    """Return why a ZoneUnit must not be deleted, or None if deletion is allowed.
 
-    A further part that holds nothing any more may go at any time: its records have moved out of it or have been cleaned up.
+    `zone_active` means that its Zone exists and is not terminating. An empty part other than 0 can always be
+    deleted.
     """
     spec = Field("", unit).child("spec")
     emptied = bool(spec.child("part").integer) and not spec.child("recordSets").size
@@ -263,11 +256,11 @@ def validate_zone_unit_delete(unit: Manifest, zone_active: bool) -> str | None:
         return None
     ref = spec.at("zone.ref")
     zone = f"{ref.child('namespace').text}/{ref.child('name').text}"
-    return f"the ledger of Zone {zone} goes with it; delete the Zone, and its ZoneUnit is cleaned up and deleted"
+    return f"this ZoneUnit is in use by Zone {zone}; delete the Zone instead"
 
 
 def _validate_zone(zone: Field, before: Field, contract: Contract | None) -> Iterator[FieldError]:
-    errors = list(require_object(zone, "the zone that the ledger belongs to"))
+    errors = list(require_object(zone, "an object that describes the zone"))
     yield from errors
     if errors or zone.value == before.value:
         return
@@ -280,7 +273,7 @@ def _validate_zone(zone: Field, before: Field, contract: Contract | None) -> Ite
 
 
 def _require_full_ref(ref: Field) -> Iterator[FieldError]:
-    errors = list(require_object(ref, "namespace and name"))
+    errors = list(require_object(ref, "an object with namespace and name"))
     yield from errors
     if not errors:
         yield from require_object_name(ref.child("namespace"))
@@ -292,7 +285,7 @@ def _validate_part(spec: Field) -> Iterator[FieldError]:
     if part.present:
         yield from require_integer(part, 0, MAX_PART_NUMBER)
     if parts.size and part.integer:
-        yield parts.error("nothing on a part other than 0", FieldErrorType.FORBIDDEN)
+        yield parts.error("omitted except on part 0", FieldErrorType.FORBIDDEN)
     items = list(parts.items())
     for item in items:
         yield from require_integer(item, 1, MAX_PART_NUMBER)
@@ -304,18 +297,16 @@ def _validate_object_name(new: Manifest) -> Iterator[FieldError]:
     ref, part = root.at("spec.zone.ref"), root.at("spec.part").integer or 0
     name, namespace = root.at("metadata.name"), root.at("metadata.namespace")
     if ref.child("name").text and name.text != part_name(ref.child("name").text or "", part):
-        yield name.error(f'"{part_name(ref.child("name").text or "", part)}", as part {part} of this zone is named')
+        yield name.error(f'"{part_name(ref.child("name").text or "", part)}" for part {part} of this zone')
     if ref.child("namespace").text and namespace.text != ref.child("namespace").text:
-        yield namespace.error(f'"{ref.child("namespace").text}", the namespace of the zone')
+        yield namespace.error(f'"{ref.child("namespace").text}" (the namespace of the Zone)')
 
 
 def _index_record_sets(items: Field) -> dict[Hashable, Any]:
-    """The raw items of a list by their RecordSet."""
     return {_record_set_key(item): item for item in items.value} if isinstance(items.value, list) else {}
 
 
 def _changed_items(items: Field, previous: Mapping[Hashable, Any]) -> Iterator[Field]:
-    """Yield the items that are not what they were."""
     for index, item in enumerate(items.value if isinstance(items.value, list) else ()):
         if previous.get(_record_set_key(item)) != item:
             yield Field(f"{items.path}[{index}]", item)
@@ -324,14 +315,14 @@ def _changed_items(items: Field, previous: Mapping[Hashable, Any]) -> Iterator[F
 def _validate_unique_items(
     items: Field, identity: Callable[[Any], Hashable | None], description: str
 ) -> Iterator[FieldError]:
-    """Object to items whose identity stood before; in the usual case, without any, it only counts."""
+    """Reject duplicates. Field objects are built only if there is one, to keep the common case fast."""
     keys = [identity(entry) for entry in items.value] if isinstance(items.value, list) else []
     if len(set(keys)) < len(keys):
         yield from validate_unique(list(items.items()), lambda item: identity(item.value), description)
 
 
 def _validate_item(item: Field, previous: Any, contract: Contract | None) -> Iterator[FieldError]:
-    """Object to an item that is new or says something else of its records than it did."""
+    """Validate an item if it is new or its record content has changed."""
     before = Field(item.path, previous)
     if before.present and _content(item) == _content(before):
         return
@@ -371,19 +362,15 @@ def _validate_state(state: Field) -> Iterator[FieldError]:
 
 
 def _record_set_key(item: Any) -> Hashable | None:
-    """The RecordSet that a raw item stands for."""
     return _string_pair(item, "recordSetNamespace", "recordSetName")
 
 
 def _record_key(item: Any) -> Hashable | None:
-    """The records that a raw item stands for."""
     return _string_pair(item, "name", "type")
 
 
 def _string_pair(item: Any, first: str, second: str) -> Hashable | None:
     if not isinstance(item, dict):
         return None
-    left_value, other = item.get(first), item.get(second)
-    return (
-        (left_value, other) if isinstance(left_value, str) and isinstance(other, str) and left_value and other else None
-    )
+    left, right = item.get(first), item.get(second)
+    return (left, right) if isinstance(left, str) and isinstance(right, str) and left and right else None

@@ -1,7 +1,4 @@
-"""The caches of withdrawals and waivers, and what is looked up in them.
-
-Owns the indexes. Decides nothing.
-"""
+"""Informers and indexes for RecordWithdrawals and their waivers."""
 
 from __future__ import annotations
 
@@ -28,27 +25,26 @@ CLAIM_INDEX: Final = "withdrawal/claim"
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalInformers:
-    """The two caches; the manager runs them."""
+    """The RecordWithdrawal and RecordWithdrawalWaiver informers."""
 
     claims: Informer[RecordWithdrawal]
     waivers: Informer[RecordWithdrawalWaiver]
 
     @classmethod
     def from_client(cls, client: Client) -> WithdrawalInformers:
-        """Return caches that follow the API through one client."""
         return cls(
             claims=Informer(client, RECORD_WITHDRAWALS, parse_record_withdrawal),
             waivers=Informer(client, RECORD_WITHDRAWAL_WAIVERS, parse_record_withdrawal_waiver),
         )
 
     def register_indexes(self) -> None:
-        """Add the indexes that lookups need; call before the informers run."""
+        """Add the lookup indexes. Call this before starting the informers."""
         self.claims.add_index(ZONE_INDEX, lambda claim: (withdrawal_zone_key(claim),))
         self.waivers.add_index(NAMESPACE_INDEX, lambda waiver: (waiver.meta.namespace,))
         self.waivers.add_index(CLAIM_INDEX, lambda waiver: (claim_key_of(waiver),))
 
     def for_zone(self, zone: ObjectKey) -> tuple[RecordWithdrawal, ...]:
-        """Return every withdrawal that names the Zone."""
+        """Return the withdrawals that reference a Zone."""
         return tuple(self.claims.by_index(ZONE_INDEX, zone))
 
     def waivers_for(self, claims: Iterable[RecordWithdrawal]) -> Mapping[str, tuple[RecordWithdrawalWaiver, ...]]:
@@ -58,10 +54,10 @@ class WithdrawalInformers:
 
 
 def withdrawal_zone_key(claim: RecordWithdrawal) -> ObjectKey:
-    """Return the key of the Zone that a withdrawal names."""
+    """Return the key of the Zone that a withdrawal references."""
     return claim.spec.zone_ref.resolve_key(claim.meta.namespace)
 
 
 def claim_key_of(waiver: RecordWithdrawalWaiver) -> ObjectKey:
-    """Return the key of the withdrawal that a waiver names."""
+    """Return the key of the withdrawal that a waiver references."""
     return ObjectKey(waiver.meta.namespace, waiver.spec.claim_ref.name)

@@ -1,12 +1,8 @@
-"""Whether a withdrawal can be observed: its shape, the binding of its zone, what the Provider supports, and who grants it.
+"""Acceptance of a zone's RecordWithdrawals and their composition into the ZoneUnit.
 
-Pure. Each rule looks at one thing and either objects or passes. There is no "not yet": a binding that cannot be told is an
-objection, so that nobody ever takes a withdrawal for accepted that nobody observes. Messages about grants are coarse on purpose.
-
-The withdrawals of one zone: what each claim is told, and what stands in tomorrow's ledger.
-
-Pure. A claim is an obligation: it stays in the ledger for as long as it exists, whatever is decided about it, and nothing is left out
-for want of room. A claim that has gone was taken away by a person, and goes.
+Accepted is never Unknown: a withdrawal with unresolved dependencies is rejected, so it never appears accepted
+while nothing verifies it. Once added, a withdrawal stays in the ZoneUnit until it is deleted, even if it is
+rejected.
 """
 
 from __future__ import annotations
@@ -40,7 +36,7 @@ from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalAcceptance:
-    """Accepted of a withdrawal: True or False, why, and the sentence for people."""
+    """The reason and message of a withdrawal's Accepted condition."""
 
     reason: WithdrawalReason
     message: str = ""
@@ -61,13 +57,13 @@ Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
 
 
 def evaluate_spec(claim: RecordWithdrawal) -> WithdrawalAcceptance:
-    """Judge what the claim tells by itself; admission has refused what is objected to here."""
+    """Validate the name, address and address label, in case admission was bypassed."""
     spec = claim.spec
     if error := validate_owner_name(spec.name, allow_underscore=False):
-        return invalid_withdrawal(f"spec.name: found {spec.name!r}, which {error}.")
+        return invalid_withdrawal(f"spec.name: {spec.name!r} {error}.")
     if not is_canonical_address(spec.address):
         return invalid_withdrawal(
-            f"spec.address: found {spec.address!r}, allowed: an IPv4 or IPv6 address in canonical form."
+            f"spec.address: must be an IPv4 or IPv6 address in canonical form, got {spec.address!r}."
         )
     if claim.meta.labels.get(ADDRESS_LABEL) != address_label(spec.address):
         return invalid_withdrawal(f"metadata.labels: {ADDRESS_LABEL} must be {address_label(spec.address)}.")
@@ -75,19 +71,17 @@ def evaluate_spec(claim: RecordWithdrawal) -> WithdrawalAcceptance:
 
 
 def evaluate_withdrawal(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
-    """Return the first rule's objection to a claim of good shape, or acceptance when none objects."""
+    """Return the first failed rule, or ACCEPTED. `evaluate_spec` must have passed."""
     return next((result for rule in RULES if not (result := rule(claim, zone, inputs)).accepted), ACCEPTED)
 
 
 def limit_exceeded(count: int) -> WithdrawalAcceptance:
-    """The objection to every claim of a zone that has more than a ledger may hold."""
     return invalid_withdrawal(
-        f"The Zone has {count} RecordWithdrawals, allowed are {MAX_WITHDRAWALS}; none of them is observed."
+        f"The Zone has {count} RecordWithdrawals, but the limit is {MAX_WITHDRAWALS}. Delete some to resume verification."
     )
 
 
 def invalid_withdrawal(message: str) -> WithdrawalAcceptance:
-    """The objection that the claim means nothing that can be observed."""
     return WithdrawalAcceptance(WithdrawalReason.INVALID_WITHDRAWAL, message)
 
 
@@ -112,7 +106,7 @@ def _check_zone_binding(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs)
 def _check_provider_matches(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
     if claim.spec.provider.name != zone.spec.provider.name:
         return invalid_withdrawal(
-            f"spec.provider.name: found {claim.spec.provider.name}, but Zone {zone.key} has {zone.spec.provider.name}."
+            f"spec.provider.name: must be {zone.spec.provider.name} to match Zone {zone.key}, got {claim.spec.provider.name}."
         )
     return ACCEPTED
 
@@ -132,13 +126,13 @@ def _check_withdrawal_support(resolution: Resolution | None, description: str) -
         return invalid_withdrawal(f"spec.provider: {message}.")
     if resolution.version.record_withdrawal is None:
         return WithdrawalAcceptance(
-            WithdrawalReason.UNSUPPORTED_PROVIDER, f"{resolution.label} cannot prove withdrawals."
+            WithdrawalReason.UNSUPPORTED_PROVIDER, f"{resolution.label} does not support RecordWithdrawals."
         )
     return ACCEPTED
 
 
 def _check_grant(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
-    """Another namespace needs a grant, and so does a wildcard, which speaks of names that nobody has written down."""
+    """Require a grant for other namespaces, and for wildcards even in the Zone's own namespace."""
     name, namespace = claim.spec.name, claim.meta.namespace
     is_wildcard = name == "*" or name.startswith("*.")
     if namespace == zone.meta.namespace and not is_wildcard:
@@ -165,7 +159,7 @@ RULES: Final[tuple[Rule, ...]] = (
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalInventory:
-    """What each claim is told, and the items that stand for them in part 0, None when that is left as it is."""
+    """The acceptance of each withdrawal and the desired items of part 0. `items=None` leaves the ZoneUnit unchanged."""
 
     acceptances: Mapping[ObjectKey, WithdrawalAcceptance] = field(default_factory=dict)
     items: tuple[UnitWithdrawal, ...] | None = None
@@ -175,7 +169,7 @@ EMPTY_INVENTORY: Final = WithdrawalInventory()
 
 
 def compose_withdrawals(inputs: ZoneInputs, desired: ZoneUnitSpec | None) -> WithdrawalInventory:
-    """Decide about every withdrawal of a zone; `tomorrow` is what part 0 of its ledger is about to be, None when there is none."""
+    """Evaluate all withdrawals of a zone. `desired` is the next spec of part 0, or None if there will be none."""
     claims = sorted(inputs.withdrawals, key=lambda claim: claim.key)
     primary = _primary_part(inputs)
     if desired is None and not claims:
@@ -201,15 +195,11 @@ def _primary_part(inputs: ZoneInputs) -> ZoneUnit | None:
 def _evaluate_without_zone_unit(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs) -> WithdrawalAcceptance:
     shape = evaluate_spec(claim)
     evaluated = evaluate_withdrawal(claim, zone, inputs) if shape.accepted else shape
-    return (
-        invalid_withdrawal(f"Zone {inputs.key} has no ledger that the claim could stand in.")
-        if evaluated.accepted
-        else evaluated
-    )
+    return invalid_withdrawal(f"Zone {inputs.key} has no active ZoneUnit.") if evaluated.accepted else evaluated
 
 
 def _reject_all(claims: list[RecordWithdrawal], before: Mapping[ObjectKey, UnitWithdrawal]) -> WithdrawalInventory:
-    """Refuse the inventory as a whole; what stood in the ledger goes on standing there, with nothing that would release it."""
+    """Reject all withdrawals of a zone that exceeds the limit. Existing items stay, disallowed and without waivers."""
     rejection = limit_exceeded(len(claims))
     existing = {claim.key for claim in claims}
     retained = tuple(_as_disallowed(item) for key, item in sorted(before.items()) if key in existing)
@@ -242,14 +232,14 @@ def _build_inventory(
 
 def _evaluate_claim(claim: RecordWithdrawal, inputs: ZoneInputs, desired: ZoneUnitSpec) -> WithdrawalAcceptance:
     zone = inputs.zone
-    assert zone is not None, "take_inventory has looked"
+    assert zone is not None, "checked by compose_withdrawals"
     acceptance = evaluate_withdrawal(claim, zone, inputs)
     if not acceptance.accepted:
         return acceptance
-    # Deletion gives a Zone a new generation, which its ledger is not composed for any more.
+    # Deletion increments the Zone's generation, but the ZoneUnit is not updated for it.
     if desired.zone.observed_generation != zone.meta.generation and not zone.deleting:
         return invalid_withdrawal(
-            f"The ledger of Zone {zone.key} is not composed for its generation {zone.meta.generation}."
+            f"The ZoneUnit has not been updated to generation {zone.meta.generation} of Zone {zone.key}."
         )
     return acceptance
 
@@ -274,5 +264,5 @@ def _as_disallowed(item: UnitWithdrawal) -> UnitWithdrawal:
 
 
 def with_withdrawals(spec: ZoneUnitSpec, items: tuple[UnitWithdrawal, ...]) -> ZoneUnitSpec:
-    """Return part 0 with these withdrawals; the very same value when it has them already."""
+    """Return the spec with these withdrawals, or the same object if they are unchanged."""
     return spec if spec.withdrawals == items else spec.model_copy(update={"withdrawals": items})

@@ -1,12 +1,7 @@
-"""What a provider observed, put back onto the claims.
+"""Projection of provider results onto RecordWithdrawal status.
 
-Pure. An observation counts only when all of it was made for exactly what is wanted now: the claim by UID and generation, the class by
-UID and generation, the ledger's newest spec, the item with its authorization and waiver. Each of these is a fence of its own; whatever
-stands on the wrong side of one is as good as nothing observed. Public evidence goes over, private state never does.
-
-The statuses of one zone's withdrawals: which of them have changed, and how they are written.
-
-A status is written to exactly the object that it was decided for: a claim of the same name that came later gets nothing of it.
+A result is used only if it passes every staleness check in FENCES: it must match the current RecordWithdrawal,
+ZoneClass, ZoneUnit generation and waiver. Otherwise the withdrawal is reported as unverified.
 """
 
 from __future__ import annotations
@@ -37,7 +32,7 @@ NO_OBSERVATION_MESSAGE: Final = "No current identity-bound withdrawal observatio
 
 @dataclass(frozen=True, slots=True)
 class ProjectionInputs:
-    """What a projection is made on: the claim, its item as composed now, the ledger's part 0 and the class."""
+    """A RecordWithdrawal with its desired item, ZoneUnit part 0 and ZoneClass."""
 
     claim: RecordWithdrawal
     item: UnitWithdrawal | None
@@ -46,7 +41,7 @@ class ProjectionInputs:
 
     @property
     def result(self) -> UnitWithdrawalStatus | None:
-        """The provider's result under the claim's name, whoever's it is."""
+        """The provider's result for this namespace and name, which may be stale."""
         results = self.unit.status.withdrawals if self.unit is not None else ()
         return next((result for result in results if result.key == self.claim.key), None)
 
@@ -84,7 +79,6 @@ def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptanc
 
 
 def _current_result(inputs: ProjectionInputs) -> UnitWithdrawalStatus | None:
-    """Return the result when no fence keeps it out."""
     result = inputs.result
     return result if result is not None and all(fence(inputs, result) for fence in FENCES) else None
 
@@ -123,7 +117,7 @@ def _conditions_are_current(inputs: ProjectionInputs, result: UnitWithdrawalStat
 
 
 def _override_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
-    """An override needs a waiver, which the fence before has compared, and the provider's word that it took it."""
+    """Require a waiver and a current OverrideAccepted condition for an operator-authorized release."""
     ready = find_condition(result.conditions, WithdrawalCondition.READY)
     if ready is None or ready.reason != WithdrawalReason.OPERATOR_AUTHORIZED_RELEASE:
         return True
@@ -150,12 +144,11 @@ FENCES: Final[tuple[FenceCheck, ...]] = (
 
 
 def class_binding(zone_class: ZoneClass) -> ClassBinding:
-    """Return the class as results name it."""
     return ClassBinding(uid=zone_class.meta.uid, generation=zone_class.meta.generation)
 
 
 def _provider_conditions(result: UnitWithdrawalStatus) -> list[Condition]:
-    """The provider's conditions as they are; one that says of a waiver what no current condition says is left out."""
+    """Return the provider's conditions, except those for an older generation."""
     kinds = (WithdrawalCondition.WITHDRAWN, WithdrawalCondition.READY, WithdrawalCondition.OVERRIDE_ACCEPTED)
     conditions = (find_condition(result.conditions, kind) for kind in kinds)
     return [
@@ -184,7 +177,7 @@ def _unobserved_conditions(generation: int) -> list[Condition]:
 def changed_withdrawals(
     inputs: ZoneInputs, inventory: WithdrawalInventory, now: str
 ) -> Iterator[tuple[RecordWithdrawal, ProjectedStatus]]:
-    """Yield the withdrawals whose status has to change, and the status that each has to have."""
+    """Yield each withdrawal whose status is out of date, with its desired status."""
     unit = next((unit for unit in inputs.units if unit.spec.part == 0), None)
     items = {item.key: item for item in inventory.items or ()}
     for claim in inputs.withdrawals:
@@ -198,7 +191,7 @@ def changed_withdrawals(
 
 
 def _can_delay(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> bool:
-    """What is not known yet may wait for a moment, but nobody may go on reading that an address is free when it is not known."""
+    """Return whether the write may be delayed. Unknown can wait, but a stale Ready=True must be cleared at once."""
     ready = find_condition(claim.status.conditions, WithdrawalCondition.READY)
     if ready is not None and ready.status is ConditionStatus.TRUE:
         return False

@@ -1,10 +1,4 @@
-"""The digest that a waiver names its claim by. Pure.
-
-Whether a waiver releases a claim. Pure.
-
-A waiver counts for one claim, known by its UID and by the digest of its spec, in its own namespace. What it reserves the address with is
-for people to read and is never looked up.
-"""
+"""Matching of waivers to RecordWithdrawals by namespace, name, UID, spec digest and address."""
 
 from __future__ import annotations
 
@@ -26,22 +20,24 @@ def spec_digest(claim: RecordWithdrawal) -> str:
 
 
 def waiver_mismatch(waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | None) -> str | None:
-    """Say why the waiver does not release the claim that it names, or None when it does; `claim` is None when there is none."""
+    """Return why a waiver does not match the RecordWithdrawal, or None if it matches."""
     spec = waiver.spec
     name = f"{waiver.meta.namespace}/{spec.claim_ref.name}"
     if claim is None or claim.meta.namespace != waiver.meta.namespace or claim.meta.name != spec.claim_ref.name:
         return f"RecordWithdrawal {name} does not exist."
     if claim.meta.uid != spec.claim_ref.uid:
-        return f"spec.claimRef.uid: found {spec.claim_ref.uid}, but RecordWithdrawal {name} has {claim.meta.uid}."
+        return (
+            f"spec.claimRef.uid: must be {claim.meta.uid} to match RecordWithdrawal {name}, got {spec.claim_ref.uid}."
+        )
     if spec.spec_digest != (digest := spec_digest(claim)):
-        return f"spec.specDigest: found {spec.spec_digest}, but the spec of RecordWithdrawal {name} has {digest}."
+        return f"spec.specDigest: must be {digest} to match RecordWithdrawal {name}, got {spec.spec_digest}."
     if not is_canonical_address(spec.address) or spec.address != claim.spec.address:
-        return f"spec.address: found {spec.address}, but RecordWithdrawal {name} has {claim.spec.address}."
+        return f"spec.address: must be {claim.spec.address} to match RecordWithdrawal {name}, got {spec.address}."
     return None
 
 
 def find_waiver(claim: RecordWithdrawal, waivers: Iterable[RecordWithdrawalWaiver]) -> WaiverBinding | None:
-    """Return the first waiver, by namespace and name, that releases the claim; one that is being deleted releases nothing."""
+    """Return the first matching waiver in name order, ignoring terminating waivers."""
     for waiver in sorted(waivers, key=lambda item: item.key):
         if not waiver.deleting and waiver_mismatch(waiver, claim) is None:
             return WaiverBinding(

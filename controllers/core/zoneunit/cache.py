@@ -1,13 +1,6 @@
-"""Fences around results: which of them speak of an item that stands in the ledger no more.
+"""Per-zone state kept between reconciles, so that only changed RecordSets are evaluated again.
 
-A result names the generation of its item. A claim that was made again under its name may have the generation that the former one had;
-then only the generation of the part tells whether the provider has seen the new item. Pure.
-
-What was decided before and still holds, because everything it was decided on is the same.
-
-Caches replace objects and never change them, so identity is proof; where an object was replaced, its uid and generation tell whether
-its spec is the same. A zone of thousands of claims then costs what changed in it. A fresh memory judges everything anew and gives the
-same verdicts.
+Informers replace objects and never mutate them, so an identical object is known to be unchanged.
 """
 
 from __future__ import annotations
@@ -32,19 +25,23 @@ from kube.objects import ObjectKey
 
 @dataclass(frozen=True, slots=True)
 class Fence:
-    """A result counts once the provider has seen a generation of the part past this one, which the former item stood in."""
+    """A marker that hides an item's result until the provider has observed `part` past `generation`.
+
+    A recreated RecordSet can have the same name and generation as its predecessor. Only the ZoneUnit's generation
+    then shows which of the two a result belongs to.
+    """
 
     part: int
     generation: int
 
 
 def fence_at(part: int, units: Sequence[ZoneUnit]) -> Fence:
-    """Return the fence for an item that is about to be changed in a part, as it is now."""
+    """Return a fence at the part's current generation, for an item that is about to be replaced."""
     return Fence(part, next(unit.meta.generation for unit in units if unit.spec.part == part))
 
 
 def active_fences(fences: Mapping[ObjectKey, Fence], units: Sequence[ZoneUnit]) -> dict[ObjectKey, Fence]:
-    """Return the fences that still hold: the new item is written, and the provider has not seen it."""
+    """Return the fences whose new item has been written but not yet observed by the provider."""
     by_part = {unit.spec.part: unit for unit in units} if fences else {}
     return {
         key: fence
@@ -55,8 +52,9 @@ def active_fences(fences: Mapping[ObjectKey, Fence], units: Sequence[ZoneUnit]) 
 
 
 def initial_fences(claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> dict[ObjectKey, Fence]:
-    """Return fences for what may have been changed by somebody who is not there to tell: who has been told nothing of a result yet waits
-    until the provider has seen its part as it is now.
+    """Conservatively rebuild the fences that were lost in a restart or leader change.
+
+    A RecordSet is fenced if it has no result yet and the provider has not observed the latest spec of its part.
     """
     unobserved = {
         item.key: Fence(unit.spec.part, unit.meta.generation - 1)
@@ -84,12 +82,12 @@ def _has_current_result(claim: RecordSet) -> bool:
 
 CacheKey = tuple[object, ...]
 ClaimResult = ConditionResult | UnitRecordSet
-"""An objection to a claim, or the item that it is in the ledger."""
+"""The rejection of a RecordSet, or its ZoneUnit item."""
 
 
 @dataclass(slots=True)
 class _CacheEntry:
-    """What is known of one claim: on what, the ruling before any webhook is asked, and what came of it."""
+    """The inputs and results of evaluating one RecordSet."""
 
     claim: RecordSet
     labels: Mapping[str, str] | None
@@ -100,10 +98,10 @@ class _CacheEntry:
 
 @dataclass(slots=True)
 class CompositionCache:
-    """The memory of one zone: of its claims, of pairs at one name, and of claims whose status was found to be right.
+    """The cached evaluations, up-to-date statuses and fences of one zone.
 
-    `confirmed` are guarded changes that somebody has confirmed and that are still to be written; one that forgets them asks again.
-    `fences` keep results of former items from being taken for those of new ones.
+    `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
+    lost, the user must confirm the remaining changes again.
     """
 
     confirmed: frozenset[GuardedChange] = frozenset()
@@ -119,30 +117,30 @@ class CompositionCache:
     _up_to_date: dict[ObjectKey, CacheKey] = field(default_factory=dict)
 
     def refresh_fences(self, claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> None:
-        """Drop the fences that have done their work; at the first look, put up those that somebody may have known of before."""
+        """Drop expired fences. On the first call, also rebuild those of a previous leader."""
         self.fences = active_fences(self.fences, units)
         if not self._fences_initialized:
             self._fences_initialized = True
             self.fences |= initial_fences(claims, units)
 
     def precheck_zone(self, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-        """Return `rule_payload`'s ruling; the zone's surroundings are accepted."""
+        """Return the cached result of `evaluate_and_convert_payload`."""
         self._invalidate_if_changed(zone, inputs)
         if self._zone is None or not _same_spec_and_labels(self._zone[0], zone):
             self._zone = (zone, evaluate_and_convert_payload(zone, inputs))
         return self._zone[1]
 
     def precheck_record_set(self, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-        """Return `rule_record_set`'s ruling; the zone is accepted, and `rule_zone` was asked before."""
+        """Return the cached result of `evaluate_record_set`. Call `precheck_zone` first."""
         return self._get_entry(claim, zone, inputs).acceptance
 
     def is_cached(self, claim: RecordSet) -> bool:
-        """Say whether this very claim has been judged already."""
+        """Return whether this exact object has been evaluated."""
         entry = self._entries.get(claim.key)
         return entry is not None and entry.claim is claim
 
     def evaluate(self, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ClaimResult:
-        """Return what stands against a claim, other claims left aside, or the item that it becomes."""
+        """Return a RecordSet's rejection or ZoneUnit item, without checking for conflicts."""
         entry = self._get_entry(claim, zone, inputs)
         outcome = (
             inputs.conversion_results.get(entry.acceptance.key)
@@ -156,7 +154,7 @@ class CompositionCache:
         return entry.result
 
     def reuse_if_equal(self, previous: UnitRecordSet, item: UnitRecordSet) -> UnitRecordSet:
-        """Return an owner's new item, which is the former one itself when they are equal."""
+        """Return `previous` if it equals `item`, so that later comparisons can use identity."""
         if previous is item or previous != item:
             return item
         entry = self._entries.get(item.key)
@@ -165,7 +163,7 @@ class CompositionCache:
         return previous
 
     def pair_validator(self) -> PairValidator:
-        """Return the judge of pairs in the zone that was last ruled on."""
+        """Return the pair validator for the Zone last passed to `precheck_zone`."""
         return self._validate_pair if self._rules is not None else validate_cname_exclusivity
 
     @property
@@ -173,16 +171,15 @@ class CompositionCache:
         return self._rules is not None
 
     def is_up_to_date(self, key: ObjectKey, cache_key: CacheKey) -> bool:
-        """Say whether the claim's status was found right on these grounds."""
+        """Return whether the RecordSet's status is known to be correct for these inputs."""
         cached = self._up_to_date.get(key)
         return cached is not None and _cache_keys_match(cached, cache_key)
 
     def mark_up_to_date(self, key: ObjectKey, cache_key: CacheKey) -> None:
-        """Note that the claim's status is right."""
         self._up_to_date[key] = cache_key
 
     def retain(self, claims: set[ObjectKey]) -> None:
-        """Forget claims that are no longer there."""
+        """Drop the entries of all RecordSets except `claims`."""
         for cached in (self._entries, self._up_to_date):
             for key in cached.keys() - claims:
                 del cached[key]
@@ -190,7 +187,7 @@ class CompositionCache:
             del self._pairs[pair]
 
     def _invalidate_if_changed(self, zone: Zone, inputs: ZoneInputs) -> None:
-        """Forget what was decided under another state of the zone or of its Provider."""
+        """Clear the cached evaluations if the Zone or its Provider has changed."""
         versions, provider = inputs.versions, inputs.provider
         provider_revision = (provider.meta.uid, provider.meta.generation) if provider is not None else None
         cache_key = (zone.meta.uid, zone.meta.generation, versions.served, versions.storage, provider_revision)
@@ -211,7 +208,7 @@ class CompositionCache:
         return entry
 
     def _validate_pair(self, first: UnitRecordSet, other: UnitRecordSet) -> str | None:
-        assert self._rules is not None, "else pair_judge gives another one"
+        assert self._rules is not None, "checked by pair_validator"
         if first.key > other.key:
             first, other = other, first
         cached = self._pairs.get((first.key, other.key))
@@ -228,14 +225,13 @@ def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: Mapping[str, s
 
 
 def _same_spec_and_labels(first: Zone | RecordSet, other: Zone | RecordSet) -> bool:
-    """Say whether two states of an object have the same spec and the same labels, which rules can read."""
     before, after = first.meta, other.meta
     same = before is after or (before.uid, before.generation) == (after.uid, after.generation)
     return same and (before.labels is after.labels or before.labels == after.labels)
 
 
 def _cache_keys_match(first: CacheKey, other: CacheKey) -> bool:
-    """Say whether all parts are the same objects; verdicts are made anew each time and may also be equal."""
+    """Compare by identity, except for ConditionResults, which every reconcile creates again."""
     return len(first) == len(other) and all(map(_key_parts_match, first, other))
 
 

@@ -1,14 +1,7 @@
-"""The ledger in today's storage version, when parts of it are still written in a former one.
+"""Computation of a zone's desired ZoneUnits and Accepted conditions, without I/O.
 
-All of a ledger is written in one version, so it moves as a whole or not at all: while a single payload in it cannot be converted, the
-ledger stays as it is. Pure.
-
-Composition of one zone: claims and today's ledger in, verdicts and tomorrow's ledger out.
-
-Pure. An item leaves the ledger only when deletion was asked for and the provider has reported it done; whatever is in doubt stays
-as it is.
-
-What conversion webhooks have to be asked before a zone can be composed in full. Pure.
+An item is removed only after its deletion was requested and the provider has completed it. When state is unknown,
+items are left unchanged.
 """
 
 from __future__ import annotations
@@ -56,27 +49,27 @@ from kube.objects import ObjectKey
 def migrate_storage_version(
     current: MergedZoneUnit, zone: Zone, inputs: ZoneInputs
 ) -> MergedZoneUnit | ConditionResult:
-    """Return the ledger with every payload in the storage version, or why that cannot be."""
+    """Convert all stored payloads to the current storage version. If one fails, return its condition instead."""
     storage = contracts_of(inputs)[1]
     converted: dict[ObjectKey, UnitRecordSet] = {}
     for item, acceptance in _convert_stored_items(zone, inputs):
         resolved = resolve_conversion(acceptance, inputs.conversion_results, storage)
         if isinstance(resolved, ConditionResult):
-            message = f"RecordSet {item.key} in the ledger: {resolved.message}"
+            message = f"Cannot migrate the ZoneUnit entry of RecordSet {item.key}: {resolved.message}"
             return ConditionResult(resolved.status, resolved.reason, message)
         converted[item.key] = item.model_copy(update={"options": None, "adoption": None, **resolved.payloads})
     return current.with_items(converted) if converted else current
 
 
 def migration_requests(zone: Zone, inputs: ZoneInputs) -> list[ConversionRequest]:
-    """Return what conversion webhooks have to be asked before the ledger can move."""
+    """Return the webhook conversions that a storage version migration needs."""
     return [
         acceptance for _, acceptance in _convert_stored_items(zone, inputs) if isinstance(acceptance, ConversionRequest)
     ]
 
 
 def _convert_stored_items(zone: Zone, inputs: ZoneInputs) -> Iterator[tuple[UnitRecordSet, AcceptanceResult]]:
-    """Yield each item that has a payload in a former version, with what is known of its conversion."""
+    """Yield each item with a payload in a previous storage version, together with its conversion."""
     for unit in inputs.units:
         previous = inputs.versions.previous.get(unit.spec.provider.version)
         if previous is None:
@@ -94,12 +87,15 @@ def _convert_stored_item(item: UnitRecordSet, previous: Resolution, zone: Zone, 
 
 @dataclass(frozen=True, slots=True)
 class Composition:
-    """What has to become true; `ledger` is today's, which it was decided on.
+    """The desired state of one zone.
 
-    `zone_verdict` is None when nothing is to be said of the Zone. `parts` are the specs of the ledger's parts by number, or None
-    when the ledger is left as it is. `hold_zone` and `hold` name the claims that keep their finalizer. `step` are the changes that
-    the change guard is concerned with, and `held` the claims whose change it keeps out of the ledger.
-    `inventory` is about the zone's withdrawals. `fenced` are the claims whose result in the ledger is that of another item.
+    Attributes:
+        current: The ZoneUnit state that the composition is based on.
+        zone_result: The Zone's Accepted result, or None to leave it unchanged.
+        parts: The desired specs by part number, or None to leave the ZoneUnits unchanged.
+        change_set: The unconfirmed changes that the change guard applies to.
+        blocked: The RecordSets whose changes the guard blocks.
+        fenced: The RecordSets whose provider result belongs to a previous object with the same name.
     """
 
     current: MergedZoneUnit
@@ -121,7 +117,7 @@ Results = dict[ObjectKey, ConditionResult]
 
 
 def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Composition:
-    """Decide everything about one zone; a memory of earlier decisions saves work and changes nothing."""
+    """Compute the desired state of one zone. Pass the same `cache` on each reconcile to reuse earlier work."""
     cache = cache or CompositionCache()
     cache.refresh_fences(inputs.record_sets, inputs.units)
     composition = _with_withdrawals(_compose_records(inputs, cache), inputs)
@@ -130,18 +126,16 @@ def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Compos
 
 
 def _foreign_finalizer_results(inputs: ZoneInputs, current: MergedZoneUnit) -> Results:
-    """Return what is told of claims that nothing stands for any more and that were let go, while finalizers of others keep them."""
+    """Return conditions for cleaned-up RecordSets that only third-party finalizers still retain."""
     return {
-        claim.key: condition_unknown(
-            Reason.RECONCILING, f"Nothing of it is left in the zone; {describe_finalizers(claim.meta)}."
-        )
+        claim.key: condition_unknown(Reason.RECONCILING, f"Cleanup is complete; {describe_finalizers(claim.meta)}.")
         for claim in inputs.record_sets
         if claim.key not in current.items and has_only_foreign_finalizers(claim.meta)
     }
 
 
 def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:
-    """Enter the zone's withdrawals into part 0; for as long as there are any, the Zone and its ledger stay."""
+    """Add the withdrawals to part 0. They block deletion of the Zone and its ZoneUnits."""
     if inputs.withdrawals:
         composition = replace(composition, delete_units=False, zone_needs_finalizer=True)
     specs = {unit.spec.part: unit.spec for unit in inputs.units} if composition.parts is None else composition.parts
@@ -164,7 +158,9 @@ def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition
     if zone.meta.deleting:
         return _compose_deleting(zone, inputs, current, claims)
     if any(unit.meta.deleting for unit in inputs.units):
-        terminating = condition_unknown(Reason.RECONCILING, f"Waiting until the former ZoneUnit {inputs.key} is gone.")
+        terminating = condition_unknown(
+            Reason.RECONCILING, f"Waiting for the previous ZoneUnit {inputs.key} to be deleted."
+        )
         return _compose_deletions_only(inputs, current, claims, terminating, dict.fromkeys(claims, terminating))
     payloads = _evaluate_zone(zone, inputs, cache)
     if isinstance(payloads, ConditionResult):
@@ -176,13 +172,11 @@ def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition
 
 
 def apply_finalizer_failures(composition: Composition, finalizer_failures: Mapping[ObjectKey, str]) -> Composition:
-    """Return a composition that leaves claims aside which could not be held: the ledger has of them what it has today. Those of which the
-    API said why are told.
-    """
+    """Revert the changes of RecordSets whose finalizer could not be added, and report any API error on them."""
     if not finalizer_failures:
         return composition
     updates = {
-        key: condition_unknown(Reason.RECONCILE_ERROR, f"The finalizer that holds it cannot be put on: {message}")
+        key: condition_unknown(Reason.RECONCILE_ERROR, f"Failed to add the finalizer: {message}")
         for key, message in finalizer_failures.items()
         if message
     }
@@ -200,7 +194,7 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
-    """Return a composition of which the API did not take all: whoever wanted something new that does not stand there is told so."""
+    """Report ReconcileError on the claims whose changes could not be written to the ZoneUnit."""
     results, zone_result = dict(composition.record_results), composition.zone_result
     for part, failure in write_failures.items():
         spec = (composition.parts or {})[part]
@@ -237,10 +231,10 @@ def _missing_zone_result(claim: RecordSet, inputs: ZoneInputs) -> ConditionResul
 
 
 def _compose_deleting(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit, claims: Claims) -> Composition:
-    """Wait for the claims that own records; then clean up.
+    """Compose a terminating Zone: wait for the RecordSets that own records, then delete the ZoneUnits.
 
-    A claim that owns nothing holds nobody up, and items whose claims were lost go the way that the provider's deletion policy says.
-    Nothing is edited any more. A ledger that was never this Zone's, since it is of another domain, provider or class, does not go with it.
+    Updates are no longer applied. Items without a RecordSet follow the provider's deletion policy. A ZoneUnit
+    that belongs to another domain, Provider or ZoneClass is not deleted.
     """
     zone_deleting = condition_false(Reason.ZONE_NOT_ACCEPTED, f"Zone {inputs.key} is being deleted.")
     if not check_zone_unit_binding(zone, inputs).accepted:
@@ -268,9 +262,9 @@ def _compose_deletions_only(
     results: Mapping[ObjectKey, ConditionResult],
     cache: CompositionCache | None = None,
 ) -> Composition:
-    """Leave the ledger as it is, but for the deletions that claims ask for: those go on whatever else is missing.
+    """Apply only RecordSet deletions, which proceed even if the Zone is missing or rejected.
 
-    The memory is that of a zone whose changes may be guarded.
+    The change guard applies only if `cache` is given.
     """
     items: Items = {}
     for key, item in current.items.items():
@@ -300,9 +294,9 @@ def _compose_deletions_only(
 def _guarded_change_set(
     inputs: ZoneInputs, current: MergedZoneUnit, desired: Items, claims: Claims, cache: CompositionCache
 ) -> GuardedChangeSet | None:
-    """Return what the change guard of the class has to do with, None without one.
+    """Return the unconfirmed changes that the change guard applies to, if any.
 
-    A confirmation holds until the last of its changes is written: the parts of a ledger are written one by one.
+    A confirmation stays valid until all its changes are written, because parts are written one at a time.
     """
     zone = inputs.zone
     guard = inputs.zone_class.spec.change_guard if inputs.zone_class is not None else None
@@ -320,7 +314,7 @@ def _guarded_change_set(
 
 
 def _blocked_results(change_set: GuardedChangeSet | None, inputs: ZoneInputs) -> Results:
-    """Return the claims whose change has to wait, and what they are told."""
+    """Return the conditions of the RecordSets whose changes are blocked or still being batched."""
     if change_set is None or not (change_set.blocked_result or inputs.batch_window_open):
         return {}
     return {
@@ -330,7 +324,7 @@ def _blocked_results(change_set: GuardedChangeSet | None, inputs: ZoneInputs) ->
 
 @dataclass(frozen=True, slots=True)
 class _ZoneComposer:
-    """The composition of a zone that is accepted; `ledger` is today's, `migrated` the same in the storage version."""
+    """The composer for an accepted Zone. `migrated` is `current` converted to the storage version."""
 
     zone: Zone
     payloads: Converted
@@ -343,14 +337,13 @@ class _ZoneComposer:
     results: Results = field(default_factory=dict)
 
     def run(self) -> Composition:
-        """Return tomorrow's ledger and everybody's verdict."""
         changed = self._carry_over()
         additions = [claim for key, claim in self.claims.items() if key not in self.items and not claim.meta.deleting]
         if additions or (changed and self.cache.has_pair_rules):
             owners = self._build_owner_index()
             self._apply_updates(changed, owners)
             change_set, blocked = self._apply_guard()
-            # Newcomers have to go with what stands there, which what is held does not change.
+            # Blocked updates were reverted, so check additions against a rebuilt index.
             self._admit(additions, self._build_owner_index() if blocked else owners)
         else:
             self.items.update((claim.key, item) for claim, item in changed)
@@ -369,7 +362,7 @@ class _ZoneComposer:
         )
 
     def _add_fences(self, changed: Iterable[UnitRecordSet]) -> None:
-        """Keep the results of former items from those that take their place with the same generation."""
+        """Fence items that changed without a new generation, which happens when a RecordSet is recreated."""
         for item in changed:
             key, previous = item.key, self.current.items[item.key]
             if self.items[key] is item and previous.observed_generation == item.observed_generation:
@@ -379,7 +372,7 @@ class _ZoneComposer:
         return build_owner_index(self.items.values(), self.claims, self.cache.pair_validator())
 
     def _apply_guard(self) -> tuple[GuardedChangeSet | None, Results]:
-        """Put back what the change guard keeps out; returns the step, and who is held."""
+        """Revert the changes that the guard blocks. Return the change set and the blocked RecordSets' conditions."""
         change_set = _guarded_change_set(self.inputs, self.migrated, self.items, self.claims, self.cache)
         blocked = _blocked_results(change_set, self.inputs)
         if blocked:
@@ -388,7 +381,7 @@ class _ZoneComposer:
         return change_set, blocked
 
     def _carry_over(self) -> list[tuple[RecordSet, UnitRecordSet]]:
-        """Enter what stands in the ledger today; returns the owners that want to change, and to what."""
+        """Copy the existing items, and return the changed RecordSets with their new items."""
         changed = []
         for key, item in self.migrated.items.items():
             if self.current.is_deleted(key):
@@ -402,15 +395,18 @@ class _ZoneComposer:
                 self.results[key] = ACCEPTED
             elif claim.spec.type != item.type or claim.spec.name != item.name:
                 self.items[key] = _with_deletion_requested(item)
-                message = f"Waiting until the former {item.type} at {item.name} is deleted."
+                message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
                 self.results[key] = condition_unknown(Reason.RECONCILING, message)
             elif (new := self._evaluate_owner(claim, item)) is not item:
                 changed.append((claim, new))
         return changed
 
     def _evaluate_owner(self, claim: RecordSet, item: UnitRecordSet) -> UnitRecordSet:
-        """Return the item that an owner wants to have. One that is refused keeps its records as they are; one that a policy shuts
-        out is marked so that nobody touches them."""
+        """Return the desired item of a RecordSet that is already in the ZoneUnit.
+
+        A rejected RecordSet keeps its existing item. If its grant was revoked, the item is marked `allowed:
+        false`.
+        """
         evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
         if isinstance(evaluated, UnitRecordSet):
             self.results[claim.key] = ACCEPTED
@@ -421,7 +417,7 @@ class _ZoneComposer:
         return item
 
     def _apply_updates(self, changed: list[tuple[RecordSet, UnitRecordSet]], owners: OwnerIndex) -> None:
-        """Give owners the form that they want, as far as it goes with what stands beside them."""
+        """Apply the updates that pass the Provider's pair rules."""
         desired = {claim.key: item for claim, item in changed}
         if self.cache.has_pair_rules:
             errors = owners.update(desired[claim.key] for claim in sort_by_age(claim for claim, _ in changed))
@@ -430,7 +426,7 @@ class _ZoneComposer:
         self.items.update(desired)
 
     def _admit(self, additions: list[RecordSet], owners: OwnerIndex) -> None:
-        """Let newcomers in as far as they go with what stands there, the oldest first."""
+        """Add new RecordSets that have no conflicts, oldest first."""
         occlusion = OcclusionIndex(self.zone, self.inputs, self.items.values())
         for claim in sort_by_age(additions):
             evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
@@ -441,7 +437,7 @@ class _ZoneComposer:
 
     def _build_parts(self) -> dict[int, ZoneUnitSpec]:
         placed = assign_parts(self.items.values(), self.current.part_of)
-        # A part is listed once it exists: a part that is listed and not there has been lost.
+        # List a part only after it exists, so that a listed but missing part always indicates data loss.
         existing = {unit.spec.part for unit in self.inputs.units}
         extra_parts = tuple(part for part in placed if part and part in existing)
         provider = ProviderRef(name=self.zone.spec.provider.name, version=contracts_of(self.inputs)[1].version.name)
@@ -466,7 +462,7 @@ class _ZoneComposer:
 
 
 def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:
-    """Say whether an item is that of a claim as it is, or of one that goes, which has a generation that its item never gets."""
+    """Return whether an item reflects the RecordSet. The generation bump caused by deletion is ignored."""
     return claim.meta.deleting or item_matches_claim(claim, item)
 
 
@@ -475,15 +471,15 @@ def _with_deletion_requested(item: UnitRecordSet) -> UnitRecordSet:
 
 
 def _with_items(spec: ZoneUnitSpec, items: Items) -> ZoneUnitSpec:
-    """Return a part with these items in place of its own, without those that are not among them."""
+    """Replace a part's items with their values in `items`, dropping those that are absent."""
     retained = tuple(items[item.key] for item in spec.record_sets if item.key in items)
     return spec.model_copy(update={"record_sets": retained})
 
 
 def conversion_requests(inputs: ZoneInputs, cache: CompositionCache) -> list[ConversionRequest] | None:
-    """Return the questions; None while the zone is not composed at all, so that it is not known which there are.
+    """Return the webhook conversions that a zone needs, or None if the Zone is missing, terminating or not accepted.
 
-    Claims that are refused whatever a webhook says, and those that go away, are not asked about.
+    Rejected and terminating RecordSets are skipped.
     """
     zone = inputs.zone
     if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:

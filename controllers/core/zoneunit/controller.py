@@ -1,8 +1,6 @@
-"""Coordination between reconciles of Zones whose domains overlap: which to enqueue, and when a write must wait.
+"""The reconcile loop and watches of the core controller.
 
-The composer as a controller: one key is one zone, whatever of it changed.
-
-Owns the event mapping and the order gather, compose, write, project. Never judges a claim itself.
+The queue key is a Zone. Each reconcile gathers inputs, composes and writes the ZoneUnits, and updates statuses.
 """
 
 from __future__ import annotations
@@ -136,10 +134,7 @@ ClaimStatus = ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
 
 
 class CoreReconciler:
-    """Composes zones and projects results; `controller` and `conversions` are what the manager runs.
-
-    `converter` asks the conversion webhooks of Providers.
-    """
+    """The reconciler of ZoneUnits and claim statuses. The manager runs `controller` and `conversions`."""
 
     def __init__(
         self,
@@ -171,12 +166,12 @@ class CoreReconciler:
         self._register_watches()
 
     def close(self) -> None:
-        """Stop following the caches."""
+        """Remove the informer event handlers and this reconciler's metrics."""
         self._watches.close()
         self._blocked_zones.close()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Bring one zone's ledger and statuses to what its claims say."""
+        """Reconcile one zone's ZoneUnits, finalizers and statuses."""
         inputs = gather(self._informers, self._contracts, key)
         if not self._expectations.satisfied(key, inputs.units):
             return Requeue(PROVISIONAL_STATUS_DELAY_S)
@@ -217,7 +212,7 @@ class CoreReconciler:
         return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda item: item.after_s, default=None)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
-        """Judge the claims that are new, with pauses in which the process answers others; composing then finds them judged."""
+        """Evaluate uncached RecordSets in time slices, so that a large zone does not block the event loop."""
         zone = inputs.zone
         if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:
             return
@@ -237,9 +232,9 @@ class CoreReconciler:
             self.conversions.forget(inputs.key)
 
     async def _project(self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache) -> float:
-        """Write the statuses that changed; what is only on its way is written when it takes long.
+        """Write changed statuses. Provisional ones are delayed, because a final status usually follows at once.
 
-        Returns when that is, or when one that was refused is tried again, 0 for never.
+        Return the seconds until the next delayed or rejected write is due, or 0 if there is none.
         """
         writes, written = [], []
         pending: dict[tuple[str, ObjectKey], float] = {}
@@ -267,7 +262,7 @@ class CoreReconciler:
     def _projections(
         self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache
     ) -> Iterator[tuple[ResourceRef, Claim, ProjectedStatus]]:
-        """Yield the statuses that differ from what the claims carry."""
+        """Yield the claims whose status is out of date, with their desired status."""
         now = format_time(self._wall_clock())
         current = composition.current
         if inputs.zone is not None:
@@ -329,7 +324,9 @@ class CoreReconciler:
         before: ClaimStatus,
         provider: Provider | None,
     ) -> ZoneStatus | RecordSetStatus:
-        """Write a status, without what its Provider does not know if that is refused; returns what stands there then."""
+        """Write a status and return what was stored. If admission rejects it, retry without provider-specific
+        content.
+        """
         key = (ref.kind, meta.key)
 
         def cache_key() -> object:
@@ -373,7 +370,7 @@ class CoreReconciler:
         yield from self._informers.zones.keys_by_index(PROVIDER_INDEX, change.key.name)
 
     def _keys_for_waiver(self, change: Change[RecordWithdrawalWaiver]) -> Iterator[ObjectKey]:
-        """The zones of the withdrawals that the waiver names; a change of its status concerns none."""
+        """Yield the Zone of the withdrawal that a waiver references. Status-only changes are ignored."""
         withdrawal_informers = self._informers.withdrawals
         if withdrawal_informers is None or (
             change.old and change.new and change.old.meta.generation == change.new.meta.generation
@@ -400,22 +397,18 @@ class CoreReconciler:
 
 
 def keys_for_zone(change: Change[Zone]) -> Iterator[ObjectKey]:
-    """The zone itself."""
     yield change.key
 
 
 def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:
-    """The zones that the claim names, before and after the change."""
     yield from {zone_key_of(claim) for claim in _old_and_new(change)}
 
 
 def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
-    """The zones that the withdrawal names, before and after the change."""
     yield from {withdrawal_zone_key(claim) for claim in _old_and_new(change)}
 
 
 def keys_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-    """The zone that the part belongs to."""
     yield from {unit.spec.zone.ref.key for unit in _old_and_new(change)}
 
 
@@ -427,11 +420,11 @@ def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:
 
 
 def _old_and_new(change: Change[T]) -> list[T]:
-    return [side for side in (change.old, change.new) if side is not None]
+    return [obj for obj in (change.old, change.new) if obj is not None]
 
 
 def _finalizer_retry_s(rejection: str) -> float:
-    """Return when a finalizer is tried again: soon when the claim only changed meanwhile."""
+    """Return the retry delay of a finalizer patch. An empty `rejection` means a conflict, which is retried sooner."""
     return REJECTED_RETRY_S if rejection else CONFLICT_RETRY_S
 
 

@@ -1,11 +1,7 @@
-"""What becomes of withdrawals, as far as it can be told from claims: whether a record set of the ledger still gives the address.
+"""Offline preview of a change: compose each zone before and after it, and compare the results.
 
-Pure. What servers answer is not known here, so nothing is ever called proven that their provider has not proven already.
-
-What a change of claims would do: the composition of every zone as it is, and as it would be, side by side.
-
-Pure; nothing here reads or writes an API. What a provider's controller will say is not known, so a class that is new or changed is taken
-to be accepted, and the plan names it.
+Providers, conversion webhooks and DNS servers are not contacted. A new or changed ZoneClass is assumed to be
+accepted, and the plan lists that assumption.
 """
 
 from __future__ import annotations
@@ -59,23 +55,24 @@ from zonemodel.name import Fqdn, NameTree, relative_to
 from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
-WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"
+WILDCARD_PROBE_LABEL: Final = "unused-wildcard-probe"
 
 
 class ReleaseStatus(StrEnum):
-    """Whether the address may be given back."""
+    """The progress of a withdrawn address toward release."""
 
-    IN_USE = "held"  # record sets of the ledger give the address
-    UNVERIFIED = "to be proven"  # none does, and the servers have to be seen without it
-    VERIFIED = "proven"  # the provider has proven it, and no record set gives the address again
-    RELEASED = "released"  # an operator's waiver fits the claim
+    IN_USE = "held"  # a RecordSet still publishes the address
+    UNVERIFIED = "to be proven"  # no longer published, but not yet verified on the name servers
+    VERIFIED = "proven"  # no longer published, and verified by the provider
+    RELEASED = "released"  # released by a waiver
 
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalPlan:
-    """What would become of one RecordWithdrawal; `outlook` is None while it is not accepted.
+    """The predicted state of one RecordWithdrawal.
 
-    `giving` are the RecordSets that would lead its name to its address, `waiver` what releases it all the same.
+    `release_status` is None if it is not accepted. `published_by` lists the RecordSets through which the name
+    resolves to the address.
     """
 
     key: ObjectKey
@@ -91,7 +88,7 @@ class WithdrawalPlan:
 
 @dataclass(frozen=True, slots=True)
 class ZoneWithdrawals:
-    """The withdrawals of one zone before a change or after it, and what is decided about them."""
+    """The evaluated withdrawals of one zone, either before or after the change."""
 
     claims: Mapping[ObjectKey, RecordWithdrawal]
     inventory: WithdrawalInventory
@@ -101,7 +98,6 @@ class ZoneWithdrawals:
     def from_inputs(
         cls, inputs: ZoneInputs, inventory: WithdrawalInventory, items: Iterable[UnitRecordSet]
     ) -> ZoneWithdrawals:
-        """Return what is decided on these inputs; `items` are the record sets of the ledger."""
         domain = inputs.zone.spec.domain_name if inputs.zone is not None else ""
         return cls({claim.key: claim for claim in inputs.withdrawals}, inventory, AddressIndex(items, Fqdn(domain)))
 
@@ -109,7 +105,7 @@ class ZoneWithdrawals:
 def plan_withdrawals(
     before: ZoneWithdrawals, after: ZoneWithdrawals, requested: frozenset[ObjectKey]
 ) -> tuple[WithdrawalPlan, ...]:
-    """Return the withdrawals that something happens to, and those that are `named`."""
+    """Return the plans of the withdrawals that change or are `requested`."""
     previous = {plan.key: plan for plan in _withdrawal_plans(before, before)}
     return tuple(
         plan for plan in _withdrawal_plans(before, after) if plan.key in requested or plan != previous.get(plan.key)
@@ -138,7 +134,7 @@ def _withdrawal_plans(before: ZoneWithdrawals, after: ZoneWithdrawals) -> Iterat
 
 
 class AddressIndex:
-    """The records of a ledger in the form that looking addresses up needs; what is being deleted is as good as gone."""
+    """An index for resolving names against ZoneUnit items. Items pending deletion are ignored."""
 
     def __init__(self, items: Iterable[UnitRecordSet], domain: Fqdn) -> None:
         self._domain = domain
@@ -148,13 +144,13 @@ class AddressIndex:
         self._tree = NameTree.from_owners(name for name, _ in self._items)
 
     def find_publishers(self, item: UnitWithdrawal) -> tuple[ObjectKey, ...]:
-        """Return the RecordSets by which a name leads to the address; a wildcard counts by what it makes of names, too."""
+        """Return the RecordSets through which the name, or a name matched by its wildcard, resolves to the address."""
         names = [item.name, f"{WILDCARD_PROBE_LABEL}{item.name[1:]}"] if item.name.startswith("*") else [item.name]
         kind = RecordType(item.type.value)
         return tuple(sorted({key for name in names for key in self._walk(name, kind, item.address)}))
 
     def _walk(self, name: str, kind: RecordType, address: str) -> Iterator[ObjectKey]:
-        """Yield the alias that stands at the name if there is one, and what gives the address at the end."""
+        """Follow CNAMEs. If they lead to the address, yield the first CNAME and the address RecordSet."""
         first: ObjectKey | None = None
         for _ in range(MAX_CNAME_CHAIN):
             source = self._tree.matching_owner(name)
@@ -192,7 +188,7 @@ def _addresses(item: UnitRecordSet) -> frozenset[str]:
 
 @dataclass(frozen=True, slots=True)
 class ClusterState:
-    """Everything that composition reads, at one moment, by key."""
+    """A snapshot of all objects that composition reads."""
 
     providers: Mapping[ObjectKey, Provider]
     zone_classes: Mapping[ObjectKey, ZoneClass]
@@ -206,14 +202,14 @@ class ClusterState:
 
 @dataclass(frozen=True, slots=True)
 class _RequestedClaims:
-    """Claims that are told about in any case."""
+    """The objects that the caller asked about, which are reported even if the change does not affect them."""
 
     record_sets: frozenset[ObjectKey]
     withdrawals: frozenset[ObjectKey]
 
 
 class PlanAction(StrEnum):
-    """What would happen to a zone, or to records in it."""
+    """The planned action for a zone or record set."""
 
     NONE = "none"
     CREATE = "create"
@@ -223,7 +219,7 @@ class PlanAction(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FieldChange:
-    """One field that would be different; None stands for a field that is not there. A list is one value."""
+    """A changed field. None means absent, and lists are compared as single values."""
 
     field: str
     before: Any
@@ -232,7 +228,7 @@ class FieldChange:
 
 @dataclass(frozen=True, slots=True)
 class RecordSetDiff:
-    """What would happen to the records of one RecordSet; `verdict` is core's own, None where nothing is to be said of a claim."""
+    """The planned change to one RecordSet. `result` is the core controller's Accepted result, if any."""
 
     key: ObjectKey
     type: str
@@ -244,10 +240,13 @@ class RecordSetDiff:
 
 @dataclass(frozen=True, slots=True)
 class ZoneDiff:
-    """What would happen to one zone; `untouched` counts the claims that neither `record_sets` nor `withdrawals` tell about.
+    """The planned change to one zone.
 
-    `verdict` is core's own on the Zone, None where there is none or where it is the same as before and nobody asked. `hold` is what the
-    change guard would say of changes that it would hold, and `confirmation` the hash that lets them through.
+    Attributes:
+        result: The Zone's Accepted result, if it changes or the caller asked about the Zone.
+        unchanged: The number of objects omitted from `record_sets` and `withdrawals`.
+        guard_result: The condition that the change guard would report if it blocks the change.
+        confirmation: The hash that confirms a blocked change.
     """
 
     key: ObjectKey
@@ -264,7 +263,7 @@ class ZoneDiff:
 
 @dataclass(frozen=True, slots=True)
 class Assumption:
-    """A ZoneClass that is taken to be accepted; `asked` is the webhook that its controller has to ask first, empty without one."""
+    """A ZoneClass that is assumed to be accepted, and any webhook conversion that it needs first."""
 
     zone_class: ObjectKey
     pending_conversion: str = ""
@@ -272,7 +271,7 @@ class Assumption:
 
 @dataclass(frozen=True, slots=True)
 class DryRunPlan:
-    """The zones that the change is about, and what is taken for granted. Webhooks are not asked: they may be out of reach."""
+    """The affected zones and the assumptions that the plan makes."""
 
     zones: tuple[ZoneDiff, ...]
     assumed: tuple[Assumption, ...]
@@ -285,10 +284,10 @@ def make_plan(
     named_zones: Iterable[ObjectKey] = (),
     named_withdrawals: Iterable[ObjectKey] = (),
 ) -> DryRunPlan:
-    """Return what becomes of the zones when `before` turns into `after`.
+    """Return the effects of changing the cluster from `before` to `after`.
 
-    `named` are RecordSets, and the others Zones and RecordWithdrawals, that are told about even if nothing happens to them: what is
-    refused among them is refused again.
+    Rejections of the `named` RecordSets, `named_zones` and `named_withdrawals` are reported even if they are not
+    new.
     """
     assumed = [
         key for key, item in after.zone_classes.items() if _is_new_or_changed(item, before.zone_classes.get(key))
@@ -311,7 +310,7 @@ def make_plan(
 
 
 def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange]:
-    """Yield the leaves in which two JSON values differ; an object without fields is like one that is not there."""
+    """Yield the leaf differences between two JSON values. An empty object equals a missing one."""
     old: object = {} if before is None else before
     new: object = {} if after is None else after
     if isinstance(old, Mapping) and isinstance(new, Mapping):
@@ -322,7 +321,7 @@ def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange
 
 
 class _IndexedState:
-    """A world by zone, with its Provider versions compiled."""
+    """A ClusterState indexed by zone."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
@@ -370,7 +369,7 @@ class _IndexedState:
                 self._index(replace(unit, spec=spec) if unit else ApiObject(zone.meta, spec, ZoneUnitStatus()))
 
     def cache_key(self, key: ObjectKey) -> tuple[object, ...]:
-        """Return all that the composition of a zone rests on."""
+        """Return the inputs that determine a zone's composition."""
         inputs = self.inputs(key)
         return (
             inputs.zone,
@@ -386,7 +385,6 @@ class _IndexedState:
         )
 
     def assumption(self, key: ObjectKey) -> Assumption:
-        """Return what has to come true before a class is accepted."""
         spec = self._state.zone_classes[key].spec
         provider = self._state.providers.get(ObjectKey("", spec.provider.name))
         served = self._contracts.resolve(provider, spec.provider)
@@ -492,9 +490,9 @@ def _domain_of(inputs: ZoneInputs) -> str:
 
 
 def _version_changes(old: Composition, new: Composition) -> Iterator[FieldChange]:
-    """The ledger may be written in another version than before."""
+    """Yield the change of the ZoneUnit's storage version, if any."""
     if old.parts and new.parts:
-        yield from diff_fields(old.parts[0].provider.dump(), new.parts[0].provider.dump(), "ledger.provider")
+        yield from diff_fields(old.parts[0].provider.dump(), new.parts[0].provider.dump(), "zoneUnit.provider")
 
 
 def _plan_record_sets(
@@ -528,7 +526,7 @@ def _should_report_record_set(
 
 
 def _composed_items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
-    """What the ledger holds once the composition is written."""
+    """Return the items that the ZoneUnits will contain once the composition is written."""
     if composition.delete_units:
         return {}
     if composition.parts is None:

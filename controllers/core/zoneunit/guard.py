@@ -1,12 +1,7 @@
-"""The change guard of a zone: whether too many of its programmed records would be deleted or altered in one step.
+"""The change guard, which blocks mass deletion or modification of a zone's records until a user confirms it.
 
-Pure. Owns what counts, the decision, and the hash that a confirmation names. Never touches what is created, a Zone or a namespace that is
-being deleted, and never decides what a change is made of.
-
-How long guarded changes wait for others that belong to the same step.
-
-Clients send a thousand deletions one after the other, and a guard that looked at each alone would hold none of them. Owns the times,
-per zone; never decides what becomes of a step. Forgetting costs a pause, never a change.
+Clients send changes one at a time, so changes are batched over a short window before they are counted. Creations,
+and deletion of the Zone or a namespace, are never blocked.
 """
 
 from __future__ import annotations
@@ -36,7 +31,7 @@ from kube.objects import ObjectKey
 
 HASH_CHARS: Final = 16
 
-# The rest of an item tells whose it is, which generation it was made of, and the policy that it is under.
+# The item fields that affect DNS data.
 _CONTENT_FIELDS: Final = tuple(
     name
     for name in UnitRecordSet.model_fields
@@ -44,15 +39,16 @@ _CONTENT_FIELDS: Final = tuple(
 )
 
 BLOCKED_BY_GUARD: Final = condition_unknown(
-    Reason.RECONCILING, "Held by the change guard of the ZoneClass; the Zone says how to confirm the change."
+    Reason.RECONCILING,
+    "Blocked by the change guard of the ZoneClass. See the Zone's Programmed condition to confirm the change.",
 )
 AWAITING_BATCH: Final = condition_unknown(
-    Reason.RECONCILING, "The change guard of the ZoneClass collects the changes that belong to one step."
+    Reason.RECONCILING, "The change guard of the ZoneClass is waiting briefly for related changes."
 )
 
 
 class GuardedAction(StrEnum):
-    """What would happen to records that are programmed."""
+    """The types of change that the guard counts."""
 
     DELETE = "delete"
     CHANGE = "change"
@@ -60,7 +56,7 @@ class GuardedAction(StrEnum):
 
 @dataclass(frozen=True, slots=True, order=True)
 class GuardedChange:
-    """One record set that would be deleted or altered; uid and generation of its claim say to what, once and for all."""
+    """A deletion or update of one record set. The RecordSet's UID and generation identify the exact change."""
 
     key: ObjectKey
     action: GuardedAction
@@ -70,13 +66,12 @@ class GuardedChange:
 
 @dataclass(frozen=True, slots=True)
 class GuardedChangeSet:
-    """Guarded changes that come together and that nobody has confirmed; `hold` is the Zone's word when they are too many."""
+    """A batch of unconfirmed changes. `blocked_result` is the Zone's condition if the batch exceeds the threshold."""
 
     changes: frozenset[GuardedChange]
     blocked_result: ConditionResult | None = None
 
     def is_confirmed_by(self, annotation: str | None) -> bool:
-        """Say whether an annotation confirms exactly these changes."""
         return annotation is not None and annotation == confirmation_hash(self.changes)
 
 
@@ -92,10 +87,9 @@ def find_changes(
     claims: Mapping[ObjectKey, RecordSet],
     terminating: frozenset[str] = frozenset(),
 ) -> frozenset[GuardedChange]:
-    """Return what a ledger of `tomorrow` would delete or alter of the records that are programmed in `ledger`.
+    """Return the programmed record sets that `desired` would delete or modify.
 
-    Equal items are expected to be the same objects. Claims of namespaces that are `leaving` do not count, nor do records whose
-    deletion is under way.
+    Items in `terminating` namespaces and items already pending deletion are ignored.
     """
     changes = []
     for key, old in current.items.items():
@@ -117,13 +111,13 @@ def find_changes(
 def evaluate_guard(
     guard: ChangeGuard, current: MergedZoneUnit, changes: frozenset[GuardedChange]
 ) -> GuardedChangeSet | None:
-    """Return the step that these changes make, None when there is nothing to guard."""
+    """Check changes against the threshold. Return None if there are none or the zone is too small to guard."""
     if not changes:
         return None
     change_set = GuardedChangeSet(changes)
     if not _has_at_least(_programmed_keys(current), guard.min_records):
         return None
-    # A few changes are within bounds as soon as a few programmed records have been seen: most steps count no further.
+    # Count only as many programmed record sets as are needed to show that the changes are within the limit.
     required = -(-len(changes) * 100 // guard.max_percent)
     if _has_at_least(_programmed_keys(current), required):
         return change_set
@@ -133,9 +127,9 @@ def evaluate_guard(
 def _threshold_exceeded(guard: ChangeGuard, change_set: GuardedChangeSet, programmed: int) -> ConditionResult:
     deleted = sum(change.action is GuardedAction.DELETE for change in change_set.changes)
     message = (
-        f"Held by the change guard: {deleted} of {programmed} programmed record sets would be deleted and "
-        f"{len(change_set.changes) - deleted} changed in one step, which is more than {guard.max_percent} percent. "
-        f"To let exactly this through, annotate the Zone with {CONFIRM_CHANGE}: {confirmation_hash(change_set.changes)}"
+        f"Blocked by the change guard: {deleted} of {programmed} programmed record sets would be deleted and "
+        f"{len(change_set.changes) - deleted} changed at once, which is more than {guard.max_percent} percent. "
+        f"To confirm this change, annotate the Zone with {CONFIRM_CHANGE}: {confirmation_hash(change_set.changes)}"
     )
     return ConditionResult(ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING, message)
 
@@ -170,21 +164,21 @@ class _OpenWindow:
 
 
 class BatchWindow:
-    """The steps that are still being collected: one is whole when it stayed the same for a while, or took very long."""
+    """A per-zone debounce. A batch closes after QUIET_PERIOD_S without new changes, or after MAX_WINDOW_S."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._windows: dict[ObjectKey, _OpenWindow] = {}
 
-    def remaining_s(self, zone: ObjectKey, step: GuardedChangeSet | None) -> float:
-        """Return how long the zone's step has to wait for others yet, 0 when it is whole or there is none."""
-        if step is None:
+    def remaining_s(self, zone: ObjectKey, change_set: GuardedChangeSet | None) -> float:
+        """Return the seconds until the zone's batch closes, or 0 if no batch is open."""
+        if change_set is None:
             self._windows.pop(zone, None)
             return 0.0
         now = self._clock()
         window = self._windows.get(zone)
         if window is None:
-            window = self._windows[zone] = _OpenWindow(step.changes, now, now)
-        elif window.changes != step.changes:
-            window = self._windows[zone] = _OpenWindow(step.changes, window.opened_at, now)
+            window = self._windows[zone] = _OpenWindow(change_set.changes, now, now)
+        elif window.changes != change_set.changes:
+            window = self._windows[zone] = _OpenWindow(change_set.changes, window.opened_at, now)
         return max(0.0, min(window.changed_at + QUIET_PERIOD_S, window.opened_at + MAX_WINDOW_S) - now)

@@ -1,7 +1,4 @@
-"""Everything that the composition of one zone looks at, read at one moment.
-
-Owns gathering from informers. Decides nothing.
-"""
+"""The inputs of one zone's composition, read from the informer caches."""
 
 from __future__ import annotations
 
@@ -34,10 +31,10 @@ Resolution = Contract | UnresolvedVersion
 
 @dataclass(frozen=True, slots=True)
 class ResolvedVersions:
-    """The versions of the Provider that a zone is concerned with, compiled.
+    """The compiled Provider versions that a zone uses.
 
-    `served` is what the Zone's spec.provider means, `storage` what its ledger is to be written in; `former` are those that parts of the
-    ledger are still written in, by name.
+    `served` is the version in the Zone's `spec.provider`. `previous` contains earlier storage versions that
+    ZoneUnit parts still use.
     """
 
     served: Resolution
@@ -47,11 +44,10 @@ class ResolvedVersions:
 
 @dataclass(frozen=True, slots=True)
 class ZoneInputs:
-    """One zone's claims, ledger and surroundings; `units` are ordered by part number.
+    """A snapshot of one zone and the objects that it depends on.
 
-    `answers` are those of conversion webhooks that are known. `leaving` are the namespaces that are being deleted. While `collecting`,
-    guarded changes of the zone wait for others of the same step. `waivers` are those of the withdrawals' namespaces, by namespace, and
-    `withdrawal_versions` the versions of the Provider that withdrawals name.
+    `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
+    While `batch_window_open` is true, changes subject to the change guard are deferred.
     """
 
     key: ObjectKey
@@ -71,13 +67,13 @@ class ZoneInputs:
     authority: AuthorityResult = field(default_factory=AuthorityResult)
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
-        """Return the labels of a namespace, None for one that was not seen: what it is labelled with is then unknown."""
+        """Return a namespace's labels, or None if the namespace is not in the cache."""
         return self.namespace_labels.get(namespace)
 
 
 @dataclass(frozen=True, slots=True)
 class CoreInformers:
-    """The caches that core reads; the manager builds and runs them."""
+    """The informers that the core controller reads. The manager creates and runs them."""
 
     providers: Informer[Provider]
     zone_classes: Informer[ZoneClass]
@@ -100,7 +96,7 @@ class CoreInformers:
         )
 
     def register_indexes(self) -> None:
-        """Add the indexes that gathering and event mapping need; call before the informers run."""
+        """Add the lookup indexes. Call this before starting the informers."""
         self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
@@ -112,25 +108,25 @@ class CoreInformers:
 
 
 def zone_key_of(claim: RecordSet) -> ObjectKey:
-    """Return the key of the Zone that a RecordSet names."""
+    """Return the key of the Zone that a RecordSet references."""
     return claim.spec.zone_ref.resolve_key(claim.meta.namespace)
 
 
 def class_key_of(zone: Zone) -> ObjectKey:
-    """Return the key of the ZoneClass that a Zone names."""
+    """Return the key of the ZoneClass that a Zone references."""
     return zone.spec.zone_class_ref.resolve_key(zone.meta.namespace)
 
 
 def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
-    """Return the served and the storage contract of a zone that is accepted."""
+    """Return the (served, storage) contracts of an accepted Zone."""
     served, storage = inputs.versions.served, inputs.versions.storage
-    assert isinstance(served, Contract), "ruled out by the rules over the zone"
-    assert isinstance(storage, Contract), "ruled out by the rules over the zone"
+    assert isinstance(served, Contract), "validate_references must pass first"
+    assert isinstance(storage, Contract), "validate_references must pass first"
     return served, storage
 
 
 def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey) -> ZoneInputs:
-    """Return the inputs of one zone from the caches; versions of Providers are compiled once and kept in `contracts`."""
+    """Read one zone's inputs from the informer caches."""
     zone = informers.zones.get(key)
     record_sets = tuple(informers.record_sets.by_index(ZONE_INDEX, key))
     units = sorted(informers.zone_units.by_index(ZONE_INDEX, key), key=lambda unit: unit.spec.part)
@@ -159,7 +155,7 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey) -
 def resolve_versions(
     contracts: ContractCache, provider: Provider | None, zone: Zone | None, units: Iterable[ZoneUnit]
 ) -> ResolvedVersions:
-    """Return the versions that a zone is concerned with; none of them can be told without the Zone."""
+    """Resolve the Provider versions that a zone uses. All are unresolved if the Zone does not exist."""
     if zone is None:
         return ResolvedVersions(served=(unresolved := provider_not_found("")), storage=unresolved)
     ref = zone.spec.provider
@@ -174,7 +170,7 @@ def resolve_versions(
 def resolve_withdrawal_versions(
     contracts: ContractCache, provider: Provider | None, withdrawals: Iterable[RecordWithdrawal]
 ) -> dict[str, Resolution]:
-    """Return the versions that withdrawals name; the rules see to it that they mean the zone's Provider."""
+    """Resolve the versions that withdrawals reference. The acceptance rules check the Provider name separately."""
     result: dict[str, Resolution] = {}
     for claim in withdrawals:
         ref = claim.spec.provider

@@ -1,7 +1,4 @@
-"""How many Zones and RecordSets are not programmed, why, and for how long already.
-
-Owns these two series while the process leads. Never names an object: conditions do.
-"""
+"""Gauges for the number and age of Zones and RecordSets that are not programmed. Only the leader exports them."""
 
 from __future__ import annotations
 
@@ -21,11 +18,11 @@ from kube.informer import Change
 from kube.objects import ObjectKey
 
 NO_CONDITION_REASON: Final = "NotJudged"
-"""Stands for the reason of an object that has no condition yet."""
+"""The `reason` label of an object that has no conditions yet."""
 
 
 class UnprogrammedMetrics:
-    """Notes what caches tell of, by kind and reason; a scrape costs as much as there are objects that wait."""
+    """A tracker of unprogrammed objects by kind and reason, updated from informer events."""
 
     def __init__(self, clock: Callable[[], float] = time.time) -> None:
         self._clock = clock
@@ -33,14 +30,14 @@ class UnprogrammedMetrics:
         self._unsubscribes: list[Callable[[], None]] = []
 
     def watch(self, informers: CoreInformers) -> None:
-        """Begin with what is there."""
+        """Subscribe to Zones and RecordSets, including those already cached."""
         self._unsubscribes = [
             informers.zones.subscribe(partial(self.observe, ZONES.kind)),
             informers.record_sets.subscribe(partial(self.observe, RECORD_SETS.kind)),
         ]
 
     def observe(self, kind: str, change: Change[Zone] | Change[RecordSet]) -> None:
-        """Take a change of one object; what has waited for one reason goes on to wait for another."""
+        """Handle an informer event. An object keeps its start time when its reason changes."""
         before, after = _pending_reason(change.old), _pending_reason(change.new)
         since = self._get_series(kind, before[0]).pop(change.key, None) if before is not None else None
         if after is not None:
@@ -48,7 +45,7 @@ class UnprogrammedMetrics:
             self._get_series(kind, reason)[change.key] = started if since is None else since
 
     def close(self) -> None:
-        """Show nothing any more: somebody else leads now."""
+        """Unsubscribe and remove the series when leadership ends."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
         self._since.clear()
@@ -56,7 +53,7 @@ class UnprogrammedMetrics:
         metrics.UNPROGRAMMED_SECONDS.clear()
 
     def _get_series(self, kind: str, reason: str) -> dict[ObjectKey, float]:
-        """Return who waits for a reason and since when; the series tell of it from now on."""
+        """Return the start times of the objects with this kind and reason. Register the gauges on first use."""
         series = self._since.get((kind, reason))
         if series is None:
             series = self._since[kind, reason] = {}
@@ -70,7 +67,7 @@ class UnprogrammedMetrics:
 
 
 def _pending_reason(claim: Zone | RecordSet | None) -> tuple[str, float] | None:
-    """Return why an object is not programmed, and since when as a Unix time; None when it is, or is gone."""
+    """Return the reason and Unix start time for an unprogrammed object, or None if it is programmed or deleted."""
     if claim is None:
         return None
     for kind in ConditionType:

@@ -1,15 +1,6 @@
-"""Today's ledger of one zone, read over all of its parts.
+"""Sharding of a zone into ZoneUnit parts, and fallbacks for rejected writes.
 
-Items of the ledger: what an accepted claim becomes, and how big it may be there. Pure.
-
-Which part of a large zone's ledger holds which item: sticky first-fit by size.
-
-An item never moves, so no step ever has an owner in two parts or in none.
-
-What is written of a part of the ledger when the API takes not all of it: too large, or with something in it that is refused.
-
-Pure. Owns what goes first: deletions and policies always, then everything but the items that the API names or the one that grows most,
-so that a claim holds up nobody but itself.
+An item never moves between parts, so it is never duplicated or missing between two writes.
 """
 
 from __future__ import annotations
@@ -28,7 +19,7 @@ from zonemodel.records import RecordBodies
 
 @dataclass(frozen=True, slots=True)
 class MergedZoneUnit:
-    """Items, where they stand, and what the provider says of them; `caught_up` holds the parts whose provider saw their newest spec."""
+    """A combined view of all parts. `observed_parts` lists those whose latest spec the provider has observed."""
 
     items: Mapping[ObjectKey, UnitRecordSet]
     part_of: Mapping[ObjectKey, int]
@@ -37,7 +28,6 @@ class MergedZoneUnit:
 
     @classmethod
     def from_parts(cls, units: Iterable[ZoneUnit]) -> MergedZoneUnit:
-        """Return the ledger that these parts make up."""
         items: dict[ObjectKey, UnitRecordSet] = {}
         part_of: dict[ObjectKey, int] = {}
         results: dict[ObjectKey, UnitRecordSetStatus] = {}
@@ -54,11 +44,11 @@ class MergedZoneUnit:
         return cls(items, part_of, results, frozenset(observed_parts))
 
     def with_items(self, changed: Mapping[ObjectKey, UnitRecordSet]) -> MergedZoneUnit:
-        """Return the ledger with some items in another form."""
+        """Return a copy with the given items replaced."""
         return replace(self, items={**self.items, **changed})
 
     def is_deleted(self, key: ObjectKey) -> bool:
-        """True when deletion was asked for and the provider, having seen that, no longer reports the item."""
+        """Return whether the provider has observed the item's deletion request and removed its result."""
         return (
             self.items[key].deletion_requested and key not in self.results and self.part_of[key] in self.observed_parts
         )
@@ -69,7 +59,7 @@ NO_PAYLOADS: Final[Mapping[str, Any]] = {}
 
 
 def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS) -> UnitRecordSet:
-    """Return the ledger's item for an accepted claim; `payloads` are its options and adoption in the storage version."""
+    """Build the ZoneUnit item of an accepted RecordSet. `payloads` must be in the storage version."""
     # Every field that the spec shares with an item is copied; the model ignores the rest.
     return UnitRecordSet.model_validate(
         {
@@ -84,9 +74,10 @@ def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS) -> U
 
 
 def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
-    """Say whether an item was made of a claim as it is: one that was made again may have the generation that the former one had.
+    """Return whether an item has the RecordSet's generation and content.
 
-    Options and adoption are left aside, which the ledger has in another version.
+    The generation alone is not enough, because a recreated RecordSet can reuse it. Options and adoption are not
+    compared, because the item may store them in another version.
     """
     if item.observed_generation != claim.meta.generation:
         return False
@@ -95,8 +86,7 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 
 MAX_PART_BYTES: Final = 700 * 1024
 
-# What an item takes beside the texts that vary: keys and punctuation of its spec, its result with two conditions, and the
-# managedFields of both, which are more than half of the object.
+# Fixed JSON overhead per item: spec keys, a result with two conditions, and the managedFields of both.
 _SPEC_BYTES: Final = 160
 _RESULT_BYTES: Final = 420
 _MANAGED_FIELDS_BYTES: Final = 760
@@ -104,9 +94,9 @@ _FIXED_BYTES: Final = _SPEC_BYTES + _RESULT_BYTES + _MANAGED_FIELDS_BYTES
 
 
 def assign_parts(items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int]) -> dict[int, list[UnitRecordSet]]:
-    """Return the items by part number; `current` says where items stand now.
+    """Group items by part number. Existing items stay in their `current` part and new ones are placed first-fit.
 
-    Part 0 is always there. A new item goes to the first part with room, a part that has become empty is left out.
+    Empty parts are omitted, except part 0.
     """
     parts: dict[int, list[UnitRecordSet]] = {0: []}
     additions = []
@@ -121,7 +111,7 @@ def assign_parts(items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int
 
 
 def estimate_size_bytes(item: UnitRecordSet) -> int:
-    """Return about how many octets an item adds to its object as JSON, its result and managedFields included."""
+    """Estimate the JSON size of an item, including its result and managedFields."""
     body = getattr(item, item.type.field)
     payload = len(body.model_dump_json()) if body is not None else 0
     opaque = sum(len(str(entry)) for entry in (item.options, item.adoption) if entry)
@@ -144,9 +134,9 @@ _ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")
 
 @dataclass(frozen=True, slots=True)
 class WriteFailure:
-    """A part that could not be written as composed: why, and what it holds instead; None for one that could not be made.
+    """A rejected write of one part. `stored` is the spec that it has instead, or None if it was not created.
 
-    `faults` is what is said of single claims: each is told its own, since claims of a zone are of many namespaces.
+    `errors` is split by RecordSet, so that one namespace does not see another's errors.
     """
 
     part: int
@@ -156,25 +146,25 @@ class WriteFailure:
 
     @property
     def message(self) -> str:
-        """What whoever may read the ledger is told."""
-        verb = "has no room for it" if isinstance(self.error, TooLarge) else "does not take it"
-        return f"The ledger {verb} in part {self.part}: {self.error.message}"
+        """The complete error, for the Zone's status."""
+        problem = "is too large" if isinstance(self.error, TooLarge) else "was rejected"
+        return f"ZoneUnit part {self.part} {problem}: {self.error.message}"
 
     def message_for(self, claim: ObjectKey) -> str:
-        """What a claim is told that does not stand there."""
+        """Return the error to report on one RecordSet."""
         if not self.error.causes:
             return self.message
-        message = self.errors.get(claim, "something that is written with it is refused.")
-        return f"The ledger does not take it in part {self.part}: {message}"
+        message = self.errors.get(claim, "another change in the same write is invalid.")
+        return f"ZoneUnit part {self.part} was rejected: {message}"
 
     def unwritten_claims(self, items: Iterable[UnitRecordSet]) -> Iterator[ObjectKey]:
-        """Yield the claims of those items that do not stand there as they were composed."""
+        """Yield the keys of the desired items that were not stored."""
         stored = {item.key: item for item in self.stored.record_sets} if self.stored is not None else {}
         yield from (item.key for item in items if stored.get(item.key) != item)
 
 
 def errors_by_claim(error: KubeError, spec: ZoneUnitSpec) -> dict[ObjectKey, str]:
-    """Return what a refusal of this part says of single claims, whose items it names by their positions."""
+    """Map the causes of an API error to RecordSets, using the list index in each field path."""
     errors: dict[ObjectKey, str] = {}
     for cause in error.causes:
         match = _ITEM_INDEX.match(cause.field)
@@ -189,9 +179,10 @@ def errors_by_claim(error: KubeError, spec: ZoneUnitSpec) -> dict[ObjectKey, str
 def fallback_specs(
     old: ZoneUnitSpec, new: ZoneUnitSpec, invalid: Collection[ObjectKey] = frozenset()
 ) -> Iterator[ZoneUnitSpec]:
-    """Yield what may be written in place of `new` where `old` stands, the more of it the earlier; at worst `old` is left as it is.
+    """Yield reduced versions of a rejected spec, so that one RecordSet cannot block the others.
 
-    `named` are the claims that the API objects to, as far as it says so.
+    The first omits the changes to `invalid` items, the second the change that grows most, and the last all
+    content changes. Deletions and `allowed` flags are always kept.
     """
     before = {item.key: item for item in old.record_sets}
     changed = [item for item in new.record_sets if _with_control_fields(before.get(item.key), item) != item]
@@ -208,7 +199,7 @@ def fallback_specs(
 def _revert_items(
     new: ZoneUnitSpec, reverted: set[ObjectKey], before: dict[ObjectKey, UnitRecordSet]
 ) -> tuple[UnitRecordSet, ...]:
-    """Return the items of `new`, those that are left out as they stood before, if they did."""
+    """Return the items of `new`, with each `reverted` item restored to its old content or dropped if it is new."""
     items = (
         _with_control_fields(before.get(item.key), item) if item.key in reverted else item for item in new.record_sets
     )
@@ -216,7 +207,7 @@ def _revert_items(
 
 
 def _with_control_fields(old: UnitRecordSet | None, new: UnitRecordSet) -> UnitRecordSet | None:
-    """Return an item's former records with what is decided of them now."""
+    """Return the old item with the new item's `allowed` and `deletion_requested` flags."""
     if old is None:
         return None
     return old.model_copy(update={"allowed": new.allowed, "deletion_requested": new.deletion_requested})

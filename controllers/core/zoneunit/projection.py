@@ -1,7 +1,7 @@
-"""The providers' results, put back onto the claims.
+"""Projection of provider results from ZoneUnit status onto Zones and RecordSets.
 
-A result counts only for the generation it was made for; status, reason and message go over unchanged, an empty message too. Public
-provider data goes over, private state never does.
+A result applies only to the generation that it was computed for. Conditions and `provider.data` are copied
+unchanged; `provider.state` is never copied.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ MAX_LISTED_CLAIMS: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class ProjectedStatus:
-    """A claim's next status; `provisional` while it says that something is not known yet, which mostly passes in a moment."""
+    """A desired status. It is `provisional` if it has an Unknown condition, which is usually short-lived."""
 
     status: ZoneStatus | RecordSetStatus | RecordWithdrawalStatus
     provisional: bool
@@ -52,16 +52,17 @@ def project_record_set(
     *,
     blocked: bool = False,
 ) -> ProjectedStatus:
-    """Return the next status of a RecordSet; `item` is what stands in the ledger and `result` what the provider says of it.
+    """Return a RecordSet's desired status, given its stored ZoneUnit `item` and the provider's `result`.
 
-    While its change is `held`, Programmed goes on telling of the generation that stands in the ledger.
+    While the change guard has `blocked` an update, Programmed keeps describing the stored generation.
     """
     generation = claim.meta.generation
     current = item is not None and result is not None and result.observed_generation == item.observed_generation
     fresh = current and item is not None and _item_is_current(claim, item, acceptance)
     results = result.conditions if result is not None and fresh else ()
     if result is not None and current and item is not None and claim.meta.deleting and item.deletion_requested:
-        # Deletion gave the claim a generation that its item never gets; a provider that has seen the request says what it waits for.
+        # Deletion increments the RecordSet's generation but not the item's. Report what is delaying the provider
+        # anyway.
         results = tuple(condition for condition in result.conditions if condition.status is not ConditionStatus.TRUE)
     accepted = _accepted_condition(acceptance, results, generation)
     programmed = (
@@ -102,9 +103,10 @@ def project_zone(
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
 ) -> ProjectedStatus:
-    """Return the next status of a Zone; `remaining` and `withdrawals` are the claims that its deletion waits for.
+    """Return a Zone's desired status.
 
-    `hold` is what the change guard says of a step that it holds, `obstacle` what keeps a deletion from going on.
+    For a terminating Zone, `remaining` RecordSets, `withdrawals` and `blocked_reason` explain what deletion is
+    waiting for. `guard_result` is set while the change guard blocks a change.
     """
     generation = zone.meta.generation
     unit = units[0] if units else None
@@ -137,9 +139,9 @@ def project_zone(
 def strip_provider_status(
     status: ZoneStatus | RecordSetStatus, reasons: Reasons, message: str, before: Iterable[Condition]
 ) -> ZoneStatus | RecordSetStatus:
-    """Return a status that admission refused, `why`, with nothing in it but what core vouches for; `before` are today's conditions.
+    """Remove provider data and provider-specific reasons from a status that admission rejected with `message`.
 
-    A Provider may have given up a reason or a field that a result in the ledger still has.
+    This is needed when a Provider drops a reason or field that a ZoneUnit result still uses.
     """
     conditions = tuple(
         condition
@@ -156,9 +158,9 @@ def _known_reasons(condition: Condition, reasons: Reasons) -> Collection[Reason]
 
 
 def _fallback_condition(condition: Condition, message: str, before: Condition | None) -> Condition:
-    """Return what stands for a condition that cannot be told, with the time since when it could not."""
+    """Replace a rejected condition with ReconcileError, keeping the transition time stable."""
     acceptance = condition_unknown(
-        Reason.RECONCILE_ERROR, f"The provider's {condition.reason} cannot be told: {message}"
+        Reason.RECONCILE_ERROR, f"Cannot report the provider's reason {condition.reason}: {message}"
     )
     since = before if before is not None and before.status is acceptance.status else condition
     return condition.model_copy(
@@ -172,10 +174,10 @@ def _fallback_condition(condition: Condition, message: str, before: Condition | 
 
 
 def _current_zone_conditions(zone: Zone, unit: ZoneUnit) -> tuple[Condition, ...]:
-    """Return what the provider says of this generation of a Zone; of a deleted one, what it says since its ledger is deleted.
+    """Return the provider's conditions for the Zone, unless they are stale.
 
-    Deletion gives a Zone a generation that its ledger never gets, and the ledger a generation of its own that the provider has seen or not.
-    What kept it from cleaning up is over when only others keep the ledger.
+    For a terminating Zone, they are current from when the provider observes the ZoneUnit's deletion until cleanup
+    is complete.
     """
     composed = unit.spec.zone.observed_generation
     if zone.meta.deleting:
@@ -195,25 +197,26 @@ def _accepted_condition(acceptance: ConditionResult, results: Iterable[Condition
 
 
 def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRecordSet | None) -> ConditionResult:
-    """Return what is said of an item without a result that counts: the provider is awaited only by what it has been given."""
+    """Return the Programmed result for a RecordSet that has no current provider result."""
     if acceptance.accepted or item is None or claim.meta.deleting:
         return AWAITING_PROVIDER
     if _is_from_previous_claim(item, claim):
-        previous = "The ledger keeps the records of a former claim of this name"
-        return condition_unknown(Reason.RECONCILING, f"{previous}; what keeps these out is said by Accepted.")
-    return _stale_generation_result("claim", item.observed_generation, claim.meta.generation)
+        previous = "The ZoneUnit still has the records of a previous RecordSet with this name"
+        return condition_unknown(Reason.RECONCILING, f"{previous}; see the Accepted condition.")
+    return _stale_generation_result("RecordSet", item.observed_generation, claim.meta.generation)
 
 
 def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: ConditionResult) -> bool:
-    """Say whether an item was surely made of a claim as it is.
+    """Return whether an item is known to come from the current RecordSet.
 
-    What is accepted is written, and fenced when it was another item. A claim that is kept out may have been made again with other options
-    than the ledger has, in another version: only what it has been told itself before is its own, and to wait is not the provider's word.
+    Accepted RecordSets are covered by fences. A rejected one may have been recreated with different payloads,
+    which cannot be compared across versions. It counts as current only if its status already has a provider
+    result.
     """
     if not item_matches_claim(claim, item):
         return False
     payloads = (claim.spec.options, claim.spec.adoption, item.options, item.adoption)
-    if acceptance.accepted or all(condition is None for condition in payloads):
+    if acceptance.accepted or all(payload is None for payload in payloads):
         return True
     reported = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
     if reported is None or reported.observed_generation != claim.meta.generation:
@@ -232,8 +235,8 @@ def _is_from_previous_claim(item: UnitRecordSet, claim: RecordSet) -> bool:
 def _stale_generation_result(kind: str, composed: int, generation: int) -> ConditionResult:
     if composed == generation:
         return AWAITING_PROVIDER
-    previous = f"The ledger keeps generation {composed} of the {kind}"
-    return condition_unknown(Reason.RECONCILING, f"{previous}; what keeps this one out is said by Accepted.")
+    previous = f"The ZoneUnit still has generation {composed} of the {kind}"
+    return condition_unknown(Reason.RECONCILING, f"{previous}; see the Accepted condition.")
 
 
 def _project_condition(
@@ -256,7 +259,7 @@ def _deletion_condition(
         f"{len(keys)} {kind} to be {action}: {_format_keys(keys)}"
         for keys, kind, action in (
             (sorted(remaining), "RecordSets", "deleted"),
-            (sorted(withdrawals), "RecordWithdrawals", "archived, which is to be deleted by a person"),
+            (sorted(withdrawals), "RecordWithdrawals", "archived and deleted manually"),
         )
         if keys
     ]

@@ -1,11 +1,7 @@
-"""Ledger writes that the caches have not shown yet.
+"""API writes of the core controller: finalizers, ZoneUnits and statuses.
 
-Placement is safe only when it sees every earlier placement, so a zone is not composed again before its caches hold what was last
-written to each of its parts. Forgetting an expectation costs a conflict answer, never a wrong write.
-
-What core writes: finalizers of claims, the ledger's parts, claim statuses.
-
-Owns the order of writes. Never decides: it carries out a composition, and every write names the version that it was decided on.
+ZoneUnit specs and finalizers are written with a resourceVersion precondition, so a stale cache causes a conflict
+rather than a wrong write.
 """
 
 from __future__ import annotations
@@ -40,25 +36,25 @@ EXPECTATION_TIMEOUT_S: Final = 10.0
 
 
 class Expectations:
-    """The newest version written of each ZoneUnit, until the cache shows it or patience ends."""
+    """ZoneUnit writes that the informer cache does not show yet. A zone is not composed while any are pending."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._written: dict[ObjectKey, dict[ObjectKey, tuple[str, float]]] = {}
 
     def expect_write(self, zone: ObjectKey, unit: ObjectKey, before: str) -> None:
-        """Note that a unit is no longer at version `before`, which is empty for one that was created."""
+        """Record a write that replaced resourceVersion `before`, which is empty for a create."""
         self._written.setdefault(zone, {})[unit] = (before, self._clock() + EXPECTATION_TIMEOUT_S)
 
     def satisfied(self, zone: ObjectKey, units: Iterable[ZoneUnit]) -> bool:
-        """Say whether the cached units are at least as new as what was written; what is met is forgotten."""
+        """Return whether all writes for a zone have reached the cache or timed out."""
         pending = self._written.get(zone)
         if not pending:
             return True
         cached = {unit.key: unit.meta.resource_version for unit in units}
         now = self._clock()
         for unit, (before, deadline) in list(pending.items()):
-            # Each write names the version that it replaces, so a cache that shows another one has seen the write.
+            # The write was conditional on `before`, so any other cached version includes it.
             if cached.get(unit, "") != before or now >= deadline:
                 del pending[unit]
         if not pending:
@@ -71,7 +67,7 @@ _ObjectId = tuple[str, ObjectKey]
 
 
 class ZoneUnitWriter:
-    """Writes on behalf of the composer through one client."""
+    """A writer that applies compositions through the Kubernetes API."""
 
     def __init__(self, client: Client, expectations: Expectations) -> None:
         self._client = client
@@ -79,10 +75,10 @@ class ZoneUnitWriter:
         self._released: dict[ObjectKey, dict[_ObjectId, str]] = {}
 
     async def add_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
-        """Put the finalizer on the Zone and on every claim whose records are about to stand in the ledger.
+        """Add the finalizer to the Zone and to each RecordSet that will be in the ZoneUnit.
 
-        Returns the claims that are not held, with what the API says against it, empty for those that changed meanwhile. Raises KubeError
-        when it is the Zone.
+        Return an error message for each RecordSet that failed ("" for a conflict). A failure on the Zone raises
+        KubeError.
         """
         if composition.zone_needs_finalizer and inputs.zone is not None and _needs_finalizer(inputs.zone.meta):
             await self._add_finalizer(ZONES, inputs.zone.meta)
@@ -93,10 +89,9 @@ class ZoneUnitWriter:
         )
 
     async def remove_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
-        """Take the finalizer off deleting claims that nothing stands in the ledger for; returns those that are left, as `hold_claims` does.
+        """Remove the finalizer from terminating claims that are cleaned up. Return failures like `add_finalizers`.
 
-        A claim that was let go and that the caches still show is not written a second time, one that changed meanwhile is left for
-        the next time.
+        An object that was already patched is skipped while the cache still shows its old version.
         """
         terminating = [
             (RECORD_SETS, claim.meta)
@@ -117,10 +112,7 @@ class ZoneUnitWriter:
         )
 
     async def write_zone_units(self, inputs: ZoneInputs, composition: Composition) -> Mapping[int, WriteFailure]:
-        """Bring the parts of the ledger to what was composed: first those that hold items, then those that are empty now.
-
-        Returns the parts that the API does not take as they were composed.
-        """
+        """Create and update parts, then prune unneeded ones. Return the rejected writes by part number."""
         existing = {unit.spec.part: unit for unit in inputs.units}
         write_failures: dict[int, WriteFailure] = {}
         for part, spec in (composition.parts or {}).items():
@@ -140,10 +132,10 @@ class ZoneUnitWriter:
         return write_failures
 
     async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
-        """Replace a claim's status; a claim that has gone meanwhile needs none, one that came under its name gets nothing of it."""
+        """Replace an object's status. Ignore a deleted object, and raise Conflict if it was recreated."""
         operations: list[PatchOperation] = [
             {"op": "test", "path": "/metadata/uid", "value": meta.uid},
-            # `add` replaces what stands there (RFC 6902 section 4.1).
+            # `add` replaces an existing value (RFC 6902 section 4.1).
             {"op": "add", "path": "/status", "value": status.dump()},
         ]
         try:
@@ -158,12 +150,12 @@ class ZoneUnitWriter:
             raise Conflict(error.message, code=error.code, reason=error.reason) from error
 
     async def _was_replaced(self, ref: ResourceRef, meta: ObjectMeta) -> bool:
-        """Say whether the object has gone or another one has come under its name: a failed test reads like any other refusal."""
+        """Return whether the object was deleted or recreated. A failed JSON Patch `test` has no distinct error code."""
         listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
         return meta.uid not in {ObjectMeta.parse(item).uid for item in listing.items}
 
     async def _prune_part(self, zone: ObjectKey, unit: ZoneUnit, composition: Composition) -> None:
-        """Let a part go that is wanted no more: emptied in one round, since only what holds nothing may go, and deleted in the next."""
+        """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""
         emptied = composition.parts is not None and unit.spec.part not in composition.parts
         if unit.meta.deleting:
             if PROVIDER_FINALIZER not in unit.meta.finalizers:
@@ -203,10 +195,12 @@ class ZoneUnitWriter:
     async def _write_fallback(
         self, inputs: ZoneInputs, unit: ZoneUnit | None, spec: ZoneUnitSpec, rejected: Collection[ObjectKey]
     ) -> ZoneUnitSpec | None:
-        """Write as much of a part as the API takes, and return what stands there then, None for a part that is not there."""
+        """Write the first fallback spec that the API accepts. Return the stored spec, or None if the part is
+        missing.
+        """
         old = unit.spec if unit is not None else spec.model_copy(update={"record_sets": ()})
         for fallback in fallback_specs(old, spec, rejected):
-            # A further part is not made for nothing; without a first one, however empty, there is no zone.
+            # Skip a write that changes nothing, except to create part 0, which is needed even when empty.
             if fallback == old and (unit is not None or spec.part):
                 break
             with suppress(TooLarge, Invalid):
@@ -231,7 +225,7 @@ class ZoneUnitWriter:
         self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _forward_reconcile_request(self, inputs: ZoneInputs) -> None:
-        """Copy the Zone's reconcile request to part 0, where the provider looks for it."""
+        """Copy the Zone's reconcile-request annotation to part 0, which the provider watches."""
         request = _get_reconcile_request(inputs)
         unit = next((unit for unit in inputs.units if unit.spec.part == 0), None)
         if request is None or unit is None or unit.meta.annotations.get(RECONCILE_REQUEST) == request:
@@ -241,8 +235,12 @@ class ZoneUnitWriter:
             await self._client.patch_merge(ZONE_UNITS, patch, name=unit.meta.name, namespace=unit.meta.namespace)
         except NotFound as error:
             raise _as_conflict(error) from error
-        except (TooLarge, Invalid) as error:  # a request is a hint, and as large as who makes it likes
-            _log.warning("reconcile request refused", zone=str(inputs.key), message=error.message)
+        except (TooLarge, Invalid) as error:  # the annotation is user-supplied and must not fail the reconcile
+            _log.warning(
+                "failed to copy the reconcile-request annotation to the ZoneUnit",
+                zone=str(inputs.key),
+                message=error.message,
+            )
 
     async def _add_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
         try:
@@ -269,9 +267,9 @@ class ZoneUnitWriter:
 
 
 async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[None]]]) -> dict[ObjectKey, str]:
-    """Run writes of claims and return those that have to be left for the next time, with what was refused of them, empty for a newer state.
+    """Run patches concurrently and return an error message for each that failed ("" for a conflict).
 
-    Whoever edits his claim all the time, or has a policy in his namespace that refuses the write, holds up nobody else.
+    Failures are collected rather than raised, so one tenant's edits or admission policy cannot block the zone.
     """
     failed: dict[ObjectKey, str] = {}
 
@@ -281,7 +279,7 @@ async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[Non
         except Conflict:
             failed[key] = ""
         except (Forbidden, Invalid) as error:
-            _log.warning("finalizer refused", claim=str(key), error=type(error).__name__, message=error.message)
+            _log.warning("finalizer patch rejected", claim=str(key), error=type(error).__name__, message=error.message)
             failed[key] = error.message or type(error).__name__
 
     await run_concurrently(attempt(key, write) for key, write in writes)
@@ -293,12 +291,12 @@ def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:
 
 
 def _as_conflict(error: NotFound) -> Conflict:
-    """An object that the caches show and that has gone was decided on too early, as one that has changed was."""
+    """Treat NotFound for a cached object as a conflict: both mean that the cache is stale."""
     return Conflict(error.message, code=error.code, reason=error.reason)
 
 
 def _needs_finalizer(meta: ObjectMeta) -> bool:
-    """True when the finalizer is missing and can still be put on."""
+    """Return whether the finalizer is missing and can still be added."""
     return CORE_FINALIZER not in meta.finalizers and not meta.deleting
 
 
