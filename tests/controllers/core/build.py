@@ -1,4 +1,4 @@
-"""Small builders of claims, ledgers and inputs, so that a test names only what it is about."""
+"""Builders for Zones, RecordSets, ZoneUnits and composition inputs."""
 
 from __future__ import annotations
 
@@ -33,7 +33,6 @@ EARLIER = "2026-11-01T00:00:00Z"
 
 
 def meta(namespace: str, name: str, **overrides: Any) -> dict[str, Any]:
-    """Metadata with the fields that an API server would have set."""
     return {
         "namespace": namespace,
         "name": name,
@@ -46,7 +45,7 @@ def meta(namespace: str, name: str, **overrides: Any) -> dict[str, Any]:
 
 
 def provider(**version: Any) -> Provider:
-    """The hosted Provider with one version."""
+    """Build a Provider with a single version."""
     contract = {"name": "v1alpha1", "served": True, "storage": True, "recordSet": {"supportedTypes": TYPES}, **version}
     spec = {"display": {"name": "Hosted"}, "versions": [contract]}
     return parse_provider({"metadata": {"name": PROVIDER["name"]}, "spec": spec})
@@ -55,7 +54,7 @@ def provider(**version: Any) -> Provider:
 def two_versions(
     served: Mapping[str, Any] | None = None, storage: Mapping[str, Any] | None = None, generation: int = 1
 ) -> Provider:
-    """The hosted Provider with v1alpha1, which claims name, and v2, which ledgers are written in."""
+    """Build a Provider that serves v1alpha1 and stores v2."""
     record_set = {"supportedTypes": TYPES}
     versions = [
         {"name": "v1alpha1", "served": True, "storage": False, "recordSet": record_set, **(served or {})},
@@ -66,13 +65,11 @@ def two_versions(
 
 
 def schema(**properties: Mapping[str, Any]) -> dict[str, Any]:
-    """A payload schema with described properties."""
     described = {name: {"description": f"The {name}.", **value} for name, value in properties.items()}
     return {"openAPIV3Schema": {"type": "object", "properties": described}}
 
 
 def condition(kind: str, status: str, reason: str, message: str = "", generation: int = 1) -> dict[str, Any]:
-    """One condition as it stands in a status."""
     return {
         "type": kind,
         "status": status,
@@ -84,7 +81,7 @@ def condition(kind: str, status: str, reason: str, message: str = "", generation
 
 
 def zone_class(accepted: tuple[str, str] | None = ("True", "Accepted"), **spec: Any) -> ZoneClass:
-    """ZoneClass team/hosted, accepted unless said otherwise."""
+    """Build ZoneClass team/hosted, which is accepted by default."""
     conditions = [] if accepted is None else [condition("Accepted", *accepted)]
     return parse_zone_class(
         {
@@ -96,7 +93,7 @@ def zone_class(accepted: tuple[str, str] | None = ("True", "Accepted"), **spec: 
 
 
 def zone(metadata: Mapping[str, Any] | None = None, **spec: Any) -> Zone:
-    """Zone team/example for example.com."""
+    """Build Zone team/example for example.com."""
     return parse_zone(
         {
             "metadata": meta("team", "example", **(metadata or {})),
@@ -113,7 +110,7 @@ def zone(metadata: Mapping[str, Any] | None = None, **spec: Any) -> Zone:
 def record_set(
     name: str, owner: str = "www", *, namespace: str = "team", metadata: Mapping[str, Any] | None = None, **spec: Any
 ) -> RecordSet:
-    """A RecordSet of zone team/example; an A record unless the spec says otherwise."""
+    """Build a RecordSet in Zone team/example. The default type is A."""
     body = {} if "type" in spec else {"type": "A", "a": {"addresses": ["192.0.2.1"]}}
     return parse_record_set(
         {
@@ -133,7 +130,7 @@ def record_set(
 
 
 def deleting(**overrides: Any) -> dict[str, Any]:
-    """Metadata of an object that is being deleted and that core holds."""
+    """Return the metadata of a terminating object that has the core finalizer."""
     return {"deletionTimestamp": NOW, "finalizers": [CORE_FINALIZER], **overrides}
 
 
@@ -146,7 +143,7 @@ def inputs(
     labels: Mapping[str, Mapping[str, str]] | None = None,
     answers: Mapping[ConversionKey, ConversionOutcome] | None = None,
 ) -> ZoneInputs:
-    """Everything in order, but for what the test says; `labels` are those of the namespaces that are known, of all when left out."""
+    """Build valid inputs. `labels` lists the cached namespaces; by default, all are cached and unlabeled."""
     current = tuple(units)
     versions = resolve_versions(CONTRACTS, provider, zone, current)
     cached = {ZONE.namespace, *(claim.meta.namespace for claim in record_sets)}
@@ -157,7 +154,7 @@ def inputs(
 def units(
     composition: Composition, *, reported: bool = True, metadata: Mapping[str, Any] | None = None
 ) -> list[ZoneUnit]:
-    """The ledger that a composition writes, as it is once the provider has programmed it (or not seen it yet)."""
+    """Return the ZoneUnits that a composition writes, with a Programmed status if `reported`."""
     assert composition.parts is not None
     return [unit(spec, reported=reported, metadata=metadata) for spec in composition.parts.values()]
 
@@ -169,7 +166,7 @@ def unit(
     metadata: Mapping[str, Any] | None = None,
     gone: Iterable[ObjectKey] = (),
 ) -> ZoneUnit:
-    """One part with the provider's report on it; `gone` items are reported deleted."""
+    """Build a ZoneUnit with provider status. Items in `gone` are reported as deleted."""
     good = [condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed")]
     status: dict[str, Any] = {}
     if reported:

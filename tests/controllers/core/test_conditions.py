@@ -1,4 +1,4 @@
-"""The page about conditions knows every reason."""
+"""Tests that the conditions reference page is complete."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ KINDS = {"Zone": ZONE_REASONS, "RecordSet": RECORD_SET_REASONS, "ZoneClass": ZON
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_every_reason_of_a_kind_is_explained_with_its_status(kind: str) -> None:
+def test_every_reason_is_documented_with_its_status(kind: str) -> None:
     missing = []
     for (condition, status), reasons in KINDS[kind].items():
         section = SECTIONS["Programmed" if condition == "Programmed" else f"{kind}, {condition}"]

@@ -1,7 +1,4 @@
-"""The second engine: `cel-python`, which shares no code with ours, asked about the same expression and the same values.
-
-Owns the module that touches it, and the translation of its values. Slow, and lenient where ours is strict: a reference only.
-"""
+"""An adapter for `cel-python`, the independent CEL engine used in differential tests."""
 
 from __future__ import annotations
 
@@ -20,13 +17,13 @@ from controllers.core.celruntime.expression import TEXT_PREDICATES
 
 
 class Sentinel(Enum):
-    """An answer that is no value."""
+    """The marker for an evaluation error."""
 
     ERROR = "error"
 
 
 def _environment() -> celpy.Environment:
-    """Make the engine, which raises the interpreter's limit of recursion, and leave the limit as it was."""
+    """Create the engine and undo its change to the recursion limit."""
     limit = sys.getrecursionlimit()
     try:
         return celpy.Environment()
@@ -43,7 +40,7 @@ _FUNCTIONS: Final[dict[str, CELFunction]] = {name: _predicate(name) for name in 
 
 
 def evaluate_reference(text: str, values: Mapping[str, Any]) -> Any:
-    """Return what the expression gives, as JSON, or Answer.ERROR."""
+    """Return the expression's JSON result or Sentinel.ERROR."""
     try:
         return _to_json(_program(text).evaluate({name: json_to_cel(value) for name, value in values.items()}))
     except (CELEvalError, ValueError, TypeError):
@@ -71,4 +68,4 @@ def _to_json(value: Any) -> Any:
             return {_to_json(key): _to_json(item) for key, item in value.items()}
         case None:
             return None
-    raise TypeError(f"no JSON: {type(value).__name__}")
+    raise TypeError(f"not a JSON value: {type(value).__name__}")

@@ -1,4 +1,4 @@
-"""Expressions that type-check, made at random from what both engines have, and values for what they read."""
+"""Hypothesis strategies for well-typed CEL expressions that both engines support, and for their inputs."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _conditional(condition: st.SearchStrategy[str], item: st.SearchStrategy[str]
 
 
 def expressions(depth: int = 3) -> st.SearchStrategy[str]:
-    """Expressions of static type bool."""
+    """Generate boolean expressions."""
     return _boolean(depth, ())
 
 

@@ -1,4 +1,4 @@
-"""The estimate of what an expression costs: hostile ones are refused, those that schemas bound are not."""
+"""Tests for CEL cost estimation and input limits."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ OPEN: Final = environment(
 )
 
 
-def verdict(text: str, where: Environment = OPEN) -> Expression | CelFailure:
+def compile_rule(text: str, where: Environment = OPEN) -> Expression | CelFailure:
     return where.compile(text, ResultType.BOOL)
 
 
-def grown(times: int, depth: int, source: str) -> str:
+def nested_concat(times: int, depth: int, source: str) -> str:
     inner = f"x{depth}.size() > 0"
     for level in range(depth, 0, -1):
         inner = f"[{' + '.join([f'x{level - 1}'] * times)}].all(x{level}, {inner})"
@@ -53,8 +53,8 @@ HOSTILE: Final = {
     "splitting into characters": "self.text.split('').map(c, c + c).size() > 0",
     "splitting twice": "self.text.split('').all(c, self.text.split('').all(d, c != d || true))",
     "replacing the empty text": "self.text.replace('', self.text).replace('', self.text).size() > 0",
-    "doubling a text": grown(8, 8, "self.text"),
-    "doubling a list": grown(8, 6, "self.texts"),
+    "doubling a text": nested_concat(8, 8, "self.text"),
+    "doubling a list": nested_concat(8, 6, "self.texts"),
     "doubling labels": "self.labels.all(a, self.labels.all(b, self.labels[a] == self.labels[b]))",
     "a pattern from a value": "self.text.matches(self.text)",
     "a pattern put together": "self.text.matches('a' + 'b')",
@@ -67,8 +67,8 @@ HOSTILE: Final = {
 
 
 @pytest.mark.parametrize("text", HOSTILE.values(), ids=HOSTILE.keys())
-def test_an_expression_that_could_take_long_is_refused(text: str) -> None:
-    assert isinstance(verdict(text), CelFailure)
+def test_expensive_expression_is_rejected(text: str) -> None:
+    assert isinstance(compile_rule(text), CelFailure)
 
 
 HARMLESS: Final = {
@@ -89,33 +89,33 @@ HARMLESS: Final = {
 
 
 @pytest.mark.parametrize("text", HARMLESS.values(), ids=HARMLESS.keys())
-def test_an_expression_that_schemas_bound_is_admitted(text: str) -> None:
-    found = verdict(text)
+def test_expression_within_cost_limit_compiles(text: str) -> None:
+    found = compile_rule(text)
 
     assert isinstance(found, Expression), found
     assert found.steps <= MAX_COST
 
 
-def test_the_estimate_itself_is_bounded() -> None:
-    """What nesting costs an estimate doubles with each loop; past the bound an expression is refused unseen."""
-    deep = verdict(grown(2, 10, "self.text"))
+def test_estimator_rejects_deeply_nested_loops() -> None:
+    """Each nested loop multiplies the estimator's own work."""
+    deep = compile_rule(nested_concat(2, 10, "self.text"))
 
     assert isinstance(deep, CelFailure)
     assert "nested" in deep.reason
 
 
-def test_bounds_in_a_schema_make_an_expression_affordable() -> None:
+def test_schema_limits_reduce_estimated_cost() -> None:
     text = "self.l.all(a, self.l.exists_one(b, a == b))"
 
-    assert isinstance(verdict(text, environment(l={"type": "array", "items": TEXT})), CelFailure)
+    assert isinstance(compile_rule(text, environment(l={"type": "array", "items": TEXT})), CelFailure)
     bounded = environment(l={"type": "array", "maxItems": 50, "items": {"type": "string", "maxLength": 60}})
-    assert isinstance(verdict(text, bounded), Expression)
+    assert isinstance(compile_rule(text, bounded), Expression)
 
 
-def test_an_estimate_grows_with_what_the_schema_allows_and_is_always_the_same() -> None:
+def test_estimate_is_deterministic_and_grows_with_schema_limits() -> None:
     def steps(items: int, characters: int) -> int:
         items_schema = {"type": "array", "maxItems": items, "items": {"type": "string", "maxLength": characters}}
-        found = verdict("self.l.all(a, self.l.exists(b, a != b))", environment(l=items_schema))
+        found = compile_rule("self.l.all(a, self.l.exists(b, a != b))", environment(l=items_schema))
         assert isinstance(found, Expression)
         return found.steps
 
@@ -136,19 +136,19 @@ def test_an_estimate_grows_with_what_the_schema_allows_and_is_always_the_same() 
     ],
     ids=["long texts", "many texts", "objects", "labels", "anything", "a full short list"],
 )
-def test_the_largest_inputs_are_answered_within_a_bounded_number_of_calls(value: dict[str, Any]) -> None:
+def test_largest_inputs_need_a_bounded_number_of_python_calls(value: dict[str, Any]) -> None:
     admitted = OPEN.bind({"self": value})
     assert isinstance(admitted, Bindings)
     calls = 0
 
-    def note(frame: FrameType, event: str, argument: object) -> None:
+    def count_call(frame: FrameType, event: str, argument: object) -> None:
         nonlocal calls
         calls += event in {"call", "c_call"}
 
-    sys.setprofile(note)
+    sys.setprofile(count_call)
     try:
         for text in HARMLESS.values():
-            found = verdict(text)
+            found = compile_rule(text)
             assert isinstance(found, Expression)
             found.evaluate(admitted)
     finally:
@@ -173,7 +173,7 @@ def test_the_largest_inputs_are_answered_within_a_bounded_number_of_calls(value:
         ({"any": {1: 2}, "text": b"x"}, "JSON"),
     ],
 )
-def test_input_past_the_bounds_of_the_estimate_is_not_read(value: dict[str, Any], why: str) -> None:
+def test_oversized_or_invalid_input_is_rejected(value: dict[str, Any], why: str) -> None:
     found = OPEN.bind({"self": value})
 
     assert isinstance(found, CelFailure)
@@ -181,7 +181,7 @@ def test_input_past_the_bounds_of_the_estimate_is_not_read(value: dict[str, Any]
     assert found.reason.startswith(("self.", "everything up to self."))
 
 
-def test_input_that_is_nested_too_deep_is_not_read() -> None:
+def test_deeply_nested_input_is_rejected() -> None:
     value: Any = "x"
     for _ in range(40):
         value = [value]

@@ -1,6 +1,6 @@
-"""Our engine and another one that shares no code with it give the same answers; where they do not, the language says who is right.
+"""Differential tests against `cel-python`.
 
-The language is that of github.com/google/cel-spec, `doc/langdef.md`, whose section is named beside each difference.
+Each known difference cites the section of the CEL language definition (google/cel-spec) that supports our result.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from tests.effort import effort
 
 ENVIRONMENT: Final = Environment({"self": shape_from_schema(SCHEMA)})
 FEW, MANY = 150, 4000
-OURS_ALONE: Final = (".?", ".lowerAscii()", ".substring(", ".indexOf(")
-"""What rules may use and the other engine does not have: optional fields, and the extension of texts."""
+UNSUPPORTED_BY_REFERENCE: Final = (".?", ".lowerAscii()", ".substring(", ".indexOf(")
+"""Optional field syntax and string extensions, which the reference engine lacks."""
 
 ABSORBING: Final = ("&&", "||", ".all(", ".exists(")
-"""What may have a value although a part of it is an error; the other engine does not always let it, see DIFFERENT."""
+"""Operators that can ignore an error in an operand. The reference engine does not always do so; see DIFFERENT."""
 
 
 def ours(text: str, value: dict[str, Any]) -> Any:
@@ -48,7 +48,7 @@ def _answer(expression: Expression, found: Bindings) -> Any:
     return Sentinel.ERROR if isinstance(result, CelFailure) else result
 
 
-def hold_alike(text: str, value: dict[str, Any]) -> None:
+def assert_engines_agree(text: str, value: dict[str, Any]) -> None:
     our, their = ours(text, value), evaluate_reference(text, {"self": value})
     absorbs = their is Sentinel.ERROR and any(each in text for each in ABSORBING)
     assert our == their or absorbs, (text, value, our, their)
@@ -56,36 +56,36 @@ def hold_alike(text: str, value: dict[str, Any]) -> None:
 
 @settings(max_examples=FEW, deadline=None)
 @given(expressions(), st.lists(values, min_size=1, max_size=3))
-def test_generated_expressions_are_answered_alike(text: str, several: list[dict[str, Any]]) -> None:
+def test_engines_agree_on_generated_expressions(text: str, several: list[dict[str, Any]]) -> None:
     for value in several:
-        hold_alike(text, value)
+        assert_engines_agree(text, value)
 
 
 @pytest.mark.slow
 @settings(max_examples=effort(400, full=MANY), deadline=None)
 @given(expressions(4), st.lists(values, min_size=2, max_size=4))
-def test_many_generated_expressions_are_answered_alike(text: str, several: list[dict[str, Any]]) -> None:
+def test_engines_agree_on_deeper_generated_expressions(text: str, several: list[dict[str, Any]]) -> None:
     for value in several:
-        hold_alike(text, value)
+        assert_engines_agree(text, value)
 
 
 DIFFERENT: Final[list[tuple[str, str, dict[str, Any], Any, Any]]] = [
     (
-        "Macros: of has(e.f), e is evaluated as any expression, and a field that a map lacks is an error",
+        "Macros: has(e.f) evaluates e normally, so a missing key in e is an error",
         "has(self.inner.name)",
         {},
         Sentinel.ERROR,
         False,
     ),
     (
-        "Logical Operators: true || e is true, also where e is an error; theirs lets errors within macros go through",
+        "Logical Operators: true || e is true even if e is an error",
         "true || self.tags.exists_one(each, self.on)",
         {"tags": ["a"]},
         True,
         Sentinel.ERROR,
     ),
     (
-        "List of Standard Definitions: + of two strings is a string, which has contains",
+        "List of Standard Definitions: concatenation returns a string, which supports contains()",
         "('a' + 'b').contains('b')",
         {},
         True,
@@ -97,7 +97,7 @@ DIFFERENT: Final[list[tuple[str, str, dict[str, Any], Any, Any]]] = [
 @pytest.mark.parametrize(
     ("text", "value", "our", "their"), [each[1:] for each in DIFFERENT], ids=lambda each: str(each)
 )
-def test_differences_are_known_and_ours_is_what_the_language_says(
+def test_known_engine_differences_follow_the_cel_spec(
     text: str, value: dict[str, Any], our: Any, their: Any
 ) -> None:
     assert ours(text, value) == our
@@ -105,7 +105,7 @@ def test_differences_are_known_and_ours_is_what_the_language_says(
 
 
 def _contracts() -> Iterator[Contract]:
-    """Yield every version of the Providers that come with the product, and of those that benches and tests use."""
+    """Yield every version of the built-in, benchmark and test Providers."""
     known = [each for each in manifests() if each["kind"] == "Provider"]
     for manifest in (*known, edge_provider(), provider()):
         parsed = parse_provider(manifest)
@@ -137,7 +137,7 @@ def _claims(target: ClaimKind) -> Iterator[dict[str, Any]]:
 
 
 def _pairs() -> Iterator[dict[str, Any]]:
-    """Yield pairs of record sets at one name, as rules over pairs read them."""
+    """Yield pair rule variables for every combination of record types."""
     about = {"zone": {"namespace": "app", "name": "example", "domainName": "example.com"}, "toVersion": "v1"}
     for one, other in product(TYPES, TYPES):
         items = {
@@ -146,30 +146,30 @@ def _pairs() -> Iterator[dict[str, Any]]:
         yield {**items, **about, "provider": {"name": "edge.example.com", "version": "v1"}}
 
 
-def hold_book(book: RuleSet, read: dict[str, Any]) -> int:
-    """Ask both about every expression that both have; return how many those were."""
+def compare_rule_set(book: RuleSet, read: dict[str, Any]) -> int:
+    """Assert that the engines agree on each expression that both support, and return the number compared."""
     found = book.bind(read)
     assert isinstance(found, Bindings), found
     rules: list[CompiledRule | CompiledToggle] = [*book.rules, *book.toggles]
-    shared = [each.expression for each in rules if not any(own in each.expression.text for own in OURS_ALONE)]
+    shared = [each.expression for each in rules if not any(own in each.expression.text for own in UNSUPPORTED_BY_REFERENCE)]
     for each in shared:
         assert _answer(each, found) == evaluate_reference(each.text, read), (each.text, read)
     return len(shared)
 
 
 @pytest.mark.slow
-def test_rules_and_toggles_of_providers_are_answered_alike() -> None:
-    asked = 0
+def test_engines_agree_on_provider_rules_and_toggles() -> None:
+    compared = 0
     for contract in _contracts():
         for target in (ClaimKind.ZONE_CLASS, ClaimKind.ZONE, ClaimKind.RECORD_SET):
             if (book := contract.rule_set(target)) is not None:
-                asked += sum(hold_book(book, claim_variables(claim)) for claim in _claims(target))
-    assert asked > MANY
+                compared += sum(compare_rule_set(book, claim_variables(claim)) for claim in _claims(target))
+    assert compared > MANY
 
 
-def test_rules_over_pairs_of_record_sets_are_answered_alike() -> None:
+def test_engines_agree_on_provider_pair_rules() -> None:
     books = [contract.pair_rules for contract in _contracts() if contract.pair_rules is not None]
     assert books
     for book in books:
         for pair in _pairs():
-            hold_book(book, pair)
+            compare_rule_set(book, pair)

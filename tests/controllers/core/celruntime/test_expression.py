@@ -1,4 +1,4 @@
-"""Expressions: what the checker refuses, what they give, and that what goes wrong is a value."""
+"""Tests for CEL type checking and evaluation."""
 
 from __future__ import annotations
 
@@ -48,21 +48,21 @@ def compiled(text: str, outcome: ResultType = ResultType.BOOL) -> Expression:
     return found
 
 
-def refused(text: str, outcome: ResultType = ResultType.BOOL) -> str:
+def compile_error(text: str, outcome: ResultType = ResultType.BOOL) -> str:
     found = ENVIRONMENT.compile(text, outcome)
     assert isinstance(found, CelFailure), text
     assert "\n" not in found.reason
     return found.reason
 
 
-def admitted(value: object) -> Bindings:
+def bind_self(value: object) -> Bindings:
     found = ENVIRONMENT.bind({"self": value, "version": "v1"})
     assert isinstance(found, Bindings), found
     return found
 
 
-def given_by(text: str, value: object, outcome: ResultType = ResultType.BOOL) -> Any:
-    return compiled(text, outcome).evaluate(admitted(value))
+def run_expression(text: str, value: object, outcome: ResultType = ResultType.BOOL) -> Any:
+    return compiled(text, outcome).evaluate(bind_self(value))
 
 
 @pytest.mark.parametrize(
@@ -89,16 +89,16 @@ def given_by(text: str, value: object, outcome: ResultType = ResultType.BOOL) ->
         ("true " + " " * 5000, "characters"),
     ],
 )
-def test_what_does_not_have_the_type_asked_for_is_refused_with_the_reason(text: str, why: str) -> None:
-    assert why in refused(text)
+def test_invalid_expression_fails_to_compile_with_a_reason(text: str, why: str) -> None:
+    assert why in compile_error(text)
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [("self.inner", "map"), ("self.name", "STRING"), ("[1]", "LIST"), ("{1: 'a'}", "MAP<INT")],
 )
-def test_a_conversion_has_to_give_an_object(text: str, why: str) -> None:
-    assert why in refused(text, ResultType.OBJECT)
+def test_conversion_expression_must_return_an_object(text: str, why: str) -> None:
+    assert why in compile_error(text, ResultType.OBJECT)
 
 
 @pytest.mark.parametrize(
@@ -130,14 +130,14 @@ def test_a_conversion_has_to_give_an_object(text: str, why: str) -> None:
         ("isDNSName('a.example') && !isDNSName('A.example') && !isDNSName('192.0.2.1') && !isDNSName('')", {}, True),
     ],
 )  # fmt: skip
-def test_expressions_give_what_they_say(text: str, value: dict[str, Any], result: bool) -> None:
-    assert given_by(text, value) is result
+def test_expression_evaluates_to_expected_result(text: str, value: dict[str, Any], result: bool) -> None:
+    assert run_expression(text, value) is result
 
 
-def test_a_conversion_gives_plain_json() -> None:
+def test_conversion_expression_returns_json() -> None:
     text = "{'options': {'mode': self.on ? 'raw' : 'plain', 'tags': self.tags.map(t, t + '!')}, 'inner': self.inner}"
 
-    result = given_by(text, {"on": True, "tags": ["a"], "inner": {"namespace": "n"}}, ResultType.OBJECT)
+    result = run_expression(text, {"on": True, "tags": ["a"], "inner": {"namespace": "n"}}, ResultType.OBJECT)
 
     assert result == {"options": {"mode": "raw", "tags": ["a!"]}, "inner": {"namespace": "n"}}
 
@@ -156,42 +156,42 @@ def test_a_conversion_gives_plain_json() -> None:
         ("self.numbers.all(a, self.numbers.all(b, a <= b || true))", {"numbers": [1] * 150}, "budget"),
     ],
 )  # fmt: skip
-def test_what_fails_at_run_time_is_a_failure_and_no_exception(text: str, value: dict[str, Any], why: str) -> None:
-    result = given_by(text, value)
+def test_runtime_error_is_returned_instead_of_raised(text: str, value: dict[str, Any], why: str) -> None:
+    result = run_expression(text, value)
 
     assert isinstance(result, CelFailure)
     assert why.lower() in result.reason.lower()
     assert "\n" not in result.reason
 
 
-def test_a_pattern_is_compiled_once_however_often_it_is_met(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_matches_compiles_each_pattern_once(monkeypatch: pytest.MonkeyPatch) -> None:
     expression = compiled("self.tags.all(tag, tag.matches('^[a-z]{1,37}:.{0,41}$'))")
     made: list[str] = []
     make = Pattern.__init__
 
-    def note(pattern: Pattern, text: str) -> None:
+    def record_compile(pattern: Pattern, text: str) -> None:
         made.append(text)
         make(pattern, text)
 
-    monkeypatch.setattr(Pattern, "__init__", note)
+    monkeypatch.setattr(Pattern, "__init__", record_compile)
 
     for number in range(5):
-        assert expression.evaluate(admitted({"tags": [f"a:{number}", f"b:{number}"]})) is True
+        assert expression.evaluate(bind_self({"tags": [f"a:{number}", f"b:{number}"]})) is True
 
     assert made == ["^[a-z]{1,37}:.{0,41}$"]
 
 
 @pytest.mark.parametrize("text", ["_matches(self.name, 'a')", "self.name._matches('a')"])
-def test_what_matches_is_evaluated_by_cannot_be_called(text: str) -> None:
-    assert "undeclared reference to '_matches'" in refused(text)
+def test_internal_matches_function_is_not_callable(text: str) -> None:
+    assert "undeclared reference to '_matches'" in compile_error(text)
 
 
-def test_fields_that_no_schema_describes_are_not_there() -> None:
-    assert given_by("dyn(self).size() == 1", {"name": "x", "other": 1}) is True
+def test_undeclared_fields_are_dropped_from_input() -> None:
+    assert run_expression("dyn(self).size() == 1", {"name": "x", "other": 1}) is True
 
 
 @pytest.mark.parametrize("text", ["a\0b", "\0"])
-def test_a_nul_character_cannot_hide_what_stands_behind_it(text: str) -> None:
+def test_input_with_nul_character_is_rejected(text: str) -> None:
     for value in ({"name": text}, {"labels": {text: "x"}}, {"tags": [text]}, {"anything": {"x": text}}):
         assert isinstance(ENVIRONMENT.bind({"self": value, "version": "v1"}), CelFailure)
 
@@ -230,8 +230,8 @@ AGREEING: Final[dict[str, Any]] = {
 
 @settings(deadline=None)
 @given(text=st.sampled_from(list(AGREEING)), value=records)
-def test_expressions_agree_with_the_same_rule_in_python(text: str, value: dict[str, Any]) -> None:
-    assert given_by(text, value) is AGREEING[text](value)
+def test_expression_matches_equivalent_python_rule(text: str, value: dict[str, Any]) -> None:
+    assert run_expression(text, value) is AGREEING[text](value)
 
 
 json_values = st.recursive(
@@ -243,7 +243,7 @@ json_values = st.recursive(
 
 @settings(deadline=None)
 @given(value=json_values)
-def test_no_input_is_a_crash(value: Any) -> None:
+def test_arbitrary_input_does_not_raise(value: Any) -> None:
     found = ENVIRONMENT.bind(
         {"self": {"anything": value, "name": value, "tags": value, "records": value}, "version": value}
     )

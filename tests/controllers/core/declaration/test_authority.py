@@ -120,7 +120,7 @@ def test_only_owners_delegation_to_same_servers_is_consent(cluster: Cluster, rec
     assert cluster.zone(CHILD) == reason
 
 
-def test_delegation_does_not_admit_a_stranger_to_a_granted_name(cluster: Cluster) -> None:
+def test_delegation_does_not_override_another_namespaces_grant(cluster: Cluster) -> None:
     cluster.zone(PARENT, "b team NS")
     cluster.record("a team ns1.example.com")
     assert cluster.zone("c/team.example.com") == DENIED
@@ -129,14 +129,14 @@ def test_delegation_does_not_admit_a_stranger_to_a_granted_name(cluster: Cluster
     assert cluster.reason(CHILD) == OK
 
 
-def test_domain_is_held_across_classes_and_providers(cluster: Cluster) -> None:
+def test_domain_is_exclusive_across_classes_and_providers(cluster: Cluster) -> None:
     cluster.zone(PARENT, "b .* NS")
     cluster.declare("b/example.com", provider={"name": "other.test", "version": "v1"}, zoneClassRef={"name": "other"})
     assert cluster.directory.is_denied(cluster.zones[key("b/example.com")])
     assert cluster.zone("a/twin", domainName="example.com") == OK
 
 
-def test_later_parent_disturbs_nothing(cluster: Cluster) -> None:
+def test_later_parent_zone_does_not_affect_existing_zones(cluster: Cluster) -> None:
     cluster.zone(PARENT)
     assert cluster.zone("b/com") == OK
     assert cluster.reason(PARENT) == OK
@@ -146,7 +146,7 @@ def test_later_parent_disturbs_nothing(cluster: Cluster) -> None:
     assert cluster.zone(CHILD) == DENIED
 
 
-def test_later_intermediate_zone_disturbs_nothing(cluster: Cluster) -> None:
+def test_later_intermediate_zone_does_not_affect_existing_zones(cluster: Cluster) -> None:
     cluster.zone(PARENT, "b team NS", "c db.team NS")
     cluster.zone("c/db.team.example.com")
     assert cluster.zone(CHILD) == OK

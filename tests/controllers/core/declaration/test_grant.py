@@ -1,4 +1,4 @@
-"""Grants across namespaces: nothing is taken that was not granted, and nobody learns from a refusal what is granted to whom."""
+"""Tests for cross-namespace grants and the confidentiality of denial messages."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ NEAR_MISSES = [
 
 
 @pytest.mark.parametrize(("pattern", "owner"), NEAR_MISSES)
-def test_a_name_that_is_not_matched_as_a_whole_is_not_granted(pattern: str, owner: str) -> None:
+def test_partial_pattern_match_is_denied(pattern: str, owner: str) -> None:
     assert judge(owner, grant(pattern)).message == NAME_DENIED
 
 
@@ -81,11 +81,11 @@ def test_a_name_that_is_not_matched_as_a_whole_is_not_granted(pattern: str, owne
         ("$|www", "www"),
     ],
 )
-def test_a_name_that_is_matched_as_a_whole_is_granted(pattern: str, owner: str) -> None:
+def test_full_pattern_match_is_granted(pattern: str, owner: str) -> None:
     assert judge(owner, grant(pattern)).accepted
 
 
-def test_parts_of_different_grants_make_no_grant_together() -> None:
+def test_separate_grants_are_not_combined() -> None:
     other = {"matchLabels": {"team": "mail"}}
     assert judge("mx", grant("www"), grant("mx", selector=other)).message == NAME_DENIED
     assert judge("www", grant("www", "TXT"), grant("mx", "A")).message == TYPE_DENIED
@@ -104,19 +104,19 @@ def test_parts_of_different_grants_make_no_grant_together() -> None:
         {"matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["web"]}]},
     ],
 )
-def test_a_selector_that_is_empty_or_does_not_hold_in_full_grants_nothing(selector: dict[str, Any]) -> None:
+def test_empty_or_partly_matching_selector_grants_nothing(selector: dict[str, Any]) -> None:
     assert judge("www", grant(".*", selector=selector)).message == NAMESPACE_DENIED
 
 
-def test_a_pattern_that_came_around_admission_and_is_none_grants_nothing() -> None:
+def test_invalid_pattern_grants_nothing() -> None:
     assert judge("www", grant("(www")).message == NAME_DENIED
     assert judge("www", grant("(?=www).*")).message == NAME_DENIED
     assert judge("www", grant("a" * 600)).message == NAME_DENIED
 
 
 @pytest.mark.parametrize("operator", ["Exists", "DoesNotExist"])
-def test_a_namespace_that_was_not_seen_waits_and_is_not_one_without_labels(operator: str) -> None:
-    """A claim may be seen before its namespace is; what it got then by a label's absence it would keep."""
+def test_record_set_waits_when_its_namespace_is_not_cached(operator: str) -> None:
+    """Treating an uncached namespace as unlabeled would wrongly satisfy a DoesNotExist selector."""
     selector = {"matchExpressions": [{"key": "team", "operator": operator}]}
     claim = record_set("claim", "www", namespace="other")
     here = zone(allowedRecordSets=[grant(".*", selector=selector)])
@@ -131,7 +131,7 @@ def test_a_namespace_that_was_not_seen_waits_and_is_not_one_without_labels(opera
     assert seen.record_results[claim.key].accepted is (operator == "DoesNotExist")
 
 
-def test_a_zone_of_a_namespace_that_was_not_seen_waits_where_labels_count() -> None:
+def test_zone_waits_for_namespace_labels_when_class_uses_a_selector() -> None:
     selector = {"matchExpressions": [{"key": "team", "operator": "DoesNotExist"}]}
     closed = zone_class(allowedZones={"namespaces": {"from": "Selector", "selector": selector}})
 
@@ -146,14 +146,13 @@ def test_a_zone_of_a_namespace_that_was_not_seen_waits_where_labels_count() -> N
     assert seen.zone_result.accepted
 
 
-def test_a_reference_without_a_namespace_means_the_claims_own() -> None:
-    """It never reaches a zone of that name elsewhere."""
+def test_zone_ref_defaults_to_the_record_set_namespace() -> None:
     claim = record_set("claim", "www", namespace="other", zoneRef={"name": "example"})
 
     assert claim.spec.zone_ref.resolve_key(claim.meta.namespace).namespace == "other"
 
 
-def test_who_was_first_keeps_a_name_even_from_those_who_are_granted_it() -> None:
+def test_grant_does_not_displace_an_older_record_set() -> None:
     owner = record_set("owner", "www", metadata={"creationTimestamp": "2026-11-02T00:00:00Z"})
     rival = record_set("rival", "www", namespace="other", metadata={"creationTimestamp": "2026-11-03T00:00:00Z"})
 
@@ -172,8 +171,8 @@ PATTERNS = st.lists(PIECES, min_size=1, max_size=4).map("".join)
 @given(
     owner=OWNERS, pattern=PATTERNS, kinds=st.sets(st.sampled_from(["A", "TXT", "MX"]), min_size=1), inside=st.booleans()
 )
-def test_grants_are_what_they_say(owner: str, pattern: str, kinds: set[str], inside: bool) -> None:
-    """Against another engine, which agrees with RE2 on what these patterns are made of."""
+def test_grant_matching_agrees_with_python_re(owner: str, pattern: str, kinds: set[str], inside: bool) -> None:
+    """The generated patterns use only syntax on which `re` and RE2 agree."""
     try:
         named = re.fullmatch(pattern, owner) is not None
     except re.error:
@@ -189,7 +188,7 @@ SECRETS = st.text("qxz", min_size=6, max_size=10).map(lambda text: f"zq{text}")
 
 @settings(deadline=None)
 @given(secrets=st.lists(SECRETS, min_size=6, max_size=6, unique=True), owner=OWNERS, inside=st.booleans())
-def test_no_message_to_a_tenant_carries_what_grants_are_made_of(secrets: list[str], owner: str, inside: bool) -> None:
+def test_denial_message_does_not_leak_selectors_or_patterns(secrets: list[str], owner: str, inside: bool) -> None:
     key, value, other, pattern, more, zone_key = secrets
     selector = {
         "matchLabels": {key: value},

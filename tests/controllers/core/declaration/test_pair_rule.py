@@ -1,4 +1,4 @@
-"""Record sets of one owner name: what the Provider's storage version lets stand together, and who has to give way."""
+"""Tests for conflicts between RecordSets with the same DNS name."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
     return {item.key: item for spec in composition.parts.values() for item in spec.record_sets}
 
 
-def go_together(pair: tuple[str, ...], flattening: bool) -> bool:
+def can_coexist(pair: tuple[str, ...], flattening: bool) -> bool:
     if flattening and "NS" in pair:
         return False
     return "CNAME" not in pair or (flattening and set(pair) - {"CNAME"} <= {"TXT", "MX", "CAA"})
@@ -67,38 +67,38 @@ def go_together(pair: tuple[str, ...], flattening: bool) -> bool:
 
 @pytest.mark.parametrize("flattening", [False, True])
 @pytest.mark.parametrize("pair", TYPE_PAIRS)
-def test_which_types_share_a_name(pair: tuple[str, str], flattening: bool) -> None:
+def test_record_type_coexistence_follows_provider_rules(pair: tuple[str, str], flattening: bool) -> None:
     rules = provider(**FLATTENING) if flattening else provider()
     for first, second in (pair, reversed(pair)):
         older, younger = claim("a-older", first), claim("b-younger", second)
         composed = compose(inputs(younger, older, provider=rules))
         assert verdict(composed, older).accepted
-        assert verdict(composed, younger).accepted is go_together(pair, flattening), (first, second)
-        if not go_together(pair, flattening):
+        assert verdict(composed, younger).accepted is can_coexist(pair, flattening), (first, second)
+        if not can_coexist(pair, flattening):
             assert verdict(composed, younger).reason is Reason.RECORD_SET_CONFLICT
             assert f"RecordSet team/a-older owns {first} at www; " in verdict(composed, younger).message
 
 
-def test_a_conflict_names_the_rule_of_the_provider() -> None:
+def test_conflict_message_includes_the_provider_rule() -> None:
     ns, txt = claim("a", "NS"), claim("b", "TXT")
     message = verdict(compose(inputs(ns, txt, provider=provider(**FLATTENING))), txt).message
     assert "NS stands alone." in message
     assert "hosted.dns.appthrust.io/v1alpha1" in message
 
 
-def test_one_type_stands_once_whatever_the_provider_says() -> None:
+def test_duplicate_type_conflicts_regardless_of_provider_rules() -> None:
     generous = {"disableValidations": [{"name": "forbid-cname-coexistence", "when": "true"}]}
     one, other = claim("a", "CNAME"), claim("b", "CNAME")
     composed = compose(inputs(one, other, provider=provider(zoneUnit=generous)))
     assert verdict(composed, other).reason is Reason.RECORD_SET_CONFLICT
 
 
-def test_names_do_not_concern_one_another() -> None:
+def test_different_names_do_not_conflict() -> None:
     cname, a = claim("a", "CNAME", "www"), claim("b", "A", "web")
     assert len(items(compose(inputs(cname, a)))) == 2
 
 
-def test_rules_read_the_zone_the_provider_and_both_versions() -> None:
+def test_pair_rules_can_read_zone_provider_and_versions() -> None:
     rule = (
         "zone.domainName == 'example.com' && zone.namespace == 'team' && zone.name == 'example'"
         " && provider.name == 'hosted.dns.appthrust.io' && provider.version == 'v1alpha1' && toVersion == 'v2'"
@@ -110,14 +110,14 @@ def test_rules_read_the_zone_the_provider_and_both_versions() -> None:
     assert len(items(compose(inputs(*both, provider=broken)))) == 1
 
 
-def test_rules_are_those_of_the_storage_version() -> None:
+def test_pair_rules_come_from_the_storage_version() -> None:
     both = [claim("a", "A"), claim("b", "TXT")]
     never = {"zoneUnit": {"validationRules": [{"rule": "false"}]}}
     assert len(items(compose(inputs(*both, provider=two_versions(served=never))))) == 2
     assert len(items(compose(inputs(*both, provider=two_versions(storage=never))))) == 1
 
 
-def test_a_rule_that_fails_is_a_refusal_that_names_it() -> None:
+def test_rule_evaluation_error_is_a_conflict_that_names_the_rule() -> None:
     failing = {"validationRules": [{"rule": "self.ttl > other.ttl || self.ttl <= other.ttl"}]}
     toggles = {"zoneUnit": {**failing}, "recordSet": without_ttl()}
     one, other = claim("a", "A"), claim("b", "TXT", ttl=None)
@@ -126,7 +126,7 @@ def test_a_rule_that_fails_is_a_refusal_that_names_it() -> None:
     assert "validationRules[0]" in found.message
 
 
-def test_a_toggle_that_fails_leaves_the_validation_on() -> None:
+def test_validation_stays_enabled_when_its_toggle_fails() -> None:
     failing = {"disableValidations": [{"name": "forbid-cname-coexistence", "when": "self.ttl + other.ttl > 0"}]}
     one, other = claim("a", "CNAME"), claim("b", "TXT", ttl=None)
     rules = provider(zoneUnit=failing, recordSet=without_ttl())
@@ -137,7 +137,7 @@ def without_ttl() -> dict[str, Any]:
     return {"supportedTypes": TYPES, "disableValidations": [{"name": "require-ttl", "when": "true"}]}
 
 
-def test_a_pair_too_large_for_rules_is_refused() -> None:
+def test_pair_over_the_cel_input_limit_is_rejected() -> None:
     values = [f"{number:04}" + "x" * 3996 for number in range(100)]
     huge, other = record_set("a", type="TXT", txt={"values": values}), claim("b", "A")
     rules = provider(zoneUnit={"validationRules": [{"rule": "true"}]})
@@ -149,7 +149,7 @@ def test_a_pair_too_large_for_rules_is_refused() -> None:
 
 
 def by_option() -> Provider:
-    """Both record sets of a name must have the same options.tier."""
+    """Build a Provider that requires the same options.tier on all record sets of a name."""
     return provider(
         recordSet={"supportedTypes": TYPES, "schemas": {"options": schema(tier={"type": "string", "maxLength": 9})}},
         zoneUnit={
@@ -163,7 +163,7 @@ def by_option() -> Provider:
     )
 
 
-def test_an_edit_that_no_longer_goes_with_its_neighbour_is_refused_and_changes_nothing() -> None:
+def test_conflicting_update_is_rejected_and_keeps_the_old_item() -> None:
     tiers = by_option()
     a, txt = claim("a", "A", options={"tier": "gold"}), claim("b", "TXT", options={"tier": "gold"})
     before = compose(inputs(a, txt, provider=tiers))
@@ -178,7 +178,7 @@ def test_an_edit_that_no_longer_goes_with_its_neighbour_is_refused_and_changes_n
         assert after.parts == before.parts
 
 
-def test_edits_of_a_whole_name_go_through_together() -> None:
+def test_consistent_updates_to_one_name_are_accepted_together() -> None:
     tiers = by_option()
     claims = [claim("a", "A"), claim("b", "TXT"), claim("c", "MX")]
     before = compose(inputs(*claims, provider=tiers))
@@ -188,7 +188,7 @@ def test_edits_of_a_whole_name_go_through_together() -> None:
     assert len(items(after)) == 3
 
 
-def test_edits_that_leave_a_neighbour_behind_are_all_refused() -> None:
+def test_inconsistent_updates_to_one_name_are_all_rejected() -> None:
     tiers = by_option()
     before = compose(inputs(claim("a", "A"), claim("b", "TXT"), claim("c", "MX"), provider=tiers))
     edits = [edited("a", "A", "lead"), edited("b", "TXT", "lead"), edited("c", "MX", "gold")]
@@ -202,7 +202,7 @@ def edited(name: str, kind: str, tier: str) -> RecordSet:
     return claim(name, kind, options={"tier": tier}, metadata={"generation": 2})
 
 
-def test_owners_keep_what_they_have_when_rules_become_stricter() -> None:
+def test_existing_record_sets_are_kept_when_rules_become_stricter() -> None:
     a, ns = claim("a", "A"), claim("b", "NS")
     before = compose(inputs(a, ns))
     stricter = provider(**FLATTENING)
@@ -216,7 +216,7 @@ def test_owners_keep_what_they_have_when_rules_become_stricter() -> None:
     )
 
 
-def test_a_neighbour_that_has_not_come_back_keeps_newcomers_waiting() -> None:
+def test_new_record_set_waits_when_the_conflicting_owner_is_missing() -> None:
     before = compose(inputs(claim("lost", "CNAME")))
     newcomer = claim("new", "A")
     after = compose(inputs(newcomer, units=units(before)))
@@ -228,7 +228,7 @@ def test_a_neighbour_that_has_not_come_back_keeps_newcomers_waiting() -> None:
     kinds=st.lists(st.tuples(st.sampled_from(TYPES), st.sampled_from(["x", "y"]), st.integers(0, 2)), max_size=10),
     flattening=st.booleans(),
 )
-def test_the_outcome_is_one_and_every_pair_in_it_goes_together(
+def test_composition_is_order_independent_and_conflict_free(
     seed: int, kinds: list[tuple[str, str, int]], flattening: bool
 ) -> None:
     rules = provider(**FLATTENING) if flattening else provider()
@@ -245,12 +245,12 @@ def test_the_outcome_is_one_and_every_pair_in_it_goes_together(
     for one, other in combinations(items(composed).values(), 2):
         if one.name == other.name:
             assert one.type != other.type
-            assert go_together((one.type, other.type), flattening)
+            assert can_coexist((one.type, other.type), flattening)
     stable = compose(inputs(*shuffled, provider=rules, units=units(composed)))
     assert stable.parts == composed.parts
 
 
-def test_pairs_are_judged_once_for_as_long_as_nothing_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pair_results_are_cached_until_a_record_set_changes(monkeypatch: pytest.MonkeyPatch) -> None:
     judged: list[tuple[str, str]] = []
     original = PairRules.__call__
 
@@ -273,9 +273,9 @@ def test_pairs_are_judged_once_for_as_long_as_nothing_changes(monkeypatch: pytes
     assert len(judged) == 51
 
 
-def test_claims_of_one_type_cost_no_expressions(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_same_type_conflict_skips_cel_evaluation(monkeypatch: pytest.MonkeyPatch) -> None:
     def never(*_: object) -> str | None:
-        raise AssertionError("the type says it all")
+        raise AssertionError("pair rules must not be evaluated")
 
     monkeypatch.setattr(PairRules, "__call__", never)
     rivals = [claim(f"r{number}", "A") for number in range(200)]
@@ -283,7 +283,7 @@ def test_claims_of_one_type_cost_no_expressions(monkeypatch: pytest.MonkeyPatch)
     assert sum(each.accepted for each in composed.record_results.values()) == 1
 
 
-def test_a_version_without_pair_rules_has_none() -> None:
+def test_from_contract_returns_none_without_pair_rules() -> None:
     given = inputs(zone=zone())
     assert isinstance(given.versions.storage, Contract)
     assert given.zone is not None

@@ -1,4 +1,4 @@
-"""Payloads at composition: what the version that a claim names says of them, and what they are in the storage version."""
+"""Tests for payload validation and conversion during composition."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ STRICT: dict[str, Any] = {
     },
 }
 TO_RAW = "{'options': {'raw': self.options.mode == 'raw'}}"
-ASKED = "the conversion webhook, Service dns-system/convert, to give spec.options of v1alpha1 in v2"
+PENDING_CONVERSION = "the conversion webhook, Service dns-system/convert, to give spec.options of v1alpha1 in v2"
 
 
 def verdict(composition: Composition, claim: RecordSet) -> ConditionResult:
@@ -107,7 +107,7 @@ def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
         ),
     ],
 )
-def test_a_record_set_satisfies_the_version_that_it_names(claim: RecordSet, reason: Reason, words: str) -> None:
+def test_record_set_is_validated_against_its_provider_version(claim: RecordSet, reason: Reason, words: str) -> None:
     composed = compose(inputs(claim, provider=provider(**STRICT)))
     assert verdict(composed, claim).reason is reason, verdict(composed, claim).message
     assert words in verdict(composed, claim).message
@@ -138,10 +138,10 @@ def test_a_record_set_satisfies_the_version_that_it_names(claim: RecordSet, reas
         ({"type": "A", "name": "b\u00fccher", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
     ],
 )
-def test_what_the_ledger_would_refuse_is_refused_by_itself_and_holds_up_nobody(
+def test_invalid_record_set_is_rejected_without_blocking_others(
     spec: dict[str, Any], field: str
 ) -> None:
-    """A Provider may switch core validations off, and claims may have come around admission."""
+    """Invalid objects can exist when a Provider disables validations or admission is bypassed."""
     disabled = ["require-a-addresses", "require-aaaa-addresses", "require-txt-values"]
     toggles = [{"name": name, "when": "true"} for name in disabled]
     lax = provider(recordSet={"supportedTypes": TYPES, "disableValidations": toggles})
@@ -175,7 +175,7 @@ def test_what_the_ledger_would_refuse_is_refused_by_itself_and_holds_up_nobody(
         ({"type": "A", "a": {"addresses": ["192.0.2.1"]}, "mx": {"records": []}}, "spec.mx.records: found []"),
     ],
 )
-def test_a_claim_with_values_that_no_type_can_hold_is_there_to_be_refused(spec: dict[str, Any], told: str) -> None:
+def test_unparsable_field_is_reported_in_the_accepted_condition(spec: dict[str, Any], told: str) -> None:
     bad, good = record_set("bad", "bad", **spec), record_set("good", "good")
     composed = compose(inputs(bad, good))
     assert verdict(composed, bad).reason is Reason.INVALID_PROVIDER_PAYLOAD
@@ -184,8 +184,7 @@ def test_a_claim_with_values_that_no_type_can_hold_is_there_to_be_refused(spec: 
     assert set(items(composed)) == {good.key}
 
 
-def test_a_claim_with_faults_without_number_is_read_in_a_moment() -> None:
-    """Each is looked at once, and only as many are kept as somebody reads."""
+def test_parse_errors_are_capped_per_field() -> None:
     claim = record_set("bad", type="MX", ttl=0, mx={"records": [{}] * 20_000})
     fields = Counter(each.field for each in claim.spec.invalid_fields)
     assert fields == {"ttl": 1, "mx": MAX_ERRORS_PER_FIELD}
@@ -193,7 +192,7 @@ def test_a_claim_with_faults_without_number_is_read_in_a_moment() -> None:
 
 
 @pytest.mark.parametrize("body", [{"a": {}}, {"a": {"addresses": []}}, {"a": None}, {}])
-def test_an_empty_body_is_none_where_none_is_needed(body: dict[str, Any]) -> None:
+def test_empty_body_is_treated_as_absent_when_optional(body: dict[str, Any]) -> None:
     toggle = {"name": "require-a-addresses", "when": "true"}
     claim = record_set("a", type="A", **body)
     contract = {"supportedTypes": TYPES, "disableValidations": [toggle]}
@@ -202,8 +201,8 @@ def test_an_empty_body_is_none_where_none_is_needed(body: dict[str, Any]) -> Non
     assert items(composed)[claim.key].a is None
 
 
-def test_a_body_of_another_type_is_refused_also_where_none_is_needed() -> None:
-    """The ledger's own admission would refuse its item."""
+def test_body_of_another_type_is_rejected_when_body_is_optional() -> None:
+    """Otherwise admission would reject the ZoneUnit."""
     mx = {"records": [{"preference": 1, "exchange": "mail.test"}]}
     claim = record_set("a", type="A", mx=mx)
     toggle = {"name": "require-a-addresses", "when": "true"}
@@ -213,7 +212,7 @@ def test_a_body_of_another_type_is_refused_also_where_none_is_needed() -> None:
     assert not items(composed)
 
 
-def test_an_owner_that_becomes_unreadable_keeps_its_records_and_can_go() -> None:
+def test_unparsable_update_keeps_records_and_allows_deletion() -> None:
     www = record_set("www")
     ledger = units(compose(inputs(www)))
     spec: dict[str, Any] = {"type": "A", "a": {"addresses": []}}
@@ -226,20 +225,20 @@ def test_an_owner_that_becomes_unreadable_keeps_its_records_and_can_go() -> None
 
 
 @pytest.mark.parametrize("spec", [{"type": "SRV"}, {"ttl": 60, "provider": "hosted"}])
-def test_a_claim_without_an_identity_is_none(spec: dict[str, Any]) -> None:
+def test_parsing_fails_for_invalid_type_or_provider(spec: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="RecordSetSpec"):
         record_set("a", **spec)
 
 
 @pytest.mark.parametrize(("disabled", "taken"), [((), False), (("forbid-txt-non-printable-ascii",), True)])
-def test_a_text_that_is_not_printable_needs_a_provider_that_takes_it(disabled: tuple[str, ...], taken: bool) -> None:
+def test_non_ascii_txt_requires_a_provider_toggle(disabled: tuple[str, ...], taken: bool) -> None:
     toggles = [{"name": name, "when": "true"} for name in disabled]
     claim = record_set("a", type="TXT", txt={"values": ["b\u00fccher"]})
     contract = {"supportedTypes": TYPES, "disableValidations": toggles}
     assert verdict(compose(inputs(claim, provider=provider(recordSet=contract))), claim).accepted is taken
 
 
-def test_all_faults_of_a_claim_are_told_at_once() -> None:
+def test_all_payload_errors_are_reported_together() -> None:
     claim = record_set("a", ttl=None, options={"mode": "odd", "more": 1}, adoption={"id": "12345"})
     message = verdict(compose(inputs(claim, provider=provider(**STRICT))), claim).message
     for field in ("spec.options.mode", "spec.options.more", "spec.adoption.id", "spec.ttl"):
@@ -254,7 +253,7 @@ def test_all_faults_of_a_claim_are_told_at_once() -> None:
         ({"domainName": "bad.example"}, Reason.INVALID_PROVIDER_PAYLOAD, "Not this domain."),
     ],
 )
-def test_a_zone_satisfies_the_version_that_it_names(spec: dict[str, Any], reason: Reason, words: str) -> None:
+def test_zone_is_validated_against_its_provider_version(spec: dict[str, Any], reason: Reason, words: str) -> None:
     claim = record_set("a")
     composed = compose(inputs(claim, zone=zone(**spec), provider=provider(**STRICT)))
     assert composed.zone_result is not None
@@ -265,7 +264,7 @@ def test_a_zone_satisfies_the_version_that_it_names(spec: dict[str, Any], reason
         assert verdict(composed, claim).reason is Reason.ZONE_NOT_ACCEPTED
 
 
-def test_a_payload_that_the_version_has_no_schema_for_means_no_provider() -> None:
+def test_payload_without_schema_reports_invalid_provider() -> None:
     claim = record_set("a", options={"mode": "raw"})
     assert verdict(compose(inputs(claim)), claim).reason is Reason.INVALID_PROVIDER
     adopting = compose(inputs(zone=zone(adoption={"id": "Z"})))
@@ -273,7 +272,7 @@ def test_a_payload_that_the_version_has_no_schema_for_means_no_provider() -> Non
     assert adopting.zone_result.reason is Reason.INVALID_PROVIDER
 
 
-def test_an_owner_with_a_bad_edit_keeps_its_records_as_they_are() -> None:
+def test_invalid_update_keeps_existing_records() -> None:
     strict = provider(**STRICT)
     www = record_set("www", options={"mode": "raw"})
     before = compose(inputs(www, provider=strict))
@@ -283,7 +282,7 @@ def test_an_owner_with_a_bad_edit_keeps_its_records_as_they_are() -> None:
     assert after.parts == before.parts
 
 
-def test_rules_see_the_labels_of_a_claim() -> None:
+def test_rules_are_evaluated_again_when_labels_change() -> None:
     rules = [{"rule": "'team' in self.metadata.labels", "message": "A label team."}]
     labelled = provider(recordSet={"supportedTypes": TYPES, "validationRules": rules})
     memory = CompositionCache()
@@ -296,7 +295,7 @@ def test_rules_see_the_labels_of_a_claim() -> None:
 def converting(
     to_storage: dict[str, Any] | None, options: dict[str, Any] = RAW, generation: int = 1, **zone_contract: Any
 ) -> Provider:
-    """v1alpha1 has options.mode, v2 has options.raw."""
+    """Build a Provider that has options.mode in v1alpha1 and options.raw in v2."""
     conversion = {"conversion": {"toStorage": to_storage}} if to_storage else {}
     served = {"recordSet": {"supportedTypes": TYPES, "schemas": {"options": MODE, "adoption": ID}, **conversion}}
     storage = {"recordSet": {"supportedTypes": TYPES, "schemas": {"options": options, "adoption": ID}}}
@@ -314,7 +313,7 @@ def converting(
         ("{'options': {'raw': 1.0 / 0.0}}", Reason.PROVIDER_CONVERSION_FAILED, "no form in JSON"),
     ],
 )
-def test_a_payload_is_converted_by_expression(expression: str, reason: Reason, words: str) -> None:
+def test_cel_conversion_output_is_validated_and_stored(expression: str, reason: Reason, words: str) -> None:
     claim = record_set("www", options={"mode": "raw"})
     composed = compose(inputs(claim, provider=converting({"cel": expression})))
     found = verdict(composed, claim)
@@ -328,7 +327,7 @@ def test_a_payload_is_converted_by_expression(expression: str, reason: Reason, w
         assert claim.key not in items(composed)
 
 
-def test_octets_that_an_expression_gives_are_no_payload() -> None:
+def test_cel_conversion_fails_when_it_returns_bytes() -> None:
     open_options = {
         "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "description": "Any."}
     }
@@ -338,14 +337,14 @@ def test_octets_that_an_expression_gives_are_no_payload() -> None:
     assert found.reason is Reason.PROVIDER_CONVERSION_FAILED
 
 
-def test_a_claim_without_payloads_needs_no_conversion() -> None:
+def test_record_set_without_payloads_skips_conversion() -> None:
     claim = record_set("www")
     composed = compose(inputs(claim, provider=converting({"cel": "{'options': {'raw': self.options.mode == ''}}"})))
     assert verdict(composed, claim).accepted
     assert items(composed)[claim.key].options is None
 
 
-def test_a_version_that_does_not_say_how_to_convert_cannot() -> None:
+def test_conversion_fails_when_the_version_defines_none() -> None:
     claim, plain = record_set("www", options={"mode": "raw"}), record_set("plain", "plain")
     composed = compose(inputs(claim, plain, provider=converting(None)))
     assert verdict(composed, claim).reason is Reason.PROVIDER_CONVERSION_FAILED
@@ -353,7 +352,7 @@ def test_a_version_that_does_not_say_how_to_convert_cannot() -> None:
     assert verdict(composed, plain).accepted
 
 
-def test_a_type_that_the_storage_version_lacks_is_refused() -> None:
+def test_type_unsupported_by_the_storage_version_is_rejected() -> None:
     claim = record_set("txt", type="TXT", txt={"values": ["x"]})
     lacking = two_versions(storage={"recordSet": {"supportedTypes": ["A"]}})
     found = verdict(compose(inputs(claim, provider=lacking)), claim)
@@ -361,15 +360,15 @@ def test_a_type_that_the_storage_version_lacks_is_refused() -> None:
     assert "v2 supports: A" in found.message
 
 
-def asked(composed: ZoneInputs) -> list[ConversionRequest]:
+def pending_requests(composed: ZoneInputs) -> list[ConversionRequest]:
     found = conversion_requests(composed, CompositionCache())
     assert found is not None
     return found
 
 
-def test_a_webhook_is_asked_with_everything_it_may_know() -> None:
+def test_webhook_request_contains_payload_and_context() -> None:
     claim = record_set("www-a", "www", options={"mode": "raw"}, namespace="team")
-    (question,) = asked(
+    (question,) = pending_requests(
         inputs(claim, record_set("plain", "b"), provider=converting({"webhook": WEBHOOK}, generation=3))
     )
     assert question.key == ConversionKey("uid-team-www-a", 1, "provider-uid", 3)
@@ -393,14 +392,14 @@ def test_a_webhook_is_asked_with_everything_it_may_know() -> None:
     ],
     ids=["refused", "not allowed", "going away", "without payload"],
 )
-def test_a_webhook_is_not_asked_about_what_is_decided_without_it(claim: RecordSet) -> None:
-    assert asked(inputs(claim, provider=converting({"webhook": WEBHOOK}))) == []
+def test_webhook_is_not_called_when_conversion_is_unnecessary(claim: RecordSet) -> None:
+    assert pending_requests(inputs(claim, provider=converting({"webhook": WEBHOOK}))) == []
 
 
 @pytest.mark.parametrize(
     ("answer", "status", "reason", "words"),
     [
-        (None, UNKNOWN, Reason.RECONCILING, f"Waiting for {ASKED}."),
+        (None, UNKNOWN, Reason.RECONCILING, f"Waiting for {PENDING_CONVERSION}."),
         (Converted({"options": {"raw": True}}), TRUE, Reason.ACCEPTED, ""),
         (Converted({}), TRUE, Reason.ACCEPTED, ""),
         (Converted({"options": {"raw": "yes"}}), FALSE, Reason.PROVIDER_CONVERSION_FAILED, "options.raw"),
@@ -416,7 +415,7 @@ def test_a_webhook_is_not_asked_about_what_is_decided_without_it(claim: RecordSe
         ),
     ],
 )
-def test_what_a_webhook_answers_decides(
+def test_webhook_outcome_determines_the_accepted_condition(
     answer: ConversionOutcome | None, status: ConditionStatus, reason: Reason, words: str
 ) -> None:
     claim = record_set("www", options={"mode": "raw"})
@@ -429,14 +428,14 @@ def test_what_a_webhook_answers_decides(
 
 
 def with_answer(given: ZoneInputs, answer: ConversionOutcome | None) -> ZoneInputs:
-    answers = {question.key: answer for question in asked(given) if answer is not None}
+    answers = {question.key: answer for question in pending_requests(given) if answer is not None}
     return replace(given, conversion_results=answers)
 
 
 @pytest.mark.parametrize(
     "answer", [None, ConversionUnavailable("no answer"), ConversionFailed("it says no"), Converted({"x": 1})]
 )
-def test_what_stands_in_the_ledger_stays_while_a_conversion_does_not_succeed(answer: ConversionOutcome | None) -> None:
+def test_existing_item_is_kept_until_conversion_succeeds(answer: ConversionOutcome | None) -> None:
     hook = converting({"webhook": WEBHOOK})
     www, other = record_set("www", options={"mode": "raw"}), record_set("other", "other")
     before = compose(with_answer(inputs(www, other, provider=hook), Converted({"options": {"raw": True}})))
@@ -448,7 +447,7 @@ def test_what_stands_in_the_ledger_stays_while_a_conversion_does_not_succeed(ans
     assert www.key in after.needs_finalizer
 
 
-def test_an_answer_that_comes_is_taken_up_by_a_memory() -> None:
+def test_cache_picks_up_new_conversion_outcomes() -> None:
     memory = CompositionCache()
     given = inputs(record_set("www", options={"mode": "raw"}), provider=converting({"webhook": WEBHOOK}))
     claim = given.record_sets[0]
@@ -475,13 +474,13 @@ def zone_webhook() -> Provider:
         (Converted({"adoption": {"zoneID": "Z"}}), TRUE, Reason.ACCEPTED),
     ],
 )
-def test_a_zones_adoption_is_converted_before_anything_is_composed(
+def test_zone_is_composed_only_after_its_adoption_is_converted(
     answer: ConversionOutcome | None, status: ConditionStatus, reason: Reason
 ) -> None:
     claim = record_set("www")
     given = inputs(claim, zone=zone(adoption={"id": "Z"}), provider=zone_webhook())
-    assert [each.target.kind for each in asked(given)] == ["Zone"]
-    assert "recordSet" not in asked(given)[0].context
+    assert [each.target.kind for each in pending_requests(given)] == ["Zone"]
+    assert "recordSet" not in pending_requests(given)[0].context
     composed = compose(with_answer(given, answer))
     assert composed.zone_result is not None
     assert (composed.zone_result.status, composed.zone_result.reason) == (status, reason)
@@ -493,7 +492,7 @@ def test_a_zones_adoption_is_converted_before_anything_is_composed(
         assert verdict(composed, claim).status is status
 
 
-def test_nothing_is_asked_for_a_zone_that_is_not_composed() -> None:
+def test_no_conversion_is_requested_for_an_inactive_zone() -> None:
     claim = record_set("www", options={"mode": "raw"})
     hook = converting({"webhook": WEBHOOK})
     for changed in (
@@ -506,15 +505,15 @@ def test_nothing_is_asked_for_a_zone_that_is_not_composed() -> None:
         assert conversion_requests(given, CompositionCache()) is None
 
 
-def former_ledger() -> tuple[RecordSet, RecordSet, Composition]:
-    """Two owners, composed while v1alpha1 was the storage version."""
+def composed_in_v1alpha1() -> tuple[RecordSet, RecordSet, Composition]:
+    """Return two RecordSets and their composition with v1alpha1 as the storage version."""
     before = provider(recordSet={"supportedTypes": TYPES, "schemas": {"options": MODE, "adoption": ID}})
     www, plain = record_set("www", options={"mode": "raw"}), record_set("plain", "plain")
     return www, plain, compose(inputs(www, plain, provider=before))
 
 
-def test_a_ledger_moves_to_a_new_storage_version_with_items_whose_claims_were_lost() -> None:
-    www, plain, before = former_ledger()
+def test_storage_migration_converts_orphaned_items() -> None:
+    www, plain, before = composed_in_v1alpha1()
     after = compose(inputs(plain, provider=converting({"cel": TO_RAW}), units=units(before)))
     assert after.parts is not None
     assert after.parts[0].provider.version == "v2"
@@ -530,12 +529,12 @@ def test_a_ledger_moves_to_a_new_storage_version_with_items_whose_claims_were_lo
         (ConversionFailed("x"), FALSE, Reason.PROVIDER_CONVERSION_FAILED),
     ],
 )
-def test_a_ledger_moves_as_a_whole_or_not_at_all(
+def test_storage_migration_is_all_or_nothing(
     answer: ConversionOutcome | None, status: ConditionStatus, reason: Reason
 ) -> None:
-    www, plain, before = former_ledger()
+    www, plain, before = composed_in_v1alpha1()
     given = inputs(plain, provider=converting({"webhook": WEBHOOK}), units=units(before))
-    (question,) = asked(given)
+    (question,) = pending_requests(given)
     assert question.key.object_id == f"ledger/{www.key}"
     assert question.payload == {"options": {"mode": "raw"}}
     after = compose(with_answer(given, answer))
@@ -547,8 +546,8 @@ def test_a_ledger_moves_as_a_whole_or_not_at_all(
     assert items(moved)[www.key].options == {"raw": False}
 
 
-def test_a_ledger_of_a_version_that_is_gone_does_not_move() -> None:
-    www, plain, before = former_ledger()
+def test_storage_migration_fails_when_the_old_version_was_removed() -> None:
+    www, plain, before = composed_in_v1alpha1()
     gone = provider(name="v1alpha1", storage=True, recordSet={"supportedTypes": TYPES})
     assert compose(inputs(plain, provider=gone, units=units(before))).zone_result is not None
     spec = units(before)[0].spec

@@ -1,4 +1,4 @@
-"""What a Zone is told about its references, its class and a ledger that is already there."""
+"""Tests for Zone acceptance and for the messages that explain a blocked deletion."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ BROKEN = {"zone": {"validationRules": [{"rule": "self.spec.domainName"}]}}
         ({"zone_class": zone_class(identityRef={"name": "me"})}, FALSE, Reason.INVALID_IDENTITY_REF, "needs none"),
     ],
 )
-def test_a_zone_is_told_what_it_lacks(
+def test_zone_reports_invalid_or_missing_dependency(
     changed: dict[str, Any], status: ConditionStatus, reason: Reason, words: str
 ) -> None:
     claim = record_set("www")
@@ -86,7 +86,7 @@ def test_a_zone_is_told_what_it_lacks(
     assert below.reason is (Reason.ZONE_NOT_ACCEPTED if status is FALSE else reason)
 
 
-def test_an_identity_that_is_needed_and_there_is_no_matter() -> None:
+def test_zone_is_accepted_when_the_required_identity_is_set() -> None:
     composed = compose(
         inputs(provider=provider(identity=IDENTITY), zone_class=zone_class(identityRef={"name": "account"}))
     )
@@ -108,7 +108,7 @@ def told(composed: Composition) -> tuple[ConditionStatus, Reason]:
         ),
     ],
 )
-def test_a_ledger_of_something_else_is_not_taken_over(former: dict[str, Any], words: str) -> None:
+def test_zone_unit_of_another_domain_or_class_is_not_reused(former: dict[str, Any], words: str) -> None:
     ledger = units(compose(inputs(record_set("www"), **former)))
     composed = compose(inputs(record_set("www"), units=ledger))
     assert told(composed) == (FALSE, Reason.MANAGED_RESOURCE_MISMATCH)
@@ -118,7 +118,7 @@ def test_a_ledger_of_something_else_is_not_taken_over(former: dict[str, Any], wo
     assert not composed.delete_units
 
 
-def test_a_ledger_of_another_provider_is_not_taken_over() -> None:
+def test_zone_unit_of_another_provider_is_not_reused() -> None:
     (unit,) = units(compose(inputs(record_set("www"))))
     spec = unit.spec.model_copy(update={"provider": unit.spec.provider.model_copy(update={"name": "other.example"})})
     ledger = units(Composition(compose(inputs()).current, None, {}, {0: spec}))
@@ -128,7 +128,7 @@ def test_a_ledger_of_another_provider_is_not_taken_over() -> None:
 
 
 def large() -> list[Any]:
-    """Claims that fill two parts."""
+    """Return enough RecordSets to need two parts."""
     values = [f"{number:03}" + "x" * 1000 for number in range(300)]
     return [
         record_set(f"r{number}", f"w{number}", type="TXT", txt={"values": values}, metadata={"uid": f"u{number}"})
@@ -136,15 +136,15 @@ def large() -> list[Any]:
     ]
 
 
-def whole_ledger() -> list[ZoneUnit]:
+def all_parts() -> list[ZoneUnit]:
     first = units(compose(inputs(*large())))
     return units(compose(inputs(*large(), units=first)))
 
 
-def test_a_part_is_listed_once_it_exists() -> None:
+def test_part_is_listed_only_after_it_exists() -> None:
     first = units(compose(inputs(*large())))
     assert [unit.spec.parts for unit in first] == [(), ()]
-    second = whole_ledger()
+    second = all_parts()
     assert [unit.spec.parts for unit in second] == [(1,), ()]
     assert compose(inputs(*large(), units=second)).parts == {unit.spec.part: unit.spec for unit in second}
 
@@ -157,8 +157,8 @@ Lose = Callable[[list[ZoneUnit]], list[ZoneUnit]]
     [(lambda ledger: ledger[:1], "team/example.part-1"), (lambda ledger: ledger[1:], "team/example,")],
     ids=["a further part", "part 0"],
 )
-def test_a_ledger_that_is_not_whole_is_left_alone(lose: Lose, missing: str) -> None:
-    ledger = lose(whole_ledger())
+def test_zone_units_are_unchanged_when_a_part_is_missing(lose: Lose, missing: str) -> None:
+    ledger = lose(all_parts())
     newcomer = record_set("new", "w9")
     composed = compose(inputs(*large(), newcomer, units=ledger))
     assert told(composed) == (UNKNOWN, Reason.OWNER_STATE_NOT_RESOLVED)
@@ -168,9 +168,9 @@ def test_a_ledger_that_is_not_whole_is_left_alone(lose: Lose, missing: str) -> N
     assert {each.reason for each in composed.record_results.values()} == {Reason.OWNER_STATE_NOT_RESOLVED}
 
 
-def test_deletions_go_on_in_the_parts_that_are_there() -> None:
-    ledger = whole_ledger()[1:]
-    leaving = [parse_record_set({**manifest(number), "metadata": going(number)}) for number in range(3)]
+def test_deletions_proceed_when_another_part_is_missing() -> None:
+    ledger = all_parts()[1:]
+    leaving = [parse_record_set({**manifest(number), "metadata": terminating_meta(number)}) for number in range(3)]
     composed = compose(inputs(*leaving, units=ledger))
     assert composed.parts is not None
     assert composed.parts.keys() == {1}
@@ -183,7 +183,7 @@ def manifest(number: int) -> dict[str, Any]:
     return {"spec": large()[number].spec.dump()}
 
 
-def going(number: int) -> dict[str, Any]:
+def terminating_meta(number: int) -> dict[str, Any]:
     return meta("team", f"r{number}", **deleting())
 
 
@@ -196,14 +196,14 @@ def going(number: int) -> dict[str, Any]:
         ({"name": "example.part-1"}, Reason.INVALID_ZONE_REF, ".part-<digits>"),
     ],
 )
-def test_a_reference_that_no_zone_can_be_meant_by_is_refused(ref: dict[str, str], reason: Reason, words: str) -> None:
+def test_invalid_zone_ref_is_distinguished_from_a_missing_zone(ref: dict[str, str], reason: Reason, words: str) -> None:
     claim = record_set("www", zoneRef=ref)
     found = compose(inputs(claim, zone=None)).record_results[claim.key]
     assert found.reason is reason
     assert words in found.message
 
 
-def test_a_provider_that_is_no_longer_served_leaves_the_ledger_as_it_is() -> None:
+def test_zone_unit_is_unchanged_when_the_version_is_no_longer_served() -> None:
     www = record_set("www")
     ledger = units(compose(inputs(www)))
     after = compose(inputs(www, provider=provider(served=False), units=ledger))
@@ -230,7 +230,7 @@ def test_a_provider_that_is_no_longer_served_leaves_the_ledger_as_it_is() -> Non
         ),
     ],
 )
-def test_a_zone_that_nobody_cleans_up_tells_what_to_do_about_its_class(
+def test_blocked_zone_deletion_explains_how_to_fix_the_class(
     made_again: ZoneClass | None, words: str
 ) -> None:
     ledger = units(compose(inputs()), metadata=deleting())
@@ -245,7 +245,7 @@ def test_a_zone_that_nobody_cleans_up_tells_what_to_do_about_its_class(
     assert programmed.message == f"Waiting for 1 RecordSets to be deleted: team/www. {found}".rstrip()
 
 
-def test_what_finalizers_of_others_keep_says_so_and_claims_nothing_else() -> None:
+def test_status_names_third_party_finalizers_that_block_deletion() -> None:
     others = {"finalizers": ["example.com/backup"]}
     good = [condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed")]
     status = RecordSetStatus.model_validate({"conditions": good})
@@ -257,7 +257,7 @@ def test_what_finalizers_of_others_keep_says_so_and_claims_nothing_else() -> Non
     assert not projected.provisional
     assert [(each.type, each.status) for each in projected.status.conditions] == [("Accepted", "Unknown")]
     held = record_set("www", metadata=deleting(finalizers=[CORE_FINALIZER, *others["finalizers"]]))
-    assert held.key not in compose(inputs(held)).record_results, "it is about to be let go"
+    assert held.key not in compose(inputs(held)).record_results, "the core finalizer is still present"
 
     left = zone(deleting(**others))
     late = record_set("late")
@@ -269,9 +269,9 @@ def test_what_finalizers_of_others_keep_says_so_and_claims_nothing_else() -> Non
     kept = "Nothing of it is left but ZoneUnit team/example; the object is kept by example.com/backup."
     assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[unit])) == kept
     (under_way,) = units(compose(inputs()), metadata=deleting())
-    assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[under_way, unit])) == "", "there is more of it"
+    assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[under_way, unit])) == "", "another part is still being cleaned up"
 
-    # What the provider told before it had cleaned up does not stand for what keeps the ledger now.
+    # Once cleanup is complete, the provider's earlier error is no longer reported.
     failed = UnitZoneStatus.model_validate({"conditions": [condition("Programmed", "False", "ProviderUnavailable")]})
     for ledger, reason in ((under_way, Reason.PROVIDER_UNAVAILABLE), (unit, Reason.PROVIDER_CHANGE_PENDING)):
         told = replace(ledger, status=ledger.status.model_copy(update={"zone": failed}))

@@ -1,4 +1,4 @@
-"""Resolution of versions, compiled contracts, and the contracts of two real providers as their documentation describes them."""
+"""Tests for Provider version resolution and compiled contracts."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def ref(version: str = "v1", name: str = PROVIDER) -> ProviderRef:
     return ProviderRef(name=name, version=version)
 
 
-def test_a_reference_means_the_served_version_of_its_name() -> None:
+def test_reference_resolves_to_the_served_version() -> None:
     version = resolve_version(parsed(), ref())
 
     assert not isinstance(version, UnresolvedVersion)
@@ -46,7 +46,7 @@ def test_a_reference_means_the_served_version_of_its_name() -> None:
     ],
     ids=["no Provider", "no version", "not served"],
 )
-def test_a_reference_that_means_nothing_says_why(
+def test_unresolved_reference_reports_the_field_and_cause(
     found: Provider | None, wanted: ProviderRef, field: str, words: str
 ) -> None:
     unresolved = resolve_version(found, wanted)
@@ -56,7 +56,7 @@ def test_a_reference_that_means_nothing_says_why(
     assert words in unresolved.message
 
 
-def test_the_storage_version_is_the_only_one_that_says_so() -> None:
+def test_storage_version_requires_the_storage_flag() -> None:
     one, none = parsed(), parsed({"spec.versions.0.storage": False})
 
     assert (version := storage_version(one)) is not None
@@ -65,7 +65,7 @@ def test_the_storage_version_is_the_only_one_that_says_so() -> None:
     assert storage_version(None) is None
 
 
-def test_a_version_is_compiled_once_for_as_long_as_it_says_the_same() -> None:
+def test_compiled_version_is_cached_until_it_changes() -> None:
     contracts = ContractCache()
 
     first = contracts.resolve(parsed(), ref())
@@ -77,7 +77,7 @@ def test_a_version_is_compiled_once_for_as_long_as_it_says_the_same() -> None:
     assert other is not first
 
 
-def test_a_provider_without_one_storage_version_has_no_storage_contract() -> None:
+def test_storage_contract_is_unresolved_without_a_storage_version() -> None:
     found = ContractCache().storage(parsed({"spec.versions.0.storage": False}), PROVIDER)
 
     assert isinstance(found, UnresolvedVersion)
@@ -103,7 +103,7 @@ def converting(expression: str) -> Contract:
     return found
 
 
-def test_a_payload_is_converted_by_the_expression_of_its_version() -> None:
+def test_cel_conversion_transforms_the_payload() -> None:
     conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(ClaimKind.RECORD_SET)
 
     assert conversion is not None
@@ -111,7 +111,7 @@ def test_a_payload_is_converted_by_the_expression_of_its_version() -> None:
     assert conversion.convert({"options": {"mode": "plain"}}) == {"options": {"raw": False}}
 
 
-def test_a_conversion_that_fails_says_why() -> None:
+def test_failed_cel_conversion_names_the_missing_field() -> None:
     conversion = converting("{'options': {'raw': self.options.mode == 'raw'}}").conversion(ClaimKind.RECORD_SET)
 
     assert conversion is not None
@@ -120,7 +120,7 @@ def test_a_conversion_that_fails_says_why() -> None:
     assert "options" in failed.reason
 
 
-def test_rules_over_pairs_read_both_items_and_what_they_stand_in() -> None:
+def test_pair_toggle_can_read_both_items_and_the_zone() -> None:
     when = (
         "self.type == 'CNAME' && other.type in ['TXT', 'MX'] && zone.domainName == 'example.com' && toVersion == 'v1'"
     )
@@ -140,13 +140,13 @@ def test_rules_over_pairs_read_both_items_and_what_they_stand_in() -> None:
                 "toVersion": "v1",
             }
         )
-        return list(book.evaluate_toggles(values))  # type: ignore[arg-type] # a fault would fail the assertion below
+        return list(book.evaluate_toggles(values))    # type: ignore[arg-type]  # a FieldError would fail the assertion below
 
     assert off("MX") == [("forbid-cname-coexistence", True)]
     assert off("A") == [("forbid-cname-coexistence", False)]
 
 
-def test_a_contract_without_expressions_has_no_books() -> None:
+def test_contract_without_expressions_has_no_rule_sets() -> None:
     bare = {"name": "v1", "served": True, "storage": True, "recordSet": {"supportedTypes": ["A"]}}
     contract = ContractCache().resolve(parsed({"spec.versions": [bare]}), ref())
 
@@ -247,7 +247,7 @@ ALIASED: Final = {"spec.options": {"alias": TARGET}, "spec.ttl": ABSENT, "spec.a
         ("A", {"spec.ttl": ABSENT}, "an integer from 1"),
     ],
 )  # fmt: skip
-def test_a_contract_with_aliases(record_type: str, changes: dict[str, Any], words: str | None) -> None:
+def test_route53_style_alias_rules_are_enforced(record_type: str, changes: dict[str, Any], words: str | None) -> None:
     faults = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_ALIASES), None)
 
     told = "\n".join(str(fault) for fault in faults)
@@ -269,7 +269,7 @@ def test_a_contract_with_aliases(record_type: str, changes: dict[str, Any], word
         ("MX", {"spec.mx.records": [{"preference": 0, "exchange": "."}]}, "No Null MX."),
     ],
 )
-def test_a_contract_with_a_proxy(record_type: str, changes: dict[str, Any], words: str | None) -> None:
+def test_cloudflare_style_proxy_rules_are_enforced(record_type: str, changes: dict[str, Any], words: str | None) -> None:
     faults = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_PROXY), None)
 
     told = "\n".join(str(fault) for fault in faults)

@@ -1,4 +1,4 @@
-"""Payload schemas: which are admitted, and what they say of payloads at the paths of their fields."""
+"""Tests for the validation of payload schemas and payloads."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Json = dict[str, Any]
 
 
 def described(properties: dict[str, Json], **more: Any) -> Json:
-    """An object's schema whose properties all have descriptions."""
+    """Build an object schema and add a description to each property."""
     return {
         "type": "object",
         "properties": {name: {"description": f"The {name}.", **each} for name, each in properties.items()},
@@ -27,13 +27,13 @@ def schema_faults(schema: object) -> set[tuple[str, str]]:
     return {(each.field, each.reason.name) for each in validate_schema(Field("s", schema))}
 
 
-def faults(schema: Json, payload: object) -> list[FieldError]:
+def payload_errors(schema: Json, payload: object) -> list[FieldError]:
     assert schema_faults(schema) == set()
     return list(CompiledSchema(schema).validate(Field("spec.options", payload)))
 
 
-def told(schema: Json, payload: object) -> set[tuple[str, str]]:
-    return {(each.field.removeprefix("spec.options"), each.reason.name) for each in faults(schema, payload)}
+def error_paths(schema: Json, payload: object) -> set[tuple[str, str]]:
+    return {(each.field.removeprefix("spec.options"), each.reason.name) for each in payload_errors(schema, payload)}
 
 
 REFUSED_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
@@ -68,11 +68,11 @@ REFUSED_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
 
 
 @pytest.mark.parametrize(("schema", "expected"), REFUSED_SCHEMAS.values(), ids=REFUSED_SCHEMAS.keys())
-def test_what_is_no_schema_of_a_payload_is_refused_at_its_path(schema: object, expected: set[tuple[str, str]]) -> None:
+def test_invalid_schema_is_rejected_with_the_keyword_path(schema: object, expected: set[tuple[str, str]]) -> None:
     assert schema_faults(schema) == expected
 
 
-def test_every_keyword_of_the_dialect_is_admitted() -> None:
+def test_supported_schema_keywords_are_accepted() -> None:
     everything = {
         "title": "t",
         "type": "string",
@@ -134,10 +134,10 @@ REFUSED_PAYLOADS: Final[dict[str, tuple[Json, object, set[tuple[str, str]]]]] = 
 
 
 @pytest.mark.parametrize(("schema", "value", "expected"), REFUSED_PAYLOADS.values(), ids=REFUSED_PAYLOADS.keys())
-def test_each_keyword_objects_at_the_path_of_the_value(
+def test_keyword_violation_reports_the_field_path(
     schema: Json, value: object, expected: set[tuple[str, str]]
 ) -> None:
-    assert told(described({"a": schema}), {"a": value}) == expected
+    assert error_paths(described({"a": schema}), {"a": value}) == expected
 
 
 ALLOWED_PAYLOADS: Final[dict[str, tuple[Json, object]]] = {
@@ -155,31 +155,31 @@ ALLOWED_PAYLOADS: Final[dict[str, tuple[Json, object]]] = {
 
 
 @pytest.mark.parametrize(("schema", "value"), ALLOWED_PAYLOADS.values(), ids=ALLOWED_PAYLOADS.keys())
-def test_what_a_schema_leaves_open_is_allowed(schema: Json, value: object) -> None:
-    assert told(described({"a": schema}), {"a": value}) == set()
+def test_valid_payload_is_accepted(schema: Json, value: object) -> None:
+    assert error_paths(described({"a": schema}), {"a": value}) == set()
 
 
-def test_a_misspelt_field_is_told_what_may_be_meant() -> None:
-    (fault,) = faults(described({"proxied": {"type": "boolean"}}), {"proxed": True})
+def test_unknown_field_error_suggests_a_similar_name() -> None:
+    (fault,) = payload_errors(described({"proxied": {"type": "boolean"}}), {"proxed": True})
 
     assert fault.field == "spec.options.proxed"
     assert "proxied" in fault.allowed
 
 
-def test_a_missing_field_is_told_with_its_description() -> None:
-    (fault,) = faults(described({"zoneID": TEXT}, required=["zoneID"]), {})
+def test_missing_field_error_includes_its_description() -> None:
+    (fault,) = payload_errors(described({"zoneID": TEXT}, required=["zoneID"]), {})
 
     assert (fault.field, fault.found, fault.allowed) == ("spec.options.zoneID", "nothing", "a text: The zoneID.")
 
 
-def test_all_faults_of_a_payload_are_told_at_once_and_always_in_the_same_order() -> None:
+def test_all_payload_errors_are_reported_in_stable_order() -> None:
     schema = described({"a": TEXT, "b": {"type": "integer"}, "c": {"enum": ["x"]}}, required=["d"])
     payload = {"zz": 1, "a": 1, "b": "x", "c": "y", "yy": 2}
 
-    first = [str(each) for each in faults(schema, payload)]
+    first = [str(each) for each in payload_errors(schema, payload)]
 
     assert len(first) == 6
-    assert first == [str(each) for each in faults(schema, payload)]
+    assert first == [str(each) for each in payload_errors(schema, payload)]
 
 
 @pytest.mark.parametrize(
@@ -192,12 +192,12 @@ def test_all_faults_of_a_payload_are_told_at_once_and_always_in_the_same_order()
     ],
     ids=["a long list", "many lists", "a long text", "many fields"],
 )
-def test_a_payload_that_would_take_long_is_refused_as_too_large(payload: Json) -> None:
+def test_payload_over_the_work_limit_is_rejected(payload: Json) -> None:
     schema = described(
         {"l": {"type": "array", "items": {}}, "p": {"type": "string", "pattern": "(a?){40}b"}}, additionalProperties={}
     )
 
-    (fault,) = faults(schema, payload)
+    (fault,) = payload_errors(schema, payload)
 
     assert (fault.field, fault.reason.name) == ("spec.options", "TOO_LONG")
 
@@ -226,7 +226,7 @@ keywords = st.sampled_from(
 
 @settings(deadline=None)
 @given(schema=st.dictionaries(keywords, json_values, max_size=5), payload=json_values)
-def test_no_schema_and_no_payload_is_a_crash(schema: Json, payload: object) -> None:
+def test_arbitrary_schema_and_payload_do_not_raise(schema: Json, payload: object) -> None:
     if schema_faults(schema) == set():
         for fault in CompiledSchema(schema).validate(Field("p", payload)):
             assert fault.field.startswith("p")

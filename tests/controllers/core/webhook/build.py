@@ -1,4 +1,4 @@
-"""Manifests that admission allows, and the means to spoil them at one place."""
+"""Builders for valid manifests. Each accepts `changes`, which override fields by dotted path."""
 
 from __future__ import annotations
 
@@ -36,14 +36,12 @@ BODIES: Final[Mapping[str, Manifest]] = {
 
 
 def record_set(record_type: str = "A", changes: Mapping[str, Any] | None = None) -> Manifest:
-    """A RecordSet of a type, changed at dotted paths."""
     spec = {"zoneRef": {"name": "example"}, "provider": REF, "type": record_type, "name": "www", "ttl": 300}
     manifest = {"metadata": meta("app", "www"), "spec": {**spec, **BODIES[record_type]}}
     return with_changes(manifest, changes or {})
 
 
 def zone(changes: Mapping[str, Any] | None = None) -> Manifest:
-    """A Zone, changed at dotted paths."""
     grant = {
         "namespaces": {"selector": {"matchLabels": {"team": "web"}}},
         "records": [{"name": {"pattern": "www|.*[.]app"}, "types": ["A", "AAAA"]}],
@@ -58,7 +56,6 @@ def zone(changes: Mapping[str, Any] | None = None) -> Manifest:
 
 
 def zone_class(changes: Mapping[str, Any] | None = None) -> Manifest:
-    """A ZoneClass, changed at dotted paths."""
     spec = {
         "provider": REF,
         "controllerName": "edge.example.com/controller",
@@ -70,7 +67,6 @@ def zone_class(changes: Mapping[str, Any] | None = None) -> Manifest:
 
 
 def zone_unit(changes: Mapping[str, Any] | None = None) -> Manifest:
-    """A ZoneUnit with one item, changed at dotted paths."""
     item = {
         "recordSetNamespace": "app",
         "recordSetName": "www",
@@ -93,7 +89,6 @@ def zone_unit(changes: Mapping[str, Any] | None = None) -> Manifest:
 
 
 def condition(kind: str, status: str, reason: str, **overrides: Any) -> Manifest:
-    """One condition as it stands in a status."""
     return {
         "type": kind,
         "status": status,
@@ -106,7 +101,7 @@ def condition(kind: str, status: str, reason: str, **overrides: Any) -> Manifest
 
 
 def provider(changes: Mapping[str, Any] | None = None) -> Manifest:
-    """A Provider with an identity, schemas, rules and toggles; changed at dotted paths, where v1 is `spec.versions.0`."""
+    """Build a Provider with an identity, schemas, rules and toggles. Version v1 is at `spec.versions.0`."""
     version = {
         "name": "v1",
         "served": True,
@@ -166,14 +161,13 @@ def provider(changes: Mapping[str, Any] | None = None) -> Manifest:
 
 
 def schema(**properties: Mapping[str, Any]) -> Manifest:
-    """A payload schema with described properties."""
     described = {name: {"description": f"The {name}.", **value} for name, value in properties.items()}
     return {"openAPIV3Schema": {"type": "object", "properties": described}}
 
 
 def reason(kind: str, status: str, name: str) -> Manifest:
-    """One reason of the provider's own."""
-    return {"conditionType": kind, "status": status, "reason": name, "description": "When it is so."}
+    """Build an entry of `additionalConditionReasons`."""
+    return {"conditionType": kind, "status": status, "reason": name, "description": "A reason used in tests."}
 
 
 def meta(namespace: str, name: str) -> Manifest:
@@ -181,25 +175,24 @@ def meta(namespace: str, name: str) -> Manifest:
 
 
 def with_changes(manifest: Mapping[str, Any], changes: Mapping[str, Any]) -> Manifest:
-    """A deep copy with values at dotted paths (list indexes are numbers) replaced, or removed when they are ABSENT."""
+    """Return a deep copy with the values at dotted paths replaced. ABSENT removes a field."""
     out: Manifest = copy.deepcopy(dict(manifest))
     for path, given in changes.items():
         value = given if given is ABSENT else copy.deepcopy(given)
         *parents, last = path.split(".")
-        place: Any = out
+        node: Any = out
         for part in parents:
-            place = place[int(part)] if isinstance(place, list) else place.setdefault(part, {})
-        if isinstance(place, list):
-            place[int(last)] = value
+            node = node[int(part)] if isinstance(node, list) else node.setdefault(part, {})
+        if isinstance(node, list):
+            node[int(last)] = value
         elif value is ABSENT:
-            place.pop(last, None)
+            node.pop(last, None)
         else:
-            place[last] = value
+            node[last] = value
     return out
 
 
 def contract(changes: Mapping[str, Any] | None = None) -> Contract:
-    """The Provider's version, compiled."""
     result = ContractCache().resolve(parse_provider(provider(changes)), ProviderRef(**REF))
     assert isinstance(result, Contract), result
     return result
@@ -211,19 +204,17 @@ STORAGE: Final[StorageResolution] = CONTRACT
 
 
 def error_summary(errors: Iterable[FieldError]) -> set[tuple[str, str]]:
-    """Field and reason of each fault."""
     return {(error.field, error.reason.name) for error in errors}
 
 
 def single_error(errors: Iterable[FieldError]) -> FieldError:
-    """The only fault."""
     (error,) = errors
     return error
 
 
 @dataclass
 class FakeReader:
-    """The objects that admission may look up."""
+    """An in-memory ObjectReader."""
 
     providers: dict[str, Provider] = field(default_factory=lambda: {PROVIDER: parse_provider(provider())})
     zones: dict[ObjectKey, Zone] = field(default_factory=dict)

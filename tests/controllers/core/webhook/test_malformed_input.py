@@ -1,6 +1,6 @@
-"""Manifests made to hold the webhook up: their judgement is bounded in work and their refusals in size.
+"""Tests that hostile manifests cause bounded work and bounded responses.
 
-Work is counted where it can be, by the calls that Python makes, so that a slow machine proves nothing and a fast one neither.
+Work is measured in function calls, so the results do not depend on machine speed.
 """
 
 from __future__ import annotations
@@ -40,19 +40,19 @@ ANSWER_LIMIT_OCTETS = 200_000
 
 
 class Calls:
-    """How many functions were called."""
+    """A function call counter for `sys.setprofile`."""
 
     def __init__(self) -> None:
         self.count = 0
 
-    def note(self, frame: FrameType, event: str, argument: object) -> None:
+    def record(self, frame: FrameType, event: str, argument: object) -> None:
         self.count += event in {"call", "c_call"}
 
 
 @contextmanager
 def counted() -> Iterator[Calls]:
     calls = Calls()
-    sys.setprofile(calls.note)
+    sys.setprofile(calls.record)
     try:
         yield calls
     finally:
@@ -129,7 +129,7 @@ def put(manifest: Manifest, path: str, value: Any) -> None:
 
 
 @pytest.mark.parametrize(("judge", "manifest", "path", "value"), HUGE.values(), ids=HUGE.keys())
-def test_a_huge_manifest_costs_bounded_work(judge: Judge, manifest: Manifest, path: str, value: Any) -> None:
+def test_huge_manifest_causes_bounded_work_and_response_size(judge: Judge, manifest: Manifest, path: str, value: Any) -> None:
     put(manifest, path, value)
 
     with counted() as calls:
@@ -140,7 +140,7 @@ def test_a_huge_manifest_costs_bounded_work(judge: Judge, manifest: Manifest, pa
     assert len(json.dumps(answer)) < ANSWER_LIMIT_OCTETS
 
 
-def test_an_answer_names_many_faults_and_counts_the_others() -> None:
+def test_denial_truncates_the_error_list_and_reports_the_total() -> None:
     faults = judge_record_set(record_set("MX", {"spec.mx.records": [{}] * 500}))
 
     status = deny(parse_request(review("recordsets", "CREATE", record_set())), faults)["response"]["status"]
@@ -151,8 +151,7 @@ def test_an_answer_names_many_faults_and_counts_the_others() -> None:
 
 
 @pytest.mark.parametrize("size", [250, 1_000])
-def test_a_ledger_costs_what_changes_in_it(size: int) -> None:
-    """The cost beside the comparison of what stays is the same however large the ledger is."""
+def test_zone_unit_update_validates_only_changed_items(size: int) -> None:
     item = zone_unit()["spec"]["recordSets"][0]
     items = [{**item, "recordSetName": f"r{i}", "name": f"n{i}"} for i in range(size)]
     old = zone_unit({"spec.recordSets": items})
@@ -181,7 +180,7 @@ PLACES = {
 
 @settings(deadline=None)
 @given(place=st.sampled_from([(kind, path) for kind, paths in PLACES.items() for path in paths]), value=json_values)
-def test_no_value_at_any_place_of_a_record_set_is_a_crash(place: tuple[str, str], value: object) -> None:
+def test_arbitrary_record_set_values_do_not_raise(place: tuple[str, str], value: object) -> None:
     kind, path = place
     manifest = record_set(kind, {path: value})
 
@@ -210,7 +209,7 @@ def test_no_value_at_any_place_of_a_record_set_is_a_crash(place: tuple[str, str]
     ),
     value=json_values,
 )
-def test_no_value_at_any_place_of_a_provider_is_a_crash(path: str, value: object) -> None:
+def test_arbitrary_provider_values_do_not_raise(path: str, value: object) -> None:
     validate_provider(provider({path: value}))
 
 
@@ -221,7 +220,7 @@ def test_no_value_at_any_place_of_a_provider_is_a_crash(path: str, value: object
     ),
     value=json_values | st.lists(json_values, max_size=2),
 )  # fmt: skip
-def test_no_value_in_a_status_or_ledger_is_a_crash(path: str, value: object) -> None:
+def test_arbitrary_status_and_zone_unit_values_do_not_raise(path: str, value: object) -> None:
     validate_zone_status(zone({path: value}), zone(), STORAGE)
     validate_record_set_status(record_set("A", {path: value}), record_set(), STORAGE)
     validate_zone_class_status(zone_class({path: value}))
@@ -241,6 +240,6 @@ def test_no_value_in_a_status_or_ledger_is_a_crash(path: str, value: object) -> 
     ),
     value=json_values,
 )
-def test_no_value_in_a_zone_is_a_crash(path: str, value: object) -> None:
+def test_arbitrary_zone_and_zone_class_values_do_not_raise(path: str, value: object) -> None:
     validate_zone(zone({path: value}), zone(), RESOLUTION)
     validate_zone_class(zone_class({path: value, "spec.allowedZones": value}), None, RESOLUTION)

@@ -1,4 +1,4 @@
-"""What a cluster is told about the webhook: every hook, nothing but our own resources, and certificates that it will trust."""
+"""Tests for the generated webhook configuration, Service and certificates."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])
 @pytest.mark.parametrize(
     ("hook", "webhook"), list(zip(HOOKS, WEBHOOKS, strict=True)), ids=[hook.path for hook in HOOKS]
 )
-def test_every_hook_is_called_for_its_own_resource_and_nothing_else(
+def test_each_webhook_matches_only_its_own_resource(
     hook: AdmissionHook, webhook: dict[str, Any]
 ) -> None:
     ref = hook.resource
@@ -36,7 +36,7 @@ def test_every_hook_is_called_for_its_own_resource_and_nothing_else(
     assert set(rule["operations"]) == set(hook.operations)
 
 
-def test_nothing_passes_when_nobody_answers() -> None:
+def test_webhooks_fail_closed() -> None:
     for webhook in WEBHOOKS:
         assert webhook["failurePolicy"] == "Fail"
         assert webhook["matchPolicy"] == "Equivalent"
@@ -46,14 +46,14 @@ def test_nothing_passes_when_nobody_answers() -> None:
         assert "objectSelector" not in webhook
 
 
-def test_names_are_unique_and_as_the_api_wants_them() -> None:
+def test_webhook_names_are_unique_and_fully_qualified() -> None:
     names = [webhook["name"] for webhook in WEBHOOKS]
 
     assert len(set(names)) == len(names)
     assert all(NAME.fullmatch(name) for name in names)
 
 
-def test_rules_name_resources_that_are_defined() -> None:
+def test_webhook_rules_match_the_crds() -> None:
     defined = {each["spec"]["names"]["plural"]: each["spec"] for each in custom_resource_definitions()}
     for webhook in WEBHOOKS:
         plural, _, subresource = webhook["rules"][0]["resources"][0].partition("/")
@@ -62,11 +62,11 @@ def test_rules_name_resources_that_are_defined() -> None:
         assert subresource in {"", *version.get("subresources", {})}
 
 
-def test_the_server_gives_up_before_the_api_server_does() -> None:
+def test_server_timeout_is_shorter_than_the_api_server_timeout() -> None:
     assert ServerLimits().request_timeout_s < TIMEOUT_S <= 30
 
 
-def test_the_service_leads_to_the_port_that_managers_listen_on() -> None:
+def test_service_targets_the_webhook_port() -> None:
     services = {
         tuple(webhook["clientConfig"]["service"][key] for key in ("namespace", "name", "port")) for webhook in WEBHOOKS
     }
@@ -77,7 +77,7 @@ def test_the_service_leads_to_the_port_that_managers_listen_on() -> None:
     assert [(port["port"], port["targetPort"]) for port in service["spec"]["ports"]] == [(443, DEFAULT_PORT)]
 
 
-def test_the_certificate_is_for_the_name_that_the_api_server_calls() -> None:
+def test_certificate_covers_the_service_name_and_chains_to_the_root() -> None:
     configuration = OBJECTS["ValidatingWebhookConfiguration", "dns-api"]
     namespace, _, name = configuration["metadata"]["annotations"]["cert-manager.io/inject-ca-from"].partition("/")
     certificate = OBJECTS["Certificate", name]
@@ -92,12 +92,12 @@ def test_the_certificate_is_for_the_name_that_the_api_server_calls() -> None:
     assert OBJECTS["Issuer", root["spec"]["issuerRef"]["name"]]["spec"] == {"selfSigned": {}}
 
 
-def test_another_namespace_is_carried_through() -> None:
+def test_custom_namespace_is_used_in_all_manifests() -> None:
     for _, manifest in webhook_manifests(HOOKS, "elsewhere"):
         assert "dns-api-system" not in str(manifest)
 
 
-async def test_hooks_without_lookups_judge_nothing() -> None:
+async def test_null_reader_fails_every_lookup() -> None:
     with pytest.raises(LookupUnavailableError, match="edge"):
         await NullReader().provider("edge")
     with pytest.raises(LookupUnavailableError, match="app/example"):

@@ -1,4 +1,4 @@
-"""Provider admission: one row for each line of its validation order."""
+"""Tests for Provider admission."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PEM = base64.b64encode(b"-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE
 
 
 def second(changes: dict[str, Any]) -> list[Manifest]:
-    """The version, and an older one that is converted to it; `changes` are made to the older one."""
+    """Return the storage version and an older served version, with `changes` applied to the older one."""
     storage = provider()["spec"]["versions"][0]
     older = {
         "name": "v0",
@@ -41,7 +41,7 @@ def judge(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_provider(provider(changes)))
 
 
-def test_a_provider_is_allowed() -> None:
+def test_valid_provider_is_allowed() -> None:
     assert validate_provider(provider()) == []
 
 
@@ -281,7 +281,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
-def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_provider_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert judge(changes) == expected
 
 
@@ -321,18 +321,18 @@ ALLOWED: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize("changes", [row[1] for row in ALLOWED], ids=[row[0] for row in ALLOWED])
-def test_what_the_lines_leave_open_is_allowed(changes: dict[str, Any]) -> None:
+def test_valid_provider_variant_is_allowed(changes: dict[str, Any]) -> None:
     assert judge(changes) == set()
 
 
-def test_a_rule_of_another_type_is_refused_with_its_path_and_type() -> None:
+def test_non_boolean_rule_error_includes_its_path_and_type() -> None:
     (fault,) = validate_provider(provider(rule("recordSet", "self.spec.type")))
 
     assert str(fault).startswith("spec.versions[0].recordSet.validationRules[0].rule: ")
     assert "STRING" in fault.allowed
 
 
-def test_every_fault_of_a_provider_is_told_at_once() -> None:
+def test_all_provider_errors_are_reported_together() -> None:
     changes = {
         "spec.display.name": "",
         f"{V}.recordSet.supportedTypes": ["A", "A"],
@@ -353,7 +353,7 @@ def test_every_fault_of_a_provider_is_told_at_once() -> None:
 
 
 def nested(depth: int) -> str:
-    """Eight times the text at each level, by lists of one item."""
+    """Build an expression whose string grows eightfold at each nesting level."""
     inner = f"x{depth}.size() > 0"
     for level in range(depth, 0, -1):
         inner = f"[{' + '.join([f'x{level - 1}'] * 8)}].all(x{level}, {inner})"
@@ -374,11 +374,11 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("expression", HOSTILE.values(), ids=HOSTILE.keys())
-def test_an_expression_that_could_hold_the_webhook_is_refused_when_it_is_applied(expression: str) -> None:
+def test_provider_with_an_expensive_expression_is_rejected(expression: str) -> None:
     assert judge(rule("recordSet", expression)) == {(f"{P}.recordSet.{RULE}", "INVALID")}
 
 
-def test_many_expressions_together_are_bounded_too() -> None:
+def test_combined_cost_and_number_of_expressions_are_limited() -> None:
     heavy = {"rule": "self.spec.txt.values.map(v, v + v).size() > 1"}
 
     assert judge({f"{V}.recordSet.validationRules": [heavy]}) == set()
@@ -389,5 +389,5 @@ def test_many_expressions_together_are_bounded_too() -> None:
 @pytest.mark.parametrize(
     "spec", [None, [], {"versions": {}}, {"versions": [1, "x", None]}, {"versions": [{"recordSet": []}]}]
 )
-def test_a_spec_of_any_shape_is_judged(spec: object) -> None:
+def test_malformed_spec_is_rejected_without_raising(spec: object) -> None:
     assert validate_provider({"metadata": {"name": "x"}, "spec": spec}) != []

@@ -1,4 +1,4 @@
-"""RecordSet admission: one row for each line of its validation order, and manifests with several faults at once."""
+"""Tests for RecordSet admission."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def judge(record_type: str, changes: dict[str, Any], domain: str | None = "examp
     return validate_record_set(record_set(record_type, changes), None, RESOLUTION, domain)
 
 
-def test_the_largest_set_that_a_message_holds_is_allowed() -> None:
+def test_record_set_must_fit_in_one_dns_message() -> None:
     assert judge("TXT", {"spec.txt.values": MOST_TEXT[:-1]}) == []
     ruleless = contract({f"spec.versions.0.recordSet.{name}": [] for name in ("disableValidations", "validationRules")})
     for count, expected in ((len(MOST_ADDRESSES) - 1, set()), (len(MOST_ADDRESSES), {("spec.a", "TOO_LONG")})):
@@ -27,13 +27,13 @@ def test_the_largest_set_that_a_message_holds_is_allowed() -> None:
     assert error_summary(validate_record_set(manifest, None, ruleless, None)) == {("spec.caa", "TOO_LONG")}
 
 
-def test_what_no_message_holds_is_told_in_octets() -> None:
+def test_oversized_record_set_error_states_the_limit() -> None:
     (fault,) = judge("TXT", {"spec.txt.values": MOST_TEXT})
     assert str(MAX_ANSWER_OCTETS) in fault.allowed
 
 
 @pytest.mark.parametrize("record_type", TYPES)
-def test_a_record_set_of_each_type_is_allowed(record_type: str) -> None:
+def test_valid_record_set_of_each_type_is_allowed(record_type: str) -> None:
     assert judge(record_type, {}) == []
 
 
@@ -195,7 +195,7 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
 @pytest.mark.parametrize(
     ("record_type", "changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED]
 )
-def test_each_line_refuses_what_breaks_it(
+def test_invalid_record_set_reports_field_and_reason(
     record_type: str, changes: dict[str, Any], expected: set[tuple[str, str]]
 ) -> None:
     assert error_summary(judge(record_type, changes)) == expected
@@ -203,7 +203,7 @@ def test_each_line_refuses_what_breaks_it(
 
 @pytest.mark.parametrize("record_type", TYPES)
 @pytest.mark.parametrize("other", TYPES)
-def test_no_type_takes_the_body_of_another(record_type: str, other: str) -> None:
+def test_body_of_another_record_type_is_forbidden(record_type: str, other: str) -> None:
     expected = set() if record_type == other else {(f"spec.{other.lower()}", "FORBIDDEN")}
 
     assert error_summary(judge(record_type, {f"spec.{key}": body for key, body in BODIES[other].items()})) == expected
@@ -227,7 +227,7 @@ ALLOWED: list[tuple[str, str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("record_type", "changes"), [row[1:] for row in ALLOWED], ids=[row[0] for row in ALLOWED])
-def test_what_the_lines_leave_open_is_allowed(record_type: str, changes: dict[str, Any]) -> None:
+def test_valid_record_set_variant_is_allowed(record_type: str, changes: dict[str, Any]) -> None:
     assert judge(record_type, changes) == []
 
 
@@ -245,7 +245,7 @@ SWITCHED_OFF: list[tuple[str, str, dict[str, Any]]] = [
 @pytest.mark.parametrize(
     ("record_type", "changes"), [row[1:] for row in SWITCHED_OFF], ids=[row[0] for row in SWITCHED_OFF]
 )
-def test_a_provider_switches_each_validation_off_where_its_expression_is_true(
+def test_toggle_disables_its_validation_when_true(
     record_type: str, changes: dict[str, Any]
 ) -> None:
     assert judge(record_type, changes) == []
@@ -255,7 +255,7 @@ def test_a_provider_switches_each_validation_off_where_its_expression_is_true(
 @pytest.mark.parametrize(
     ("record_type", "changes"), [row[1:] for row in SWITCHED_OFF], ids=[row[0] for row in SWITCHED_OFF]
 )
-def test_each_validation_is_on_where_the_provider_has_no_expressions_at_all(
+def test_all_validations_apply_when_the_provider_has_no_toggles(
     record_type: str, changes: dict[str, Any]
 ) -> None:
     record_contract = "spec.versions.0.recordSet"
@@ -267,13 +267,13 @@ def test_each_validation_is_on_where_the_provider_has_no_expressions_at_all(
     )
 
 
-def test_a_ttl_that_need_not_be_there_has_to_be_right_all_the_same() -> None:
+def test_optional_ttl_is_validated_when_present() -> None:
     fault = error_summary(validate_record_set(record_set("A", {"spec.ttl": 0}), None, None, None))
 
     assert fault == {("spec.ttl", "INVALID")}
 
 
-def test_an_unsupported_type_names_the_supported_ones() -> None:
+def test_unsupported_type_error_lists_supported_types() -> None:
     few = contract({"spec.versions.0.recordSet.supportedTypes": ["A", "TXT"]})
 
     (fault,) = validate_record_set(record_set("MX"), None, few, None)
@@ -282,7 +282,7 @@ def test_an_unsupported_type_names_the_supported_ones() -> None:
     assert fault.allowed.endswith("A, TXT")
 
 
-def test_a_missing_provider_is_named_and_what_it_could_switch_off_is_not_complained_of() -> None:
+def test_missing_provider_is_reported_and_optional_validations_are_skipped() -> None:
     manifest = record_set("A", {"spec.ttl": ABSENT, "spec.a.addresses": ["x"]})
 
     faults = validate_record_set(manifest, None, provider_not_found("edge.example.com"), None)
@@ -291,7 +291,7 @@ def test_a_missing_provider_is_named_and_what_it_could_switch_off_is_not_complai
     assert "InvalidProvider" in faults[0].message
 
 
-def test_a_payload_that_the_version_has_no_schema_for_is_an_invalid_provider() -> None:
+def test_payload_without_schema_reports_invalid_provider() -> None:
     bare = contract(
         {
             "spec.versions.0.recordSet.schemas": {},
@@ -305,7 +305,7 @@ def test_a_payload_that_the_version_has_no_schema_for_is_an_invalid_provider() -
     assert error_summary(faults) == {("spec.options", "INVALID_PROVIDER")}
 
 
-def test_a_rule_that_fails_is_a_refusal_that_names_it() -> None:
+def test_rule_evaluation_error_names_the_rule() -> None:
     rule = {"rule": "self.spec.options.alias", "message": "unused"}
     careless = contract({"spec.versions.0.recordSet.validationRules": [rule]})
 
@@ -316,7 +316,7 @@ def test_a_rule_that_fails_is_a_refusal_that_names_it() -> None:
     assert "self.spec.options.alias" in fault.found
 
 
-def test_the_failure_of_a_rule_is_not_told_beside_the_fault_that_causes_it() -> None:
+def test_rule_evaluation_error_is_suppressed_when_other_errors_exist() -> None:
     rule = {"rule": "self.spec.ttl > 10", "message": "unused"}
     strict = contract({"spec.versions.0.recordSet.validationRules": [rule]})
 
@@ -325,7 +325,7 @@ def test_the_failure_of_a_rule_is_not_told_beside_the_fault_that_causes_it() -> 
     }
 
 
-def test_every_fault_of_a_manifest_is_told_in_the_order_of_validation() -> None:
+def test_all_errors_are_reported_in_validation_order() -> None:
     manifest = record_set(
         "A",
         {
@@ -353,7 +353,7 @@ def test_every_fault_of_a_manifest_is_told_in_the_order_of_validation() -> None:
 
 
 @pytest.mark.parametrize("name", ["zoneRef", "provider", "type", "name"])
-def test_identity_is_immutable(name: str) -> None:
+def test_zone_ref_provider_type_and_name_are_immutable(name: str) -> None:
     other = {
         "zoneRef": {"name": "other"},
         "provider": {"name": "edge.example.com", "version": "v2"},
@@ -367,7 +367,7 @@ def test_identity_is_immutable(name: str) -> None:
     assert error_summary(faults) == {(f"spec.{name}", "FORBIDDEN")}
 
 
-def test_ttl_and_body_may_change() -> None:
+def test_ttl_and_body_are_mutable() -> None:
     assert (
         validate_record_set(
             record_set(), record_set("A", {"spec.ttl": 5, "spec.a.addresses": ["192.0.2.9"]}), RESOLUTION, None
@@ -377,7 +377,7 @@ def test_ttl_and_body_may_change() -> None:
 
 
 @pytest.mark.parametrize("spec", [None, [], "x", 7, {"type": [], "name": {}, "zoneRef": 1, "provider": "x"}])
-def test_a_spec_of_any_shape_is_judged(spec: object) -> None:
+def test_malformed_spec_is_rejected_without_raising(spec: object) -> None:
     faults = validate_record_set({"metadata": {}, "spec": spec}, None, None, None)
 
     assert {"spec.zoneRef", "spec.provider", "spec.type", "spec.name"} <= {fault.field for fault in faults}

@@ -1,4 +1,4 @@
-"""The webhook server over real TLS: paths, bounds, timeouts and certificates that change."""
+"""Tests for the webhook server over TLS: routing, limits, timeouts and certificate reloading."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def url(listening: WebhookServer, path: str = ZONES_PATH) -> str:
     return f"https://localhost:{listening.port}{path}"
 
 
-async def test_a_review_is_answered_over_tls(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
+async def test_review_is_served_over_tls(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     async with server(pair) as listening:
         good = await client.post(f"{url(listening)}?timeout=10s", json=review("zones", "CREATE", zone()))
         bad = await client.post(url(listening), json=review("zones", "CREATE", zone({"spec.domainName": "X."})))
@@ -72,7 +72,7 @@ async def test_a_review_is_answered_over_tls(pair: KeyPairFiles, client: aiohttp
         assert (bad.status, (await bad.json())["response"]["allowed"]) == (200, False)
 
 
-async def test_every_hook_has_its_path(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
+async def test_every_hook_is_routed(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     async with server(pair) as listening:
         for each in AdmissionHandlers(FakeReader()).hooks():
             answer = await client.post(url(listening, each.path), json=review("zones", "CREATE", None))
@@ -87,24 +87,24 @@ async def test_every_hook_has_its_path(pair: KeyPairFiles, client: aiohttp.Clien
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b"{", b"null", b"[" * 5000], ids=["nothing", "a list", "half", "null", "deep"]
 )
-async def test_a_body_that_is_no_review_is_a_bad_request(
+async def test_malformed_body_returns_400(
     pair: KeyPairFiles, client: aiohttp.ClientSession, body: bytes
 ) -> None:
     async with server(pair) as listening:
         answer = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
 
         assert answer.status == 400
-        assert "allowed:" in await answer.text()
+        assert "must be an AdmissionReview" in await answer.text()
 
 
-async def test_another_media_type_is_refused(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
+async def test_non_json_content_type_returns_415(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     async with server(pair) as listening:
         answer = await client.post(url(listening), data=b"{}", headers={"Content-Type": "text/plain"})
 
         assert answer.status == 415
 
 
-async def test_a_body_past_its_bound_is_refused_without_being_parsed(
+async def test_oversized_body_returns_413(
     pair: KeyPairFiles, client: aiohttp.ClientSession
 ) -> None:
     async with server(pair, limits=ServerLimits(max_body_bytes=1000)) as listening:
@@ -113,7 +113,7 @@ async def test_a_body_past_its_bound_is_refused_without_being_parsed(
         assert answer.status == 413
 
 
-async def test_a_body_that_would_expand_when_decoded_is_rejected(
+async def test_body_with_too_many_json_values_returns_413(
     pair: KeyPairFiles, client: aiohttp.ClientSession
 ) -> None:
     body = io.BytesIO(b"[" + b"{}," * 400_000 + b"{}]")
@@ -123,24 +123,24 @@ async def test_a_body_that_would_expand_when_decoded_is_rejected(
         assert answer.status == 413
 
 
-async def test_a_request_that_takes_too_long_is_given_up(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
-    given_up = asyncio.Event()
+async def test_slow_handler_is_cancelled_with_504(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
+    cancelled = asyncio.Event()
 
     async def never(question: Mapping[str, Any]) -> Manifest:
         try:
             await asyncio.Event().wait()
         finally:
-            given_up.set()
+            cancelled.set()
         raise AssertionError("unreachable")
 
     async with server(pair, hook(never), limits=ServerLimits(request_timeout_s=0.05)) as listening:
         answer = await client.post(url(listening), json={})
 
         assert answer.status == 504
-        assert given_up.is_set()
+        assert cancelled.is_set()
 
 
-async def test_a_sender_that_stops_in_the_middle_is_given_up(
+async def test_stalled_upload_returns_504(
     pair: KeyPairFiles, authority: CertificateAuthority
 ) -> None:
     async with server(pair, limits=ServerLimits(request_timeout_s=0.05)) as listening:
@@ -156,7 +156,7 @@ async def test_a_sender_that_stops_in_the_middle_is_given_up(
         assert b" 504 " in status
 
 
-async def test_a_handler_that_breaks_does_not_break_the_server(
+async def test_handler_exception_returns_500_and_server_continues(
     pair: KeyPairFiles, client: aiohttp.ClientSession
 ) -> None:
     calls: list[Mapping[str, Any]] = []
@@ -174,14 +174,14 @@ async def test_a_handler_that_breaks_does_not_break_the_server(
         assert "secret" not in await first.text()
 
 
-async def test_requests_in_flight_are_bounded(pair: KeyPairFiles, authority: CertificateAuthority) -> None:
-    running, most, release = 0, 0, asyncio.Event()
+async def test_concurrent_requests_are_limited(pair: KeyPairFiles, authority: CertificateAuthority) -> None:
+    running, peak, release = 0, 0, asyncio.Event()
     full = asyncio.Event()
 
     async def counts(question: Mapping[str, Any]) -> Manifest:
-        nonlocal running, most
+        nonlocal running, peak
         running += 1
-        most = max(most, running)
+        peak = max(peak, running)
         if running == 2:
             full.set()
         await release.wait()
@@ -194,12 +194,12 @@ async def test_requests_in_flight_are_bounded(pair: KeyPairFiles, authority: Cer
         server(pair, hook(counts), limits=ServerLimits(max_in_flight=2)) as listening,
         asyncio.TaskGroup() as tasks,
     ):
-        asked = [tasks.create_task(_status(client, url(listening))) for _ in range(6)]
+        requests = [tasks.create_task(_status(client, url(listening))) for _ in range(6)]
         await full.wait()
         release.set()
 
-    assert {task.result() for task in asked} == {200}
-    assert most == 2
+    assert {task.result() for task in requests} == {200}
+    assert peak == 2
 
 
 async def _status(client: aiohttp.ClientSession, address: str) -> int:
@@ -207,7 +207,7 @@ async def _status(client: aiohttp.ClientSession, address: str) -> int:
         return answer.status
 
 
-async def test_a_certificate_that_changes_is_served_without_a_restart(
+async def test_reloaded_certificate_is_served_without_restart(
     pair: KeyPairFiles, authority: CertificateAuthority
 ) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
@@ -221,7 +221,7 @@ async def test_a_certificate_that_changes_is_served_without_a_restart(
     assert (before, after, nameless) == (1001, 2002, 2002)
 
 
-async def test_files_caught_between_two_writes_change_nothing(
+async def test_mismatched_key_pair_keeps_the_previous_certificate(
     pair: KeyPairFiles, authority: CertificateAuthority
 ) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
@@ -239,40 +239,40 @@ async def test_files_caught_between_two_writes_change_nothing(
     assert (between, after) == (1001, 3003)
 
 
-async def test_a_certificate_is_followed_while_the_server_runs(
+async def test_watcher_reloads_a_changed_certificate(
     pair: KeyPairFiles, authority: CertificateAuthority
 ) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
     async with WebhookServer((), certificate, host="127.0.0.1", port=0) as listening, asyncio.timeout(20):
-        follower = asyncio.create_task(certificate.watch(interval_s=0.01))
+        watcher = asyncio.create_task(certificate.watch(interval_s=0.01))
         authority.write(pair, serial=4004)
         while await _serial(listening.port, authority) != 4004:
             pass
-        follower.cancel()
-        await asyncio.gather(follower, return_exceptions=True)
+        watcher.cancel()
+        await asyncio.gather(watcher, return_exceptions=True)
 
 
-def test_files_that_are_no_pair_are_refused_at_the_start(pair: KeyPairFiles) -> None:
+def test_invalid_key_fails_at_startup(pair: KeyPairFiles) -> None:
     pair.key.write_text("nonsense")
 
     with pytest.raises(CertificateError, match=r"tls\.key"):
         ServingCertificate(pair.certificate, pair.key)
 
 
-async def test_plain_http_is_not_spoken(pair: KeyPairFiles) -> None:
+async def test_unencrypted_http_is_rejected(pair: KeyPairFiles) -> None:
     async with server(pair) as listening, aiohttp.ClientSession() as plain:
         with pytest.raises(aiohttp.ClientError):
             await plain.post(f"http://127.0.0.1:{listening.port}{ZONES_PATH}", json={})
 
 
-async def test_a_port_in_use_is_an_error_of_the_system(pair: KeyPairFiles) -> None:
+async def test_port_in_use_raises_os_error(pair: KeyPairFiles) -> None:
     async with server(pair) as listening:
         certificate = ServingCertificate(pair.certificate, pair.key)
         with pytest.raises(OSError, match="address already in use"):
             await WebhookServer((), certificate, host="127.0.0.1", port=listening.port).__aenter__()
 
 
-async def test_tls_before_1_2_is_not_spoken(pair: KeyPairFiles) -> None:
+async def test_minimum_tls_version_is_1_2(pair: KeyPairFiles) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
 
     assert certificate.context.minimum_version == ssl.TLSVersion.TLSv1_2

@@ -1,4 +1,4 @@
-"""Status admission of Zones, RecordSets and ZoneClasses: one row for each line of its validation order."""
+"""Tests for status admission of Zones, RecordSets and ZoneClasses."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def judge_zone_class(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_class_status(zone_class({"status": status, **changes})))
 
 
-def test_a_status_is_allowed() -> None:
+def test_valid_status_is_allowed() -> None:
     assert judge_zone({}) == judge_record_set({}) == judge_zone_class({}) == set()
 
 
@@ -84,12 +84,12 @@ CONDITIONS: list[tuple[str, Any, set[tuple[str, str]]]] = [
     ("conditions", "expected"), [row[1:] for row in CONDITIONS], ids=[f"conditions: {row[0]}" for row in CONDITIONS]
 )
 @pytest.mark.parametrize("judge", [judge_zone, judge_record_set, judge_zone_class])
-def test_each_line_about_conditions(judge: Any, conditions: object, expected: set[tuple[str, str]]) -> None:
+def test_invalid_condition_reports_field_and_reason(judge: Any, conditions: object, expected: set[tuple[str, str]]) -> None:
     assert judge({"status.conditions": conditions}) == expected
 
 
 @pytest.mark.parametrize("judge", [judge_zone, judge_record_set, judge_zone_class])
-def test_an_observed_generation_past_the_objects_is_refused(judge: Any) -> None:
+def test_future_observed_generation_is_rejected(judge: Any) -> None:
     assert judge({"status.observedGeneration": 4}) == {("status.observedGeneration", "INVALID")}
     assert judge({"status.observedGeneration": ABSENT}) == set()
 
@@ -105,7 +105,7 @@ ZONE_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in ZONE_LINES], ids=[row[0] for row in ZONE_LINES])
-def test_each_line_of_a_zones_status(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_zone_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert judge_zone(changes) == expected
 
 
@@ -123,11 +123,11 @@ RECORD_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 @pytest.mark.parametrize(
     ("changes", "expected"), [row[1:] for row in RECORD_LINES], ids=[row[0] for row in RECORD_LINES]
 )
-def test_each_line_of_a_record_sets_status(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_record_set_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert judge_record_set(changes) == expected
 
 
-def test_the_zone_of_another_namespace_is_named_as_the_spec_names_it() -> None:
+def test_status_zone_ref_must_match_a_cross_namespace_zone_ref() -> None:
     reference = {"spec.zoneRef.namespace": "dns"}
 
     assert judge_record_set({**reference, "status.zone.ref.namespace": "dns"}) == set()
@@ -135,7 +135,7 @@ def test_the_zone_of_another_namespace_is_named_as_the_spec_names_it() -> None:
 
 
 @pytest.mark.parametrize(("kind", "status"), list(ZONE_REASONS))
-def test_every_core_reason_may_stand_in_a_status(kind: ConditionType, status: ConditionStatus) -> None:
+def test_every_core_reason_is_allowed(kind: ConditionType, status: ConditionStatus) -> None:
     for name in ZONE_REASONS[kind, status]:
         assert judge_zone({"status.conditions": [condition(kind, status, name)]}) == set()
     for name in RECORD_SET_REASONS[kind, status]:
@@ -144,7 +144,7 @@ def test_every_core_reason_may_stand_in_a_status(kind: ConditionType, status: Co
         assert judge_zone_class({"status.conditions": [condition(kind, status, name)]}) == set()
 
 
-def test_a_reason_of_the_provider_stands_with_the_kind_and_status_it_was_declared_for() -> None:
+def test_provider_reason_is_limited_to_its_declared_kind_and_status() -> None:
     own = contract({"spec.versions.0.recordSet.additionalConditionReasons": []})
     status = {"status": {**RECORD_STATUS, "conditions": [condition("Programmed", "False", "EdgeQuotaExceeded")]}}
 
@@ -156,13 +156,13 @@ def test_a_reason_of_the_provider_stands_with_the_kind_and_status_it_was_declare
     }
 
 
-def test_a_class_has_no_programmed_condition() -> None:
+def test_zone_class_rejects_a_programmed_condition() -> None:
     assert judge_zone_class({"status.conditions": [condition("Programmed", "True", "Programmed")]}) == {
         ("status.conditions[0].type", "NOT_SUPPORTED")
     }
 
 
-def test_without_its_provider_core_can_still_say_so() -> None:
+def test_missing_provider_allows_core_conditions_but_not_new_data() -> None:
     gone = provider_not_found("edge.example.com")
     conditions = {"conditions": [condition("Accepted", "False", "InvalidProvider")]}
     before = zone({"status": ZONE_STATUS})
@@ -174,7 +174,7 @@ def test_without_its_provider_core_can_still_say_so() -> None:
     }
 
 
-def test_data_that_the_version_has_no_schema_for_is_refused_unless_it_is_empty() -> None:
+def test_provider_data_must_be_empty_without_a_schema() -> None:
     bare = contract({"spec.versions.0.zone": {}})
 
     def judge(data: dict[str, Any]) -> set[tuple[str, str]]:
@@ -184,7 +184,7 @@ def test_data_that_the_version_has_no_schema_for_is_refused_unless_it_is_empty()
     assert judge({"zoneID": "x"}) == {("status.provider.data", "INVALID_PROVIDER")}
 
 
-def test_every_fault_of_a_status_is_told_at_once() -> None:
+def test_all_status_errors_are_reported_together() -> None:
     found = judge_record_set(
         {
             "status.observedGeneration": 9,

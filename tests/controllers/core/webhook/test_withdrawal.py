@@ -1,4 +1,4 @@
-"""Admission of withdrawals and waivers: shape, label, freedom, immutability, the closed table of reasons."""
+"""Tests for admission of RecordWithdrawals, waivers and their ZoneUnit entries."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ WAIVER_BINDING = {
 
 
 def changed(manifest: Manifest, path: str, value: Any) -> Manifest:
-    """The manifest with one field different; None takes it away."""
+    """Return a copy with one field replaced, or removed if `value` is None."""
     found = copy.deepcopy(manifest)
     *parents, last = path.split("/")
     at: Any = found
@@ -95,7 +95,7 @@ def faulty(faults: list[Any]) -> list[str]:
     return [fault.field for fault in faults]
 
 
-def test_good_manifests_have_no_faults() -> None:
+def test_valid_manifests_are_allowed() -> None:
     assert validate_withdrawal(WITHDRAWAL, None, STORAGE) == []
     assert validate_withdrawal(WITHDRAWAL, WITHDRAWAL, STORAGE) == []
     assert validate_waiver(WAIVER, None) == []
@@ -125,22 +125,22 @@ def test_good_manifests_have_no_faults() -> None:
         ("metadata/ownerReferences", [{"name": "x"}], "metadata.ownerReferences"),
     ],
 )
-def test_a_withdrawal_with_a_fault_is_refused(path: str, value: Any, field: str) -> None:
+def test_invalid_withdrawal_reports_the_field(path: str, value: Any, field: str) -> None:
     assert faulty(validate_withdrawal(changed(WITHDRAWAL, path, value), None, STORAGE)) == [field]
 
 
 @pytest.mark.parametrize("name", ["@", "*", "*.app", "a.b"])
-def test_every_kind_of_owner_can_be_withdrawn(name: str) -> None:
+def test_apex_wildcard_and_nested_names_are_allowed(name: str) -> None:
     assert validate_withdrawal(changed(WITHDRAWAL, "spec/name", name), None, STORAGE) == []
 
 
-def test_the_label_of_an_ipv6_address_has_32_digits() -> None:
+def test_ipv6_address_label_has_32_hex_digits() -> None:
     claim = changed(WITHDRAWAL, "spec/address", "2001:db8::1")
     label = {"dns.appthrust.io/address": "20010db8000000000000000000000001"}
     assert validate_withdrawal(changed(claim, "metadata/labels", label), None, STORAGE) == []
 
 
-def test_a_provider_that_means_nothing_is_refused_and_is_not_asked_for_twice() -> None:
+def test_unresolved_provider_is_rejected_only_on_create() -> None:
     nothing = UnresolvedVersion("name", '"x"', "an installed Provider")
     assert faulty(validate_withdrawal(WITHDRAWAL, None, nothing)) == ["spec.provider.name"]
     assert validate_withdrawal(WITHDRAWAL, WITHDRAWAL, None) == []
@@ -154,7 +154,7 @@ def test_a_provider_that_means_nothing_is_refused_and_is_not_asked_for_twice() -
         ("spec/name", "api"),
     ],
 )
-def test_the_spec_of_a_withdrawal_is_immutable(path: str, value: Any) -> None:
+def test_withdrawal_spec_is_immutable(path: str, value: Any) -> None:
     found = validate_withdrawal(changed(WITHDRAWAL, path, value), WITHDRAWAL, STORAGE)
     assert faulty(found) == [path.replace("/", ".")]
 
@@ -179,17 +179,17 @@ def test_the_spec_of_a_withdrawal_is_immutable(path: str, value: Any) -> None:
         ("metadata/ownerReferences", [{"name": "x"}], "metadata.ownerReferences"),
     ],
 )
-def test_a_waiver_with_a_fault_is_refused(path: str, value: Any, field: str) -> None:
+def test_invalid_waiver_reports_the_field(path: str, value: Any, field: str) -> None:
     assert faulty(validate_waiver(changed(WAIVER, path, value), None)) == [field]
 
 
-def test_a_waiver_may_reserve_with_an_object_of_the_core_group_in_a_namespace() -> None:
+def test_reservation_ref_allows_a_namespaced_core_object() -> None:
     ref = {"group": "", "kind": "Service", "namespace": "team", "name": "edge", "uid": "r"}
     assert validate_waiver(changed(WAIVER, "spec/reservationRef", ref), None) == []
 
 
 @pytest.mark.parametrize("field", ["specDigest", "address", "reason", "reservationRef", "claimRef"])
-def test_the_spec_of_a_waiver_is_immutable(field: str) -> None:
+def test_waiver_spec_is_immutable(field: str) -> None:
     old = copy.deepcopy(WAIVER)
     old["spec"][field] = "something else"
     assert faulty(validate_waiver(WAIVER, old)) == [f"spec.{field}"]
@@ -209,12 +209,12 @@ def test_the_spec_of_a_waiver_is_immutable(field: str) -> None:
         (build.condition("Ready", "True", "Withdrawn", generation=2), "status.conditions[0].observedGeneration"),
     ],
 )
-def test_conditions_of_a_withdrawal_are_a_closed_table(condition: Manifest, field: str) -> None:
+def test_invalid_withdrawal_condition_is_rejected(condition: Manifest, field: str) -> None:
     new = {**WITHDRAWAL, "status": {"conditions": [condition]}}
     assert faulty(validate_withdrawal_status(new, WITHDRAWAL, STORAGE)) == [field]
 
 
-def test_the_status_of_a_withdrawal_holds_described_evidence_and_no_private_state() -> None:
+def test_withdrawal_status_allows_only_valid_provider_data() -> None:
     good = {**WITHDRAWAL, "status": {"observedGeneration": 1, "provider": {"data": {"serial": 7}}}}
     assert validate_withdrawal_status(good, WITHDRAWAL, STORAGE) == []
     assert faulty(validate_withdrawal_status(changed(good, "status/observedGeneration", 2), None, STORAGE)) == [
@@ -226,7 +226,7 @@ def test_the_status_of_a_withdrawal_holds_described_evidence_and_no_private_stat
     assert faulty(validate_withdrawal_status(private, None, STORAGE)) == ["status.provider.state"]
 
 
-def test_conditions_of_a_waiver_are_a_closed_table() -> None:
+def test_unknown_waiver_reason_is_rejected() -> None:
     good = {**WAIVER, "status": {"conditions": [build.condition("Accepted", "False", "InvalidWaiver")]}}
     assert validate_waiver_status(good) == []
     bad = {**WAIVER, "status": {"conditions": [build.condition("Accepted", "False", "Accepted")]}}
@@ -248,19 +248,19 @@ def test_conditions_of_a_waiver_are_a_closed_table() -> None:
         ("waiver/uid", "", "waiver.uid"),
     ],
 )
-def test_a_withdrawal_in_a_ledger_with_a_fault_is_refused(path: str, value: Any, field: str) -> None:
+def test_invalid_zone_unit_withdrawal_reports_the_field(path: str, value: Any, field: str) -> None:
     found = validate_zone_unit(changed(UNIT, f"spec/withdrawals/0/{path}", value), None, STORAGE)
     assert faulty(found) == [f"spec.withdrawals[0].{field}"]
 
 
-def test_what_a_claim_is_about_changes_only_with_its_uid() -> None:
+def test_withdrawal_name_can_change_only_with_a_new_uid() -> None:
     other = changed(UNIT, "spec/withdrawals/0/name", "api")
     assert faulty(validate_zone_unit(other, UNIT, STORAGE)) == ["spec.withdrawals[0].name"]
     again = changed(changed(other, "spec/withdrawals/0/claimUID", "u-2"), "spec/withdrawals/0/waiver", None)
     assert validate_zone_unit(again, UNIT, STORAGE) == []
 
 
-def test_withdrawals_stand_in_part_0_once_each_and_are_bounded() -> None:
+def test_withdrawals_are_unique_limited_and_only_in_part_0() -> None:
     (item,) = UNIT["spec"]["withdrawals"]
     twice = changed(UNIT, "spec/withdrawals", [item, item])
     assert faulty(validate_zone_unit(twice, None, STORAGE)) == ["spec.withdrawals[1]"]
@@ -282,6 +282,6 @@ def test_withdrawals_stand_in_part_0_once_each_and_are_bounded() -> None:
         ("provider/state", "x", "provider.state"),
     ],
 )
-def test_a_result_with_a_fault_is_refused(path: str, value: Any, field: str) -> None:
+def test_invalid_withdrawal_result_reports_the_field(path: str, value: Any, field: str) -> None:
     status = changed({**UNIT, "status": {"withdrawals": [RESULT]}}, f"status/withdrawals/0/{path}", value)
     assert faulty(validate_zone_unit_status(status, UNIT, STORAGE)) == [f"status.withdrawals[0].{field}"]

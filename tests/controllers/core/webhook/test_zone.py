@@ -1,4 +1,4 @@
-"""Zone admission: one row for each line of its validation order."""
+"""Tests for Zone admission."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def judge(changes: dict[str, Any]) -> list[FieldError]:
     return validate_zone(zone(changes), None, RESOLUTION)
 
 
-def test_a_zone_is_allowed() -> None:
+def test_valid_zone_is_allowed() -> None:
     assert judge({}) == []
 
 
@@ -133,7 +133,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
-def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_zone_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert error_summary(judge(changes)) == expected
 
 
@@ -152,17 +152,17 @@ def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set
         {"metadata.name": "part-1"},
     ],
 )
-def test_what_the_lines_leave_open_is_allowed(changes: dict[str, Any]) -> None:
+def test_valid_zone_variant_is_allowed(changes: dict[str, Any]) -> None:
     assert judge(changes) == []
 
 
-def test_a_missing_provider_is_refused() -> None:
+def test_missing_provider_is_rejected() -> None:
     faults = validate_zone(zone(), None, provider_not_found("edge.example.com"))
 
     assert error_summary(faults) == {("spec.provider.name", "INVALID_PROVIDER")}
 
 
-def test_adoption_without_a_schema_is_an_invalid_provider() -> None:
+def test_adoption_without_schema_reports_invalid_provider() -> None:
     faults = validate_zone(zone({"spec.adoption": {"x": 1}}), None, contract({"spec.versions.0.zone": {}}))
 
     assert error_summary(faults) == {("spec.adoption", "INVALID_PROVIDER")}
@@ -172,26 +172,26 @@ def test_adoption_without_a_schema_is_an_invalid_provider() -> None:
     ("name", "other"),
     [("domainName", "example.net"), ("zoneClassRef", {"name": "x"}), ("provider", {"name": "a.b", "version": "v1"})],
 )
-def test_identity_is_immutable(name: str, other: object) -> None:
+def test_domain_class_and_provider_are_immutable(name: str, other: object) -> None:
     assert error_summary(validate_zone(zone(), zone({f"spec.{name}": other}), RESOLUTION)) == {
         (f"spec.{name}", "FORBIDDEN")
     }
 
 
-def test_adoption_and_grants_may_change() -> None:
+def test_adoption_and_grants_are_mutable() -> None:
     assert (
         validate_zone(zone({"spec.adoption": {"zoneID": "00ff"}}), zone({"spec.allowedRecordSets": []}), RESOLUTION)
         == []
     )
 
 
-def test_a_zone_that_got_a_parts_name_before_may_be_changed() -> None:
+def test_existing_zone_with_a_reserved_name_can_be_updated() -> None:
     name = {"metadata.name": "example.part-1"}
 
     assert validate_zone(zone(name), zone(name), RESOLUTION) == []
 
 
-def test_every_fault_is_told_in_the_order_of_validation() -> None:
+def test_all_errors_are_reported_in_validation_order() -> None:
     changes = {
         "spec.zoneClassRef": ABSENT,
         "spec.adoption": {"zoneID": 7},

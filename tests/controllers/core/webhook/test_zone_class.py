@@ -1,4 +1,4 @@
-"""ZoneClass admission: one row for each line of its validation order."""
+"""Tests for ZoneClass admission."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def judge(changes: dict[str, Any]) -> list[FieldError]:
     return validate_zone_class(zone_class(changes), None, RESOLUTION)
 
 
-def test_a_class_is_allowed() -> None:
+def test_valid_zone_class_is_allowed() -> None:
     assert judge({}) == []
 
 
@@ -65,7 +65,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
-def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_zone_class_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert error_summary(judge(changes)) == expected
 
 
@@ -80,18 +80,18 @@ def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set
         {"spec.controllerName": "edge.example.com/a/b"},
     ],
 )
-def test_what_the_lines_leave_open_is_allowed(changes: dict[str, Any]) -> None:
+def test_valid_zone_class_variant_is_allowed(changes: dict[str, Any]) -> None:
     assert judge(changes) == []
 
 
-def test_a_provider_without_identity_takes_no_reference_to_one() -> None:
+def test_identity_ref_is_forbidden_when_the_provider_has_no_identity() -> None:
     without = contract({"spec.versions.0.identity": ABSENT})
 
     assert error_summary(validate_zone_class(zone_class(), None, without)) == {("spec.identityRef", "FORBIDDEN")}
     assert validate_zone_class(zone_class({"spec.identityRef": ABSENT}), None, without) == []
 
 
-def test_parameters_that_a_schema_requires_are_missed_without_any() -> None:
+def test_required_parameter_is_reported_when_parameters_are_omitted() -> None:
     strict = contract({"spec.versions.0.zoneClass.schemas.parameters.openAPIV3Schema.required": ["policy"]})
 
     faults = validate_zone_class(zone_class({"spec.parameters": ABSENT}), None, strict)
@@ -102,13 +102,13 @@ def test_parameters_that_a_schema_requires_are_missed_without_any() -> None:
 @pytest.mark.parametrize(
     ("name", "other"), [("provider", {"name": "a.b", "version": "v1"}), ("controllerName", "a.b/c")]
 )
-def test_what_says_who_serves_the_class_is_immutable(name: str, other: object) -> None:
+def test_provider_and_controller_name_are_immutable(name: str, other: object) -> None:
     faults = validate_zone_class(zone_class(), zone_class({f"spec.{name}": other}), RESOLUTION)
 
     assert error_summary(faults) == {(f"spec.{name}", "FORBIDDEN")}
 
 
-def test_everything_else_may_change() -> None:
+def test_parameters_identity_and_allowed_zones_are_mutable() -> None:
     old = zone_class(
         {"spec.parameters": {"policy": "Delete"}, "spec.identityRef.name": "b", NAMESPACES: {"from": "All"}}
     )
@@ -132,5 +132,5 @@ def test_everything_else_may_change() -> None:
         (30, {("spec.changeGuard", "TYPE_INVALID")}),
     ],
 )
-def test_a_change_guard_has_its_bounds(guard: Any, expected: set[tuple[str, str]]) -> None:
+def test_change_guard_values_are_range_checked(guard: Any, expected: set[tuple[str, str]]) -> None:
     assert error_summary(judge({"spec.changeGuard": guard})) == expected

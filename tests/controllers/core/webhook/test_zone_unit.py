@@ -1,4 +1,4 @@
-"""ZoneUnit admission: the ledger's spec, its status, and when it may be deleted."""
+"""Tests for admission of ZoneUnit specs, statuses and deletions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def judge(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_unit(zone_unit(changes), None, STORAGE))
 
 
-def test_a_ledger_is_allowed() -> None:
+def test_valid_zone_unit_is_allowed() -> None:
     assert judge({}) == set()
 
 
@@ -59,18 +59,18 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
-def test_each_line_refuses_what_breaks_it(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_zone_unit_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert judge(changes) == expected
 
 
-def test_a_further_part_is_named_after_its_number_and_lists_no_parts() -> None:
+def test_additional_part_must_not_list_parts() -> None:
     part = {"spec.part": 2, "metadata.name": "example.part-2"}
 
     assert judge(part) == set()
     assert judge({**part, "spec.parts": [3]}) == {("spec.parts", "FORBIDDEN")}
 
 
-def test_an_item_without_ttl_or_body_may_stand_in_a_ledger() -> None:
+def test_item_without_ttl_or_body_is_allowed() -> None:
     assert judge({f"{ITEM}.ttl": ABSENT, f"{ITEM}.a": ABSENT, f"{ITEM}.options": {"alias": True}}) == set()
 
 
@@ -84,13 +84,13 @@ def test_an_item_without_ttl_or_body_may_stand_in_a_ledger() -> None:
         ("part", 3),
     ],
 )
-def test_what_the_ledger_belongs_to_is_immutable(name: str, other: object) -> None:
+def test_zone_provider_and_part_are_immutable(name: str, other: object) -> None:
     found = error_summary(validate_zone_unit(zone_unit({f"spec.{name}": other}), zone_unit(), STORAGE))
 
     assert (f"spec.{name}", "FORBIDDEN") in found
 
 
-def test_an_old_item_that_would_be_refused_today_does_not_hold_up_a_new_one() -> None:
+def test_unchanged_invalid_item_does_not_block_a_new_item() -> None:
     old = zone_unit({f"{ITEM}.a.addresses": ["x"], f"{ITEM}.options": {"gone": 1}})
     item = {**zone_unit()["spec"]["recordSets"][0], "recordSetName": "new", "name": "new"}
     new = with_changes(old, {"spec.recordSets": [*old["spec"]["recordSets"], item]})
@@ -99,14 +99,14 @@ def test_an_old_item_that_would_be_refused_today_does_not_hold_up_a_new_one() ->
 
 
 @pytest.mark.parametrize("decision", [{"allowed": False}, {"deletionRequested": True}, {"observedGeneration": 9}])
-def test_an_old_item_that_would_be_refused_today_can_be_decided_on(decision: dict[str, Any]) -> None:
+def test_control_fields_of_an_invalid_item_can_change(decision: dict[str, Any]) -> None:
     old = zone_unit({f"{ITEM}.a.addresses": ["x"]})
     new = with_changes(old, {f"{ITEM}.{name}": value for name, value in decision.items()})
 
     assert validate_zone_unit(new, old, STORAGE) == []
 
 
-def test_a_provider_that_has_gone_stops_no_clean_up() -> None:
+def test_deletion_request_is_allowed_when_the_provider_is_missing() -> None:
     new = zone_unit({f"{ITEM}.deletionRequested": True})
 
     assert validate_zone_unit(new, zone_unit(), provider_not_found("edge.example.com")) == []
@@ -137,7 +137,7 @@ def judge_status(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_unit_status(zone_unit({"status": STATUS, **changes}), zone_unit(), STORAGE))
 
 
-def test_a_ledgers_status_is_allowed() -> None:
+def test_valid_zone_unit_status_is_allowed() -> None:
     assert judge_status({}) == set()
 
 
@@ -180,11 +180,11 @@ STATUS_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 @pytest.mark.parametrize(
     ("changes", "expected"), [row[1:] for row in STATUS_LINES], ids=[row[0] for row in STATUS_LINES]
 )
-def test_each_line_of_a_ledgers_status(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
+def test_invalid_zone_unit_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
     assert judge_status(changes) == expected
 
 
-def test_an_old_result_that_would_be_refused_today_does_not_hold_up_a_new_one() -> None:
+def test_unchanged_invalid_result_does_not_block_a_new_result() -> None:
     old = zone_unit({"status": {**STATUS, "recordSets": [{**RESULT, "provider": {"data": {"old": 1}}}]}})
     result = {**RESULT, "recordSetName": "new"}
     new = with_changes(old, {"status.recordSets": [*old["status"]["recordSets"], result]})
@@ -192,7 +192,7 @@ def test_an_old_result_that_would_be_refused_today_does_not_hold_up_a_new_one() 
     assert validate_zone_unit_status(new, old, STORAGE) == []
 
 
-def test_a_ledger_is_not_deleted_under_a_zone_that_lives() -> None:
+def test_deletion_is_denied_while_the_zone_is_active() -> None:
     objection = validate_zone_unit_delete(zone_unit(), zone_active=True)
 
     assert objection is not None
@@ -208,9 +208,9 @@ def test_a_ledger_is_not_deleted_under_a_zone_that_lives() -> None:
     ],
     ids=["its zone has gone or goes", "a further part that is empty", "it is being deleted already"],
 )
-def test_a_ledger_may_be_deleted_when_nothing_needs_it(unit: dict[str, Any], zone_lives: bool) -> None:
+def test_unused_zone_unit_can_be_deleted(unit: dict[str, Any], zone_lives: bool) -> None:
     assert validate_zone_unit_delete(unit, zone_lives) is None
 
 
-def test_a_further_part_that_holds_records_is_not_deleted_under_a_zone_that_lives() -> None:
+def test_non_empty_part_cannot_be_deleted_while_the_zone_is_active() -> None:
     assert validate_zone_unit_delete(zone_unit({"spec.part": 2}), zone_active=True) is not None

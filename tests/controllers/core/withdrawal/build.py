@@ -1,4 +1,4 @@
-"""Small builders of withdrawals, waivers and what a provider reports of them."""
+"""Builders for RecordWithdrawals, waivers and provider results."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ SUPPORTED = {"schemas": {"statusProviderData": build.schema(serial={"type": "int
 
 
 def provider(**version: Any) -> Provider:
-    """The Provider of the other builders, with withdrawals."""
+    """Build a Provider that supports withdrawals."""
     return build.provider(recordWithdrawal=SUPPORTED, **version)
 
 
 def withdrawal(
     name: str = "old-ip", owner: str = "www", address: str = ADDRESS, *, namespace: str = "team", **overrides: Any
 ) -> RecordWithdrawal:
-    """A withdrawal of zone team/example; `metadata` and `status` go over, all else is of the spec."""
+    """Build a withdrawal in Zone team/example. Overrides other than `metadata` and `status` are spec fields."""
     metadata = build.meta(namespace, name, **overrides.pop("metadata", {}))
     metadata.setdefault("labels", {ADDRESS_LABEL: address_label(address)})
     return parse_record_withdrawal(
@@ -56,7 +56,7 @@ def withdrawal(
 def waiver(
     claim: RecordWithdrawal, name: str = "release", *, metadata: Mapping[str, Any] | None = None, **spec: Any
 ) -> RecordWithdrawalWaiver:
-    """A waiver that releases the claim, unless the spec says otherwise."""
+    """Build a waiver that matches `claim` by default."""
     return parse_record_withdrawal_waiver(
         {
             "metadata": {**build.meta(claim.meta.namespace, name), **(metadata or {})},
@@ -78,7 +78,6 @@ def inputs(
     labels: Mapping[str, Mapping[str, str]] | None = None,
     **overrides: Any,
 ) -> ZoneInputs:
-    """Inputs of zone team/example with withdrawals."""
     overrides.setdefault("provider", provider())
     cached = {"team": {}, **{claim.meta.namespace: {} for claim in claims}} if labels is None else labels
     base = build.inputs(labels=cached, **overrides)
@@ -101,7 +100,7 @@ def observed(
     generation: int = 1,
     **result: Any,
 ) -> ZoneUnit:
-    """Part 0 with the provider's result for its first withdrawal; the zone's class is that of the builders."""
+    """Build a ZoneUnit with a provider result for its first withdrawal."""
     item: UnitWithdrawal = spec.withdrawals[0]
     reported = conditions or (("Withdrawn", "True", "Verified"), ("Ready", "True", "Withdrawn"))
     entry = {

@@ -1,4 +1,4 @@
-"""Plans of withdrawals: what is told of each, from claims alone, and when there is nothing to tell."""
+"""Tests for RecordWithdrawals in dry-run plans."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def world(
     waivers: Iterable[RecordWithdrawalWaiver] = (),
     **more: Any,
 ) -> ClusterState:
-    """A world whose ledger holds what its claims say."""
+    """Build a fully reconciled cluster state."""
     withdrawals = list(withdrawals)
     zone, zone_class = more.get("zone", build.zone()), build.zone_class()
     composed = compose(replace(inputs(*withdrawals, zone=zone), record_sets=record_sets))
@@ -70,7 +70,7 @@ WWW = record_set("www", "www")
 OTHER = record_set("www", "www", type="A", a={"addresses": ["192.0.2.9"]})
 
 
-def test_a_new_withdrawal_is_held_by_the_record_set_that_gives_the_address() -> None:
+def test_new_withdrawal_lists_the_record_set_that_publishes_the_address() -> None:
     here = world(WWW)
     found = only(here, with_claim(here, withdrawal()))
     assert (found.key, found.owner, found.address, found.created) == (OLD, "www", ADDRESS, True)
@@ -78,12 +78,12 @@ def test_a_new_withdrawal_is_held_by_the_record_set_that_gives_the_address() -> 
     assert found.acceptance.accepted
 
 
-def test_a_new_withdrawal_of_an_address_that_nobody_gives_is_to_be_proven() -> None:
+def test_new_withdrawal_of_an_unpublished_address_is_unverified() -> None:
     here = world(OTHER)
     assert only(here, with_claim(here, withdrawal())).release_status is ReleaseStatus.UNVERIFIED
 
 
-def test_a_change_of_records_lets_a_withdrawal_go_on_or_holds_it_again() -> None:
+def test_record_change_updates_the_release_status() -> None:
     held, free = world(WWW, withdrawals=[withdrawal()]), world(OTHER, withdrawals=[withdrawal()])
     then = only(held, replace(held, record_sets=free.record_sets))
     assert (then.release_status, then.created, then.changed) == (ReleaseStatus.UNVERIFIED, False, False)
@@ -91,14 +91,14 @@ def test_a_change_of_records_lets_a_withdrawal_go_on_or_holds_it_again() -> None
     assert (again.release_status, again.published_by) == (ReleaseStatus.IN_USE, (ObjectKey("team", "www"),))
 
 
-def test_what_is_proven_stays_so_only_while_nobody_gives_the_address_again() -> None:
+def test_verified_address_is_in_use_when_published_again() -> None:
     ready = {"observedGeneration": 1, "conditions": [build.condition("Ready", "True", "Withdrawn")]}
     free = world(OTHER, withdrawals=[withdrawal(status=ready)])
     assert only(free, free, [OLD]).release_status is ReleaseStatus.VERIFIED
     assert only(free, replace(free, record_sets={WWW.key: WWW})).release_status is ReleaseStatus.IN_USE
 
 
-def test_a_waiver_releases_what_is_held() -> None:
+def test_waiver_releases_an_address_in_use() -> None:
     claim = withdrawal()
     held = world(WWW, withdrawals=[claim])
     release = waiver(claim)
@@ -110,7 +110,7 @@ def test_a_waiver_releases_what_is_held() -> None:
     )
 
 
-def test_a_withdrawal_that_is_refused_is_told_with_its_reason_and_nothing_is_promised() -> None:
+def test_rejected_withdrawal_has_a_reason_and_no_release_status() -> None:
     here = world(WWW)
     found = only(here, with_claim(here, withdrawal(owner="*")))
     assert (found.acceptance.reason, found.release_status, found.published_by) == ("NotAllowed", None, ())
@@ -121,7 +121,7 @@ def test_a_withdrawal_that_is_refused_is_told_with_its_reason_and_nothing_is_pro
     ]
 
 
-def test_nothing_is_told_of_withdrawals_that_nothing_happens_to() -> None:
+def test_unaffected_withdrawals_are_omitted() -> None:
     here = world(WWW, withdrawals=[withdrawal(), withdrawal("other", "elsewhere")])
     assert make_plan(here, here).zones == ()
     api = record_set("api", "api")
@@ -129,7 +129,7 @@ def test_nothing_is_told_of_withdrawals_that_nothing_happens_to() -> None:
     assert (found.withdrawals, found.unchanged) == ((), 3)
 
 
-def test_a_zone_that_is_being_deleted_is_not_gone_while_a_withdrawal_holds_it() -> None:
+def test_withdrawal_blocks_planned_zone_deletion() -> None:
     here = world(withdrawals=[withdrawal()])
     leaving = build.zone(metadata=build.deleting())
     found = zone_plan(here, replace(here, zones={leaving.key: leaving}), [OLD])
@@ -153,7 +153,7 @@ APP = record_set("app", "app")
         ("@", [record_set("apex", "@")], ["apex"]),
     ],
 )
-def test_every_way_from_the_name_to_the_address_counts(
+def test_address_lookup_follows_cnames_and_wildcards(
     owner: str, record_sets: list[RecordSet], giving: list[str]
 ) -> None:
     here = world(*record_sets)
@@ -161,7 +161,7 @@ def test_every_way_from_the_name_to_the_address_counts(
     assert [key.name for key in found.published_by] == giving
 
 
-def test_a_wildcard_counts_by_what_it_makes_of_names() -> None:
+def test_wildcard_withdrawal_matches_only_the_wildcard_record() -> None:
     grant = {
         "namespaces": {"selector": {"matchLabels": {"team": "dns"}}},
         "records": [{"name": {"pattern": r"\*"}, "types": ["A"]}],
@@ -171,7 +171,7 @@ def test_a_wildcard_counts_by_what_it_makes_of_names() -> None:
     assert (found.release_status, [key.name for key in found.published_by]) == (ReleaseStatus.IN_USE, ["star"])
 
 
-def test_a_record_that_is_being_deleted_is_as_good_as_gone() -> None:
+def test_record_pending_deletion_does_not_publish_the_address() -> None:
     item, claim = build_item(WWW), compose(inputs(withdrawal())).inventory.items
     assert claim is not None
     for leaving, giving in ((False, (WWW.key,)), (True, ())):
@@ -179,7 +179,7 @@ def test_a_record_that_is_being_deleted_is_as_good_as_gone() -> None:
         assert pointing.find_publishers(claim[0]) == giving
 
 
-def test_a_proof_of_an_older_generation_proves_nothing() -> None:
+def test_verification_of_an_older_generation_is_ignored() -> None:
     here = world(OTHER)
     ready = build.condition("Ready", "True", "Withdrawn")
     for generation, outlook in ((1, ReleaseStatus.VERIFIED), (2, ReleaseStatus.UNVERIFIED)):

@@ -1,4 +1,4 @@
-"""Composition of withdrawals: who is accepted, what stands in the ledger, and that no obligation is ever lost."""
+"""Tests for the acceptance of RecordWithdrawals and their entries in the ZoneUnit."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ def main_spec(composition: Composition) -> ZoneUnitSpec:
     return composition.parts[0]
 
 
-def ledger(*claims: RecordWithdrawal, **more: Any) -> ZoneUnit:
-    """Part 0 as these claims were composed into it."""
+def composed_unit(*claims: RecordWithdrawal, **more: Any) -> ZoneUnit:
+    """Return part 0 after composing these withdrawals."""
     return build.unit(main_spec(compose(inputs(*claims, **more))))
 
 
-def test_an_accepted_withdrawal_stands_in_part_0() -> None:
+def test_accepted_withdrawal_is_added_to_part_0() -> None:
     claim = withdrawal()
     composition = compose(inputs(claim))
     assert composition.inventory.acceptances[claim.key].reason is WithdrawalReason.ACCEPTED
@@ -54,12 +54,12 @@ def test_an_accepted_withdrawal_stands_in_part_0() -> None:
     }
 
 
-def test_an_ipv6_address_is_looked_for_in_aaaa_records() -> None:
+def test_ipv6_withdrawal_has_type_aaaa() -> None:
     (item,) = main_spec(compose(inputs(withdrawal(address="2001:db8::1")))).withdrawals
     assert item.type == "AAAA"
 
 
-def test_a_withdrawal_neither_reserves_nor_hinders_a_record_of_the_name() -> None:
+def test_withdrawal_does_not_conflict_with_a_record_set() -> None:
     claim, record = withdrawal(), build.record_set("www")
     composition = compose(replace(inputs(claim), record_sets=(record,)))
     assert composition.record_results[record.key].accepted
@@ -80,11 +80,11 @@ def test_a_withdrawal_neither_reserves_nor_hinders_a_record_of_the_name() -> Non
         withdrawal(provider={**build.PROVIDER, "version": "v9"}),
     ],
 )
-def test_what_cannot_be_observed_is_invalid(claim: RecordWithdrawal) -> None:
+def test_invalid_name_label_or_provider_is_rejected(claim: RecordWithdrawal) -> None:
     assert acceptance(inputs(claim), claim).reason is WithdrawalReason.INVALID_WITHDRAWAL
 
 
-def test_a_malformed_claim_stays_out_of_the_ledger_and_a_rejected_one_stands_there_disallowed() -> None:
+def test_malformed_withdrawal_is_omitted_and_denied_one_is_disallowed() -> None:
     malformed, rejected = withdrawal("a", owner="WWW"), withdrawal("b", namespace="shop")
     (item,) = main_spec(compose(inputs(malformed, rejected))).withdrawals
     assert (item.claim_name, item.allowed) == ("b", False)
@@ -100,21 +100,21 @@ def test_a_malformed_claim_stays_out_of_the_ledger_and_a_rejected_one_stands_the
         {"provider": None},
     ],
 )
-def test_a_binding_that_cannot_be_told_is_an_objection_and_never_unknown(more: dict[str, Any]) -> None:
+def test_unresolved_dependency_sets_accepted_false_not_unknown(more: dict[str, Any]) -> None:
     claim = withdrawal()
     found = acceptance(inputs(claim, **more), claim)
     assert found.reason is WithdrawalReason.INVALID_WITHDRAWAL
     assert found.status == "False"
 
 
-def test_a_deleting_ledger_binds_nothing() -> None:
+def test_withdrawal_is_rejected_when_the_zone_unit_is_terminating() -> None:
     claim = withdrawal()
-    unit = ledger(claim)
+    unit = composed_unit(claim)
     leaving = build.unit(unit.spec, metadata=build.deleting())
     assert acceptance(inputs(claim, units=[leaving]), claim).reason is WithdrawalReason.INVALID_WITHDRAWAL
 
 
-def test_a_zone_that_the_class_does_not_let_in_is_not_allowed() -> None:
+def test_withdrawal_is_not_allowed_when_the_class_denies_the_zone() -> None:
     claim = withdrawal()
     elsewhere = build.zone_class(
         allowedZones={"namespaces": {"from": "Selector", "selector": {"matchLabels": {"a": "b"}}}}
@@ -123,7 +123,7 @@ def test_a_zone_that_the_class_does_not_let_in_is_not_allowed() -> None:
 
 
 @pytest.mark.parametrize("version", ["served", "storage"])
-def test_both_the_served_and_the_storage_version_must_support_withdrawals(version: str) -> None:
+def test_served_and_storage_versions_must_support_withdrawals(version: str) -> None:
     support = {"recordWithdrawal": provider().spec.versions[0].record_withdrawal.dump()}  # type: ignore[union-attr] # it is there
     claim = withdrawal()
     versions = {"served": support, "storage": support, version: {}}
@@ -155,16 +155,16 @@ def test_other_namespaces_and_wildcards_need_a_grant(
     assert "RecordSet" not in found.message
 
 
-def test_a_wildcard_of_the_zones_own_namespace_is_granted_like_that_of_another_one() -> None:
+def test_grant_allows_a_wildcard_in_the_zone_namespace() -> None:
     claim = withdrawal(owner="*.app")
     grant = {**GRANT, "namespaces": {"selector": {"matchLabels": {"team": "dns"}}}}
     zone = build.zone(allowedRecordSets=[grant])
     assert acceptance(inputs(claim, zone=zone, labels={"team": {"team": "dns"}}), claim).accepted
 
 
-def test_a_rejected_claim_keeps_its_place_without_a_waiver() -> None:
+def test_rejected_withdrawal_keeps_its_entry_but_loses_its_waiver() -> None:
     claim = withdrawal()
-    before = ledger(claim, waivers=[waiver(claim)])
+    before = composed_unit(claim, waivers=[waiver(claim)])
     assert before.spec.withdrawals[0].waiver is not None
     refused = build.zone_class(accepted=("False", "InvalidParameters"))
     (item,) = main_spec(compose(inputs(claim, units=[before], waivers=[waiver(claim)], zone_class=refused))).withdrawals
@@ -182,10 +182,10 @@ def test_256_withdrawals_are_accepted() -> None:
     assert len(main_spec(composition).withdrawals) == 256
 
 
-def test_257_withdrawals_refuse_the_inventory_as_a_whole_and_lose_none() -> None:
+def test_exceeding_the_limit_rejects_all_withdrawals_but_keeps_entries() -> None:
     claims = many(257)
     released = waiver(claims[3])
-    before = ledger(*claims[:256], waivers=[released])
+    before = composed_unit(*claims[:256], waivers=[released])
     assert before.spec.withdrawals[3].waiver is not None
     composition = compose(inputs(*claims, units=[before], waivers=[released]))
     said = composition.inventory.acceptances
@@ -194,32 +194,32 @@ def test_257_withdrawals_refuse_the_inventory_as_a_whole_and_lose_none() -> None
     kept = main_spec(composition).withdrawals
     assert [item.claim_name for item in kept] == [claim.meta.name for claim in claims[:256]]
     assert {(item.allowed, item.waiver) for item in kept} == {(False, None)}
-    # One of them is archived: all others are accepted again.
+    # Deleting one brings the zone back within the limit.
     again = compose(inputs(*claims[1:], units=[build.unit(main_spec(composition))], waivers=[released]))
     assert all(each.accepted for each in again.inventory.acceptances.values())
     assert len(main_spec(again).withdrawals) == 256
 
 
-def test_257_withdrawals_without_a_ledger_before_put_nothing_into_it() -> None:
+def test_exceeding_the_limit_adds_no_entries() -> None:
     composition = compose(inputs(*many(257)))
     assert main_spec(composition).withdrawals == ()
 
 
-def test_a_claim_that_has_gone_leaves_the_ledger() -> None:
-    before = ledger(withdrawal("a"), withdrawal("b"))
+def test_deleted_withdrawal_is_removed_from_the_zone_unit() -> None:
+    before = composed_unit(withdrawal("a"), withdrawal("b"))
     composition = compose(inputs(withdrawal("b"), units=[before]))
     assert [item.claim_name for item in main_spec(composition).withdrawals] == ["b"]
 
 
-def test_without_its_zone_a_ledger_is_left_as_it_is() -> None:
+def test_zone_unit_is_unchanged_when_the_zone_is_missing() -> None:
     claim = withdrawal()
-    before = ledger(claim)
+    before = composed_unit(claim)
     composition = compose(inputs(claim, units=[before], zone=None))
     assert composition.parts is None
     assert not composition.delete_units
 
 
-def test_the_first_matching_waiver_by_namespace_and_name_wins() -> None:
+def test_first_matching_waiver_by_name_is_used() -> None:
     claim = withdrawal()
     waivers = [
         waiver(claim, "c"),
@@ -248,13 +248,13 @@ def test_the_first_matching_waiver_by_namespace_and_name_wins() -> None:
         {"metadata": {"namespace": "shop"}},
     ],
 )
-def test_a_waiver_that_differs_in_one_thing_releases_nothing(difference: dict[str, Any]) -> None:
+def test_mismatched_waiver_is_ignored(difference: dict[str, Any]) -> None:
     claim = withdrawal()
     (item,) = main_spec(compose(inputs(claim, waivers=[waiver(claim, **difference)]))).withdrawals
     assert item.waiver is None
 
 
-def test_the_digest_is_that_of_the_spec_as_sorted_json_without_spaces() -> None:
+def test_spec_digest_hashes_compact_sorted_json() -> None:
     text = (
         '{"address":"192.0.2.1","name":"www","provider":{"name":"hosted.dns.appthrust.io","version":"v1alpha1"},'
         '"zoneRef":{"name":"example","namespace":"team"}}'
@@ -262,9 +262,9 @@ def test_the_digest_is_that_of_the_spec_as_sorted_json_without_spaces() -> None:
     assert spec_digest(withdrawal()) == f"sha256:{hashlib.sha256(text.encode()).hexdigest()}"
 
 
-def test_a_deleting_zone_waits_for_its_withdrawals_and_goes_on_composing_them() -> None:
+def test_terminating_zone_waits_for_withdrawals_and_applies_waivers() -> None:
     claim = withdrawal()
-    before = ledger(claim)
+    before = composed_unit(claim)
     leaving = build.zone(build.deleting(generation=2))
     waits = compose(inputs(claim, zone=leaving, units=[before]))
     assert not waits.delete_units
@@ -277,51 +277,50 @@ def test_a_deleting_zone_waits_for_its_withdrawals_and_goes_on_composing_them() 
     assert archived.delete_units
 
 
-def test_a_zone_that_is_not_accepted_is_held_by_its_withdrawals_too() -> None:
+def test_unaccepted_zone_with_withdrawals_gets_a_finalizer() -> None:
     claim = withdrawal()
     assert compose(inputs(claim, zone_class=None)).zone_needs_finalizer
 
 
-def test_of_257_withdrawals_those_that_have_gone_leave_the_ledger_all_the_same() -> None:
+def test_deleted_withdrawal_is_removed_even_over_the_limit() -> None:
     claims = many(258)
-    composition = compose(inputs(*claims[1:], units=[ledger(*claims[:256])]))
+    composition = compose(inputs(*claims[1:], units=[composed_unit(*claims[:256])]))
     assert [item.claim_name for item in main_spec(composition).withdrawals] == [
         claim.meta.name for claim in claims[1:256]
     ]
 
 
-def test_a_claim_that_became_malformed_keeps_its_place_in_the_ledger() -> None:
-    """It came around admission; what it was observed for is not given up."""
+def test_withdrawal_that_becomes_malformed_keeps_its_entry() -> None:
     claim = withdrawal()
     broken = withdrawal(metadata={"labels": {}})
-    composition = compose(inputs(broken, units=[ledger(claim)]))
+    composition = compose(inputs(broken, units=[composed_unit(claim)]))
     assert not composition.inventory.acceptances[claim.key].accepted
     assert [(item.claim_name, item.allowed) for item in main_spec(composition).withdrawals] == [("old-ip", False)]
 
 
-def test_an_address_in_another_form_is_invalid() -> None:
+def test_non_canonical_address_is_rejected() -> None:
     claim = withdrawal(address="2001:DB8::1", metadata={"labels": {ADDRESS_LABEL: address_label("2001:db8::1")}})
     said = acceptance(inputs(claim), claim)
     assert (said.reason, said.message.partition(":")[0]) == (WithdrawalReason.INVALID_WITHDRAWAL, "spec.address")
 
 
-def test_a_namespace_whose_labels_are_not_known_is_told() -> None:
+def test_uncached_namespace_is_reported() -> None:
     claim = withdrawal(namespace="shop")
     said = acceptance(inputs(claim, labels={"team": {}}), claim)
     assert said.message == "The labels of namespace shop are not known."
 
 
-def test_a_ledger_of_another_generation_of_its_zone_binds_nothing() -> None:
+def test_withdrawal_is_rejected_when_the_zone_unit_is_stale() -> None:
     claim = withdrawal()
     found = inputs(claim)
     tomorrow = main_spec(compose(inputs()))
     assert compose_withdrawals(found, tomorrow).acceptances[claim.key].accepted
     older = tomorrow.model_copy(update={"zone": tomorrow.zone.model_copy(update={"observed_generation": 0})})
     said = compose_withdrawals(found, older).acceptances[claim.key]
-    assert said.message == "The ledger of Zone team/example is not composed for its generation 1."
+    assert said.message == "The ZoneUnit has not been updated to generation 1 of Zone team/example."
 
 
-def test_a_name_that_is_too_long_for_the_zone_is_refused() -> None:
+def test_name_too_long_for_the_zone_is_rejected() -> None:
     claim = withdrawal(owner=".".join(["a" * 60] * 4))
     found = acceptance(inputs(claim), claim)
     assert found.reason is WithdrawalReason.INVALID_WITHDRAWAL

@@ -1,4 +1,4 @@
-"""Projection of withdrawals: each fence, with the one thing that differs, keeps a result from its claim."""
+"""Tests that only current provider results reach RecordWithdrawal status."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ OVERRIDE = (
 )
 
 
-def said(status: RecordWithdrawalStatus) -> dict[str, tuple[str, str, str]]:
+def conditions_by_type(status: RecordWithdrawalStatus) -> dict[str, tuple[str, str, str]]:
     return {each.type: (each.status.value, each.reason, each.message) for each in status.conditions}
 
 
@@ -50,11 +50,11 @@ def ground(claim: RecordWithdrawal, spec: ZoneUnitSpec, unit: ZoneUnit | None, *
     return replace(ProjectionInputs(claim, spec.withdrawals[0], unit, build.zone_class()), **more)
 
 
-def test_a_current_result_goes_over_with_its_message_and_public_evidence_only() -> None:
+def test_current_result_is_copied_without_internal_state() -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
-    assert said(status) == {
+    assert conditions_by_type(status) == {
         "Accepted": ("True", "Accepted", ""),
         "Withdrawn": ("True", "Verified", "Seen."),
         "Ready": ("True", "Withdrawn", "Seen."),
@@ -64,12 +64,12 @@ def test_a_current_result_goes_over_with_its_message_and_public_evidence_only() 
     assert status.observed_generation == 1
 
 
-def test_an_override_goes_over_with_its_waiver() -> None:
+def test_override_is_copied_when_the_waiver_matches() -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
     status = project_withdrawal(ground(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
-    assert said(status)["Ready"] == ("True", "OperatorAuthorizedRelease", "Seen.")
-    assert said(status)["OverrideAccepted"] == ("True", "OperatorAuthorizedRelease", "Seen.")
+    assert conditions_by_type(status)["Ready"] == ("True", "OperatorAuthorizedRelease", "Seen.")
+    assert conditions_by_type(status)["OverrideAccepted"] == ("True", "OperatorAuthorizedRelease", "Seen.")
 
 
 def _other_class(uid: str, generation: int) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
@@ -97,7 +97,7 @@ def _without(kind: str) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
 
 
 def _changed_item(**change: Any) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
-    """What is wanted now differs in one field from what stands in the ledger that was observed."""
+    """Make the desired item differ from the one that the provider observed."""
     return lambda spec: {"item": spec.withdrawals[0].model_copy(update=change)}
 
 
@@ -133,13 +133,13 @@ def _waiver_dump() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("fence", FENCES)
-def test_a_result_from_the_wrong_side_of_one_fence_counts_as_nothing_observed(fence: str) -> None:
+def test_stale_or_mismatched_result_is_ignored(fence: str) -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(
         ground(claim, spec, **{"unit": observed(spec), **FENCES[fence](spec)}), ACCEPTED, build.NOW
     )
-    assert said(status) == BLOCKED
+    assert conditions_by_type(status) == BLOCKED
     assert status.provider is None
 
 
@@ -154,11 +154,11 @@ def test_a_result_from_the_wrong_side_of_one_fence_counts_as_nothing_observed(fe
     ],
     ids=lambda each: next(iter(each)),
 )
-def test_an_override_by_any_other_waiver_is_kept_out(difference: dict[str, Any]) -> None:
+def test_override_from_another_waiver_is_ignored(difference: dict[str, Any]) -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
     unit = observed(spec, *OVERRIDE, waiver={**_waiver_dump(), **difference})
-    assert said(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
 @pytest.mark.parametrize(
@@ -170,62 +170,61 @@ def test_an_override_by_any_other_waiver_is_kept_out(difference: dict[str, Any])
     ],
     ids=["none", "refused", "stale"],
 )
-def test_an_override_needs_the_providers_current_word_for_it(override: dict[str, Any] | None) -> None:
+def test_override_requires_a_current_override_accepted_condition(override: dict[str, Any] | None) -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
     conditions = [build.condition(*each) for each in OVERRIDE[:2]] + ([override] if override else [])
     unit = observed(spec, conditions=conditions)
-    assert said(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
-def test_an_override_of_a_result_whose_waiver_was_taken_away_is_kept_out() -> None:
+def test_override_is_ignored_after_its_waiver_is_deleted() -> None:
     claim = withdrawal()
     waived, plain = composed(claim, waived=True), composed(claim)
     unit = observed(waived, *OVERRIDE)
-    assert said(project_withdrawal(ground(claim, plain, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(ground(claim, plain, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
-def test_a_claim_of_the_same_name_inherits_nothing() -> None:
+def test_recreated_withdrawal_does_not_inherit_the_result() -> None:
     former = withdrawal()
     spec = composed(former)
     later = withdrawal(metadata={"uid": "uid-of-a-later-one"})
     unit = observed(spec)
     item = composed(later).withdrawals[0]
     assert (
-        said(project_withdrawal(ProjectionInputs(later, item, unit, build.zone_class()), ACCEPTED, build.NOW))
+        conditions_by_type(project_withdrawal(ProjectionInputs(later, item, unit, build.zone_class()), ACCEPTED, build.NOW))
         == BLOCKED
     )
 
 
-def test_success_is_taken_back_when_the_observation_is_no_longer_current() -> None:
+def test_ready_is_cleared_when_the_result_becomes_stale() -> None:
     claim = withdrawal()
     spec = composed(claim)
     good = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
     later = replace(claim, status=good)
     status = project_withdrawal(ground(later, spec, observed(spec, generation=0)), ACCEPTED, build.NOW)
-    assert said(status) == BLOCKED
+    assert conditions_by_type(status) == BLOCKED
     ready = find_condition(status.conditions, "Ready")
     assert ready is not None
     assert ready.last_transition_time == build.NOW
 
 
-def test_an_override_that_no_waiver_stands_for_is_kept_out() -> None:
-    """Neither the item nor the result has a waiver, and the provider says all the same that it took one."""
+def test_override_without_a_waiver_is_ignored() -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(ground(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
-    assert said(status) == BLOCKED
+    assert conditions_by_type(status) == BLOCKED
 
 
-def test_a_result_without_evidence_goes_over() -> None:
+def test_result_without_provider_data_is_copied() -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(ground(claim, spec, observed(spec, provider=None)), ACCEPTED, build.NOW)
-    assert said(status)["Ready"] == ("True", "Withdrawn", "Seen.")
+    assert conditions_by_type(status)["Ready"] == ("True", "Withdrawn", "Seen.")
     assert status.provider is None
 
 
-def test_conditions_keep_their_times_and_those_that_nobody_states_any_more_go() -> None:
+def test_transition_times_are_kept_and_obsolete_conditions_removed() -> None:
     kinds = (
         ("Accepted", "True"),
         ("Withdrawn", "True"),
@@ -245,7 +244,7 @@ def test_conditions_keep_their_times_and_those_that_nobody_states_any_more_go() 
     )
 
 
-def test_an_older_word_on_an_override_does_not_go_over() -> None:
+def test_stale_override_accepted_condition_is_dropped() -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
     unit = observed(spec, ("Withdrawn", "True", "Verified"), ("Ready", "True", "Withdrawn"), OVERRIDE[2])
@@ -257,22 +256,22 @@ def test_an_older_word_on_an_override_does_not_go_over() -> None:
     told = result.model_copy(update={"conditions": tuple(old)})
     unit = replace(unit, status=unit.status.model_copy(update={"withdrawals": (told,)}))
     status = project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)
-    assert said(status).keys() == {"Accepted", "Withdrawn", "Ready"}
+    assert conditions_by_type(status).keys() == {"Accepted", "Withdrawn", "Ready"}
 
 
-def test_a_result_counts_when_there_are_other_withdrawals_beside_it() -> None:
+def test_result_is_copied_when_the_zone_has_several_withdrawals() -> None:
     claim, other = withdrawal(), withdrawal("other", "other")
     composition = compose(inputs(claim, other))
     assert composition.parts is not None
     spec = composition.parts[0]
     status = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
-    assert said(status)["Ready"] == ("True", "Withdrawn", "Seen.")
+    assert conditions_by_type(status)["Ready"] == ("True", "Withdrawn", "Seen.")
 
 
 def changed(
     claim: RecordWithdrawal, *units: ZoneUnit, undecided: RecordWithdrawal | None = None
 ) -> list[tuple[str, bool]]:
-    """Return the claims whose status is about to be written, and whether that may wait; nothing is decided about `undecided`."""
+    """Return (name, provisional) for each pending status write. `undecided` is omitted from the inventory."""
     found = inputs(claim, units=units)
     inventory = compose(found).inventory
     if undecided is not None:
@@ -286,7 +285,7 @@ def with_status(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> Reco
     return replace(claim, status=status)
 
 
-def test_a_status_is_written_when_it_changes_and_only_what_is_not_known_yet_may_wait() -> None:
+def test_status_write_is_delayed_only_when_unknown_and_not_ready() -> None:
     claim = withdrawal()
     spec = composed(claim)
     assert changed(claim) == [("old-ip", True)]
@@ -296,16 +295,16 @@ def test_a_status_is_written_when_it_changes_and_only_what_is_not_known_yet_may_
     assert changed(free, proven) == []
     assert changed(
         free, observed(spec, ("Withdrawn", "Unknown", "DNSProbeFailed"), ("Ready", "False", "DNSProbeFailed"))
-    ) == [("old-ip", False)], "nobody may go on reading that the address is free"
+    ) == [("old-ip", False)], "a stale Ready=True must be cleared at once"
     told = observed(spec, ("Withdrawn", "False", "StillPublished"), ("Ready", "False", "NotWithdrawn"))
     assert changed(claim, told) == [("old-ip", False)]
 
 
-def test_a_claim_that_nothing_is_decided_about_is_passed_over_and_no_other_with_it() -> None:
+def test_withdrawal_missing_from_the_inventory_is_skipped() -> None:
     assert changed(withdrawal("b"), undecided=withdrawal("a")) == [("b", True)]
 
 
-def test_results_stand_in_part_0_whichever_part_comes_first() -> None:
+def test_results_are_read_from_part_0_regardless_of_order() -> None:
     claim = withdrawal()
     spec = composed(claim)
     main = observed(spec.model_copy(update={"parts": (1,)}))

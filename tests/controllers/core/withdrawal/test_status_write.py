@@ -1,4 +1,4 @@
-"""Statuses as they are written: nothing of an older one stays, and only the very object that was judged gets it."""
+"""Tests for RecordWithdrawal status patches."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ CLAIM = {
 GOOD = RecordWithdrawalStatus(observed_generation=1, provider=ProviderData(data={"serial": 1}))
 
 
-async def test_a_claim_of_the_same_name_gets_nothing_of_what_was_decided_for_the_former_one(tmp_path: Path) -> None:
+async def test_status_patch_replaces_status_and_rejects_a_recreated_object(tmp_path: Path) -> None:
     async with InsecureApiServer(tmp_path) as api, Client(ClientConfig(api.url), field_manager="test") as client:
         await install(client)
         former = parse_record_withdrawal(await client.create(RECORD_WITHDRAWALS, CLAIM))

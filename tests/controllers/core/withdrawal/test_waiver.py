@@ -1,4 +1,4 @@
-"""What a waiver is told: by the claim that there is, also when there is none any more."""
+"""Tests for the Accepted condition of waivers."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from tests.kube.virtual_loop import eventually
 from tests.standalone.insecure import InsecureApiServer
 
 
-def test_a_waiver_that_names_its_claim_exactly_is_accepted() -> None:
+def test_matching_waiver_is_accepted() -> None:
     claim = withdrawal()
     status = build_status(waiver(claim, metadata={"generation": 3}), claim, build.NOW)
     (accepted,) = status.conditions
@@ -49,7 +49,7 @@ def test_a_waiver_that_names_its_claim_exactly_is_accepted() -> None:
         ({"address": "192.0.2.2"}, "spec.address"),
     ],
 )
-def test_a_waiver_is_told_what_differs(difference: dict[str, Any], field: str) -> None:
+def test_mismatched_waiver_reports_the_field(difference: dict[str, Any], field: str) -> None:
     claim = withdrawal()
     (accepted,) = build_status(waiver(claim, **difference), claim, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
@@ -57,19 +57,19 @@ def test_a_waiver_is_told_what_differs(difference: dict[str, Any], field: str) -
 
 
 @pytest.mark.parametrize("others", [withdrawal(namespace="other"), withdrawal("new-ip")], ids=["namespace", "name"])
-def test_a_waiver_does_not_count_for_the_claim_of_another_namespace_or_name(others: RecordWithdrawal) -> None:
+def test_waiver_does_not_match_another_namespace_or_name(others: RecordWithdrawal) -> None:
     claim = withdrawal()
     ref = {"name": claim.meta.name, "uid": others.meta.uid}
     told = waiver_mismatch(waiver(claim, claimRef=ref, specDigest=spec_digest(others)), others)
     assert told == "RecordWithdrawal team/old-ip does not exist."
 
 
-def test_an_address_that_is_not_canonical_releases_nothing() -> None:
+def test_waiver_with_non_canonical_address_does_not_match() -> None:
     claim = withdrawal(address="2001:DB8::1")
-    assert (waiver_mismatch(waiver(claim), claim) or "").startswith("spec.address: found 2001:DB8::1")
+    assert (waiver_mismatch(waiver(claim), claim) or "").startswith("spec.address: must be in canonical form, got 2001:DB8::1")
 
 
-def test_a_waiver_whose_claim_has_gone_is_told_so() -> None:
+def test_waiver_reports_a_missing_withdrawal() -> None:
     claim = withdrawal()
     (accepted,) = build_status(waiver(claim), None, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
@@ -81,7 +81,7 @@ def _manifest(ref: ResourceRef, name: str, spec: dict[str, Any], **labels: str) 
     return {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec}
 
 
-async def test_a_waiver_follows_its_claim_and_is_left_alone_when_nothing_is_different(tmp_path: Path) -> None:
+async def test_waiver_status_tracks_its_withdrawal_without_redundant_writes(tmp_path: Path) -> None:
     spec = withdrawal().spec.dump()
     claim = _manifest(RECORD_WITHDRAWALS, "old-ip", spec, **{ADDRESS_LABEL: address_label(spec["address"])})
 
@@ -104,19 +104,19 @@ async def test_a_waiver_follows_its_claim_and_is_left_alone_when_nothing_is_diff
         release = waiver(parse_record_withdrawal(made)).spec.dump()
         await client.create(RECORD_WITHDRAWAL_WAIVERS, _manifest(RECORD_WITHDRAWAL_WAIVERS, "release", release))
         await eventually(lambda: told() == [""])
-        far = withdrawal(namespace="default")  # its Zone is in another namespace, its waivers are not
+        far = withdrawal(namespace="default")  # waivers are looked up in the withdrawal's namespace, not the Zone's
         assert [each.meta.name for each in informers.waivers_for([far])["default"]] == ["release"]
         await client.delete(RECORD_WITHDRAWALS, namespace="default", name="old-ip")
         await eventually(lambda: told() == ["RecordWithdrawal default/old-ip does not exist."])
         await client.create(RECORD_WITHDRAWALS, claim)
-        await eventually(lambda: told() and "spec.claimRef.uid: found" in told()[0])
+        await eventually(lambda: told() and "spec.claimRef.uid: must be" in told()[0])
         before = Counter(REQUEST_COUNTS)
         (key,) = (each for each, _ in informers.waivers.items())
         await reconciler.reconcile(key)
         assert not Counter(REQUEST_COUNTS) - before
         (found,) = (each for _, each in informers.claims.items())
         another = replace(found, meta=replace(found.meta, uid="another"))
-        assert list(reconciler._keys_for_claim(Change(found.key, found, another))) == [key], "as a relist tells it"
+        assert list(reconciler._keys_for_claim(Change(found.key, found, another))) == [key], "a relist reports a recreated object as an update"
         assert list(reconciler._keys_for_claim(Change(found.key, found, found))) == []
         for each in running:
             each.cancel()

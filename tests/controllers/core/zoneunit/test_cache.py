@@ -1,4 +1,4 @@
-"""A memory of earlier decisions changes nothing: whatever happens, composing with it gives what composing afresh gives."""
+"""A property test that CompositionCache does not change the result of composition."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ ANSWERS: list[ConversionOutcome | None] = [
 
 
 def provider(number: int) -> Provider:
-    """One of several states of the Provider; the number is its generation."""
+    """Build a Provider whose rules vary with its generation, `number`."""
     conversion = {"toStorage": {"webhook": WEBHOOK} if number % 2 else {"cel": "{'options': {'raw': true}}"}}
     rules = [{"rule": "!has(self.spec.ttl) || self.spec.ttl != 13"}] if number % 3 else []
     served = {"supportedTypes": TYPES, "schemas": {"options": MODE}, "conversion": conversion, "validationRules": rules}
@@ -58,7 +58,7 @@ def provider(number: int) -> Provider:
 
 @dataclass
 class Scene:
-    """A zone's claims and surroundings, each of which may change."""
+    """The mutable inputs of one zone."""
 
     generation: int = 1
     grant: int = 1
@@ -113,27 +113,27 @@ steps = st.lists(
 
 @settings(max_examples=effort(15, full=60), deadline=None)
 @given(steps)
-def test_a_memory_changes_nothing(sequence: list[Step]) -> None:
+def test_cached_composition_equals_uncached_composition(sequence: list[Step]) -> None:
     scene, memory, parser, units = Scene(), CompositionCache(), ZoneUnitParser(), list[ZoneUnit]()
     for number, step in enumerate(sequence):
-        take(scene, step, number)
+        apply_step(scene, step, number)
         given = scene.inputs(units)
         for _ in range(2):
-            remembering, afresh = compose(given, memory), compose(given)
-            assert remembering.parts == afresh.parts
-            assert remembering.zone_result == afresh.zone_result
-            assert remembering.record_results == afresh.record_results
-            assert remembering.needs_finalizer == afresh.needs_finalizer
+            cached, uncached = compose(given, memory), compose(given)
+            assert cached.parts == uncached.parts
+            assert cached.zone_result == uncached.zone_result
+            assert cached.record_results == uncached.record_results
+            assert cached.needs_finalizer == uncached.needs_finalizer
         memory.retain({claim.key for claim in given.record_sets})
-        if afresh.parts is not None:
-            specs = afresh.parts.items()
+        if uncached.parts is not None:
+            specs = uncached.parts.items()
             units = [
                 parser({"metadata": meta("team", f"p{part}", generation=number), "spec": spec.dump(), "status": {}})
                 for part, spec in specs
             ]
 
 
-def take(scene: Scene, step: Step, number: int) -> None:
+def apply_step(scene: Scene, step: Step, number: int) -> None:
     match step:
         case ("claim", index, kind, owner, ttl, mode):
             name = f"r{index}"

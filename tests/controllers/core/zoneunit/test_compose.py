@@ -1,4 +1,4 @@
-"""Composition: what enters the ledger, what stays in it, what leaves it."""
+"""Tests for adding, keeping and removing ZoneUnit items."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def verdict(composition: Composition, claim: RecordSet) -> tuple[ConditionStatus
     return found.status, found.reason
 
 
-def test_accepted_claims_enter_the_ledger_and_are_held() -> None:
+def test_accepted_record_sets_are_added_and_need_finalizers() -> None:
     www, mail = record_set("www"), record_set("mail", "mail")
     composed = compose(inputs(www, mail))
     assert items(composed).keys() == {www.key, mail.key}
@@ -60,7 +60,7 @@ def test_accepted_claims_enter_the_ledger_and_are_held() -> None:
     assert head.provider.dump() == PROVIDER
 
 
-def test_composing_again_changes_nothing() -> None:
+def test_composition_is_idempotent() -> None:
     claims = [record_set(f"r{number}", f"w{number}") for number in range(20)]
     first = compose(inputs(*claims))
     assert compose(inputs(*claims, units=units(first))).parts == first.parts
@@ -99,7 +99,7 @@ def test_composing_again_changes_nothing() -> None:
         ),
     ],
 )
-def test_a_zone_is_judged_by_its_surroundings(
+def test_zone_acceptance_depends_on_its_class_and_provider(
     changed: dict[str, object], status: ConditionStatus, reason: Reason
 ) -> None:
     composed = compose(inputs(record_set("www"), **changed))  # type: ignore[arg-type] # one keyword of several types
@@ -110,7 +110,7 @@ def test_a_zone_is_judged_by_its_surroundings(
         assert composed.record_results[key("www")].status is status
 
 
-def test_a_zone_that_is_no_longer_accepted_keeps_its_ledger() -> None:
+def test_zone_unit_is_kept_when_the_zone_is_no_longer_accepted() -> None:
     www = record_set("www")
     before = compose(inputs(www))
     after = compose(inputs(www, zone_class=None, units=units(before)))
@@ -119,7 +119,7 @@ def test_a_zone_that_is_no_longer_accepted_keeps_its_ledger() -> None:
     assert after.needs_finalizer == {www.key}
 
 
-def test_without_its_zone_the_ledger_is_not_rebuilt() -> None:
+def test_zone_unit_is_unchanged_when_the_zone_is_missing() -> None:
     www, late = record_set("www"), record_set("late", "late")
     before = compose(inputs(www))
     after = compose(inputs(www, late, zone=None, units=units(before)))
@@ -128,7 +128,7 @@ def test_without_its_zone_the_ledger_is_not_rebuilt() -> None:
     assert verdict(after, www) == (UNKNOWN, Reason.ZONE_NOT_RESOLVED)
 
 
-def test_a_deletion_goes_on_without_the_zone() -> None:
+def test_record_set_deletion_proceeds_when_the_zone_is_missing() -> None:
     www = record_set("www")
     before = compose(inputs(www))
     leaving = record_set("www", metadata=deleting())
@@ -140,7 +140,7 @@ def test_a_deletion_goes_on_without_the_zone() -> None:
     assert done.needs_finalizer == frozenset()
 
 
-def test_a_deleted_claim_leaves_the_ledger_only_when_the_provider_is_done() -> None:
+def test_item_is_removed_only_after_the_provider_deletes_it() -> None:
     www = record_set("www")
     leaving = record_set("www", metadata=deleting())
     before = compose(inputs(www))
@@ -161,13 +161,13 @@ def test_a_deleted_claim_leaves_the_ledger_only_when_the_provider_is_done() -> N
     assert done.needs_finalizer == frozenset()
 
 
-def test_an_item_whose_claim_was_lost_is_kept() -> None:
+def test_item_is_kept_when_its_record_set_is_missing() -> None:
     before = compose(inputs(record_set("www")))
     after = compose(inputs(units=units(before)))
     assert items(after) == items(before)
 
 
-def test_a_newcomer_waits_for_an_owner_that_has_not_come_back() -> None:
+def test_new_record_set_waits_when_the_current_owner_is_missing() -> None:
     before = compose(inputs(record_set("lost")))
     newcomer = record_set("newcomer")
     after = compose(inputs(newcomer, units=units(before)))
@@ -177,7 +177,7 @@ def test_a_newcomer_waits_for_an_owner_that_has_not_come_back() -> None:
 
 
 @pytest.mark.parametrize("decided", [{"allowed": False}, {"deletion_requested": True}])
-def test_an_owner_keeps_its_name_from_an_older_claim_whatever_is_decided_of_its_records(
+def test_older_record_set_cannot_displace_a_disallowed_or_terminating_owner(
     decided: dict[str, bool],
 ) -> None:
     www = record_set("www")
@@ -192,7 +192,7 @@ def test_an_owner_keeps_its_name_from_an_older_claim_whatever_is_decided_of_its_
         assert verdict(after, older)[0] is (FALSE if len(owners) == 2 else UNKNOWN)
 
 
-def test_of_claims_of_one_second_the_first_namespace_wins_before_the_name_does() -> None:
+def test_creation_time_tie_is_broken_by_namespace_before_name() -> None:
     grant = [
         {
             "namespaces": {"selector": {"matchExpressions": [{"key": "x", "operator": "DoesNotExist"}]}},
@@ -205,7 +205,7 @@ def test_of_claims_of_one_second_the_first_namespace_wins_before_the_name_does()
     assert verdict(composed, second) == (FALSE, Reason.RECORD_SET_CONFLICT)
 
 
-def test_a_recreated_claim_for_another_record_waits_until_the_former_one_is_deleted() -> None:
+def test_record_set_recreated_with_a_new_name_waits_for_old_record_deletion() -> None:
     before = compose(inputs(record_set("www", "www")))
     other = record_set("www", "web")
     asked = compose(inputs(other, units=units(before)))
@@ -217,7 +217,7 @@ def test_a_recreated_claim_for_another_record_waits_until_the_former_one_is_dele
     assert items(done)[other.key].name == "web"
 
 
-def test_a_policy_that_shuts_an_owner_out_freezes_its_records() -> None:
+def test_revoked_grant_freezes_existing_records() -> None:
     grant = [
         {
             "namespaces": {"selector": {"matchLabels": {"team": "app"}}},
@@ -250,7 +250,7 @@ def test_a_policy_that_shuts_an_owner_out_freezes_its_records() -> None:
         ),
     ],
 )
-def test_refusals_across_namespaces_are_coarse(claim: RecordSet, message: str) -> None:
+def test_cross_namespace_denial_uses_a_generic_message(claim: RecordSet, message: str) -> None:
     grant = [
         {
             "namespaces": {"selector": {"matchLabels": {"team": "app"}}},
@@ -262,14 +262,14 @@ def test_refusals_across_namespaces_are_coarse(claim: RecordSet, message: str) -
     assert composed.record_results[claim.key].message == message
 
 
-def test_an_empty_selector_grants_nothing() -> None:
+def test_empty_selector_grants_nothing() -> None:
     grant = [{"namespaces": {"selector": {}}, "records": [{"name": {"pattern": ".*"}, "types": ["A"]}]}]
     claim = record_set("a", namespace="other")
     composed = compose(inputs(claim, zone=zone(allowedRecordSets=grant)))
     assert verdict(composed, claim) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
 
 
-def test_a_pattern_that_re2_refuses_grants_nothing() -> None:
+def test_invalid_re2_pattern_grants_nothing() -> None:
     grant = [
         {
             "namespaces": {"selector": {"matchExpressions": [{"key": "x", "operator": "DoesNotExist"}]}},
@@ -282,33 +282,33 @@ def test_a_pattern_that_re2_refuses_grants_nothing() -> None:
 
 
 @pytest.mark.parametrize("other", [{"version": "v2"}, {"name": "other.example"}])
-def test_a_claim_names_the_provider_and_the_version_of_its_zone(other: dict[str, str]) -> None:
+def test_record_set_provider_and_version_must_match_the_zone(other: dict[str, str]) -> None:
     claim = record_set("www", provider={**PROVIDER, **other})
     composed = compose(inputs(claim, provider=two_versions()))
     assert verdict(composed, claim) == (FALSE, Reason.PROVIDER_MISMATCH)
     assert items(composed) == {}
 
 
-def test_a_claim_that_is_of_another_zone_now_concerns_both() -> None:
+def test_changed_zone_ref_enqueues_both_zones() -> None:
     before = record_set("www")
     after = record_set("www", zoneRef={"name": "another"})
     assert set(keys_for_record_set(Change(before.key, before, after))) == {ZONE, ObjectKey("team", "another")}
 
 
-def test_a_name_too_long_for_the_zone_is_refused() -> None:
+def test_name_too_long_for_the_zone_is_rejected() -> None:
     claim = record_set("long", ".".join(["a" * 60] * 4))
     composed = compose(inputs(claim))
     assert verdict(composed, claim) == (FALSE, Reason.INVALID_ZONE_REF)
 
 
-def test_a_value_that_came_around_admission_is_refused() -> None:
+def test_invalid_address_that_bypassed_admission_is_rejected() -> None:
     claim = record_set("bad", type="A", a={"addresses": ["300.0.0.1"]})
     composed = compose(inputs(claim))
     assert verdict(composed, claim) == (FALSE, Reason.INVALID_PROVIDER_PAYLOAD)
     assert "spec.a" in composed.record_results[claim.key].message
 
 
-def test_a_deleting_zone_waits_for_owners_only() -> None:
+def test_terminating_zone_waits_only_for_record_sets_that_own_records() -> None:
     www, stranger = record_set("www"), record_set("stranger", namespace="other")
     before = compose(inputs(www))
     leaving = zone(deleting())
@@ -323,7 +323,7 @@ def test_a_deleting_zone_waits_for_owners_only() -> None:
     assert not compose(inputs(stranger, zone=leaving)).zone_needs_finalizer
 
 
-def test_a_deleting_zone_takes_no_edits_and_says_so() -> None:
+def test_terminating_zone_rejects_record_set_updates() -> None:
     claims = [record_set(name, name) for name in ("kept", "edited", "again", "going")]
     before = compose(inputs(*claims))
     edited = record_set("edited", "edited", metadata={"generation": 2}, ttl=77)
@@ -339,7 +339,7 @@ def test_a_deleting_zone_takes_no_edits_and_says_so() -> None:
 
 
 @pytest.mark.parametrize("claimed", [True, False])
-def test_a_zone_that_goes_leaves_the_ledger_of_another_domain_alone(claimed: bool) -> None:
+def test_zone_deletion_keeps_the_zone_unit_of_another_domain(claimed: bool) -> None:
     www = record_set("www")
     before = compose(inputs(www))
     claims = [www] if claimed else []
@@ -349,7 +349,7 @@ def test_a_zone_that_goes_leaves_the_ledger_of_another_domain_alone(claimed: boo
     assert after.parts is None
 
 
-def test_nothing_is_composed_while_the_former_ledger_leaves() -> None:
+def test_composition_waits_while_the_previous_zone_unit_is_terminating() -> None:
     www = record_set("www")
     before = compose(inputs(www))
     after = compose(inputs(www, record_set("new", "new"), units=units(before, metadata=deleting())))
@@ -358,7 +358,7 @@ def test_nothing_is_composed_while_the_former_ledger_leaves() -> None:
     assert after.zone_result.reason is Reason.RECONCILING
 
 
-def test_a_ledger_of_another_domain_is_not_taken_over() -> None:
+def test_zone_unit_of_another_domain_is_not_reused() -> None:
     before = compose(inputs(record_set("www")))
     after = compose(inputs(record_set("www"), zone=zone(domainName="example.org"), units=units(before)))
     assert after.zone_result is not None
@@ -388,14 +388,14 @@ CLAIMS = st.lists(
 
 
 @given(claims=CLAIMS, order=st.randoms())
-def test_the_winners_do_not_depend_on_the_order(claims: list[RecordSet], order: Random) -> None:
+def test_conflict_resolution_is_order_independent(claims: list[RecordSet], order: Random) -> None:
     shuffled = list(claims)
     order.shuffle(shuffled)
     assert compose(inputs(*claims)).parts == compose(inputs(*shuffled)).parts
 
 
 @given(claims=CLAIMS)
-def test_no_name_has_two_owners_of_a_type_or_a_cname_with_company(claims: list[RecordSet]) -> None:
+def test_zone_unit_never_has_duplicate_types_or_cname_conflicts(claims: list[RecordSet]) -> None:
     taken: dict[str, list[str]] = {}
     for item in items(compose(inputs(*claims))).values():
         taken.setdefault(item.name, []).append(item.type)
@@ -405,7 +405,7 @@ def test_no_name_has_two_owners_of_a_type_or_a_cname_with_company(claims: list[R
 
 
 @given(first=CLAIMS, second=CLAIMS)
-def test_an_owner_is_never_displaced(first: list[RecordSet], second: list[RecordSet]) -> None:
+def test_existing_owner_is_never_displaced(first: list[RecordSet], second: list[RecordSet]) -> None:
     before = compose(inputs(*first))
     owned = items(before)
     later = {claim.key: claim for claim in second} | {claim.key: claim for claim in first}
@@ -413,7 +413,7 @@ def test_an_owner_is_never_displaced(first: list[RecordSet], second: list[Record
     assert {key: items(after)[key] for key in owned} == owned
 
 
-def test_the_loser_is_told_who_owns_the_record() -> None:
+def test_conflict_message_names_the_owner() -> None:
     old = record_set("old", metadata={"creationTimestamp": "2026-11-01T00:00:00Z"})
     new = record_set("new", metadata={"creationTimestamp": "2026-11-02T00:00:00Z"})
     alias = record_set(

@@ -1,4 +1,4 @@
-"""The composer on an API: when a status that may only be on its way is written, and when it looks again."""
+"""Tests for the writes and requeues of CoreReconciler against the embedded API server."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ WAIT_S = 60.0
 
 
 class CountingRecorder(EventRecorder):
-    """A recorder that notes each event it is told of, also one that is told again."""
+    """A recorder that keeps every event, including duplicates."""
 
     def __init__(self, client: Client) -> None:
         super().__init__(client, "test")
@@ -57,7 +57,7 @@ class CountingRecorder(EventRecorder):
     def event(
         self,
         regarding: ObjectReference,
-        type: EventType | str,  # noqa: A002 - the API's own word
+        type: EventType | str,    # noqa: A002 - the Kubernetes field name
         reason: str,
         message: str,
         related: ObjectReference | None = None,
@@ -65,8 +65,8 @@ class CountingRecorder(EventRecorder):
         self.told.append(f"{regarding.kind} {reason}")
 
 
-class Bench:
-    """A composer with a clock in the test's hand; it reconciles only when the test says so."""
+class Harness:
+    """A CoreReconciler with a fake clock that reconciles only on demand."""
 
     def __init__(self, client: Client) -> None:
         self.client = client
@@ -80,7 +80,7 @@ class Bench:
             namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
         )
         self.core.register_indexes()
-        self._following: list[asyncio.Task[None]] = []
+        self._tasks: list[asyncio.Task[None]] = []
         self.recorder = CountingRecorder(client)
         self.today: datetime = utc_now()
         self._composer = CoreReconciler(
@@ -92,19 +92,18 @@ class Bench:
         core = self.core
         return core.providers, core.zone_classes, core.zones, core.record_sets, core.zone_units, core.namespaces
 
-    async def follow(self, tasks: asyncio.TaskGroup) -> None:
-        """Run the caches."""
-        self._following = [tasks.create_task(each.run()) for each in self.informers]
+    async def start_informers(self, tasks: asyncio.TaskGroup) -> None:
+        self._tasks = [tasks.create_task(each.run()) for each in self.informers]
         for each in self.informers:
             await each.synced.wait()
 
-    def stop_following(self) -> None:
-        """Leave the caches as they are, whatever happens from now on."""
-        for task in self._following:
+    def stop_informers(self) -> None:
+        """Stop the informers so that their caches become stale."""
+        for task in self._tasks:
             task.cancel()
 
     async def reconcile_at(self, after_s: float, key: ObjectKey = ZONE) -> float | None:
-        """Reconcile that long after the start; returns when the zone is to be looked at again, in seconds from then."""
+        """Reconcile at `after_s` on the fake clock and return the requeue delay, if any."""
         self.now = 1000.0 + after_s
         again = await self._composer.reconcile(key)
         assert again is None or isinstance(again, Requeue)
@@ -126,7 +125,7 @@ class Bench:
         await until(lambda: bool((found := self.core.zone_classes.get(key)) and found.status.conditions))
 
     async def until_seen(self, ref: ResourceRef, key: ObjectKey, version: str) -> None:
-        """Wait until the cache of a resource shows a version of an object."""
+        """Wait until the informer cache has this resourceVersion."""
         refs = (PROVIDERS, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS, NAMESPACES)
         informer = self.informers[refs.index(ref)]
 
@@ -137,8 +136,8 @@ class Bench:
 
         await until(shows)
 
-    async def taken_up(self) -> set[ObjectKey]:
-        """Return the zones that wait for being looked at, which they do no longer."""
+    async def drain_queue(self) -> set[ObjectKey]:
+        """Empty the work queue and return its keys."""
         queue, found = self._composer.controller.queue, set()
         while len(queue):
             found.add(key := await queue.get())
@@ -150,185 +149,183 @@ class Bench:
 
 
 @pytest.fixture
-async def bench(tmp_path: Path) -> AsyncIterator[Bench]:
+async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
     async with InsecureApiServer(tmp_path) as api, Client(ClientConfig(api.url)) as client:
         for definition in custom_resource_definitions():
             await client.create(DEFINITIONS, definition)
         await _until_served(client)
         await client.create(PROVIDERS, provider_manifest())
-        bench = Bench(client)
+        harness = Harness(client)
         async with asyncio.TaskGroup() as tasks:
-            await bench.follow(tasks)
-            yield bench
-            bench.stop_following()
+            await harness.start_informers(tasks)
+            yield harness
+            harness.stop_informers()
 
 
-async def test_overlapping_zones_are_not_admitted_from_a_stale_cache(bench: Bench) -> None:
+async def test_overlapping_zones_are_not_admitted_from_a_stale_cache(harness: Harness) -> None:
     other = ObjectKey("default", "other")
-    await bench.create_accepted_class("class")
+    await harness.create_accepted_class("class")
     for key in (ZONE, other):
-        await bench.create(
+        await harness.create(
             ZONES, key, {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}
         )
-    bench.stop_following()
-    await asyncio.gather(bench.reconcile_at(0), bench.reconcile_at(0, other))
-    assert await bench.reconcile_at(0, other) == CONFLICT_RETRY_S
-    assert len((await bench.client.list(ZONE_UNITS)).items) == 1
+    harness.stop_informers()
+    await asyncio.gather(harness.reconcile_at(0), harness.reconcile_at(0, other))
+    assert await harness.reconcile_at(0, other) == CONFLICT_RETRY_S
+    assert len((await harness.client.list(ZONE_UNITS)).items) == 1
 
 
-async def test_what_may_be_on_its_way_is_told_when_its_own_time_has_come(bench: Bench) -> None:
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "none"}, "provider": PROVIDER})
-    assert await bench.reconcile_at(0) == PROVISIONAL_STATUS_DELAY_S
-    await bench.create(RECORD_SETS, CLAIM, WWW)
+async def test_provisional_status_is_delayed_per_object(harness: Harness) -> None:
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "none"}, "provider": PROVIDER})
+    assert await harness.reconcile_at(0) == PROVISIONAL_STATUS_DELAY_S
+    await harness.create(RECORD_SETS, CLAIM, WWW)
 
-    assert await bench.reconcile_at(0.75) == 0.25
-    assert not await bench.has_status(ZONES, ZONE)
+    assert await harness.reconcile_at(0.75) == 0.25
+    assert not await harness.has_status(ZONES, ZONE)
 
-    assert await bench.reconcile_at(1) == 0.75
-    assert await bench.has_status(ZONES, ZONE)
-    assert not await bench.has_status(RECORD_SETS, CLAIM)
-    await until(lambda: bool((zone := bench.core.zones.get(ZONE)) and zone.status.conditions))
+    assert await harness.reconcile_at(1) == 0.75
+    assert await harness.has_status(ZONES, ZONE)
+    assert not await harness.has_status(RECORD_SETS, CLAIM)
+    await until(lambda: bool((zone := harness.core.zones.get(ZONE)) and zone.status.conditions))
 
-    assert await bench.reconcile_at(1.75) is None
-    assert await bench.has_status(RECORD_SETS, CLAIM)
+    assert await harness.reconcile_at(1.75) is None
+    assert await harness.has_status(RECORD_SETS, CLAIM)
 
 
 @pytest.mark.parametrize("how", ["gone", "edited"])
-async def test_a_claim_that_changed_before_it_was_held_is_left_for_the_next_time(bench: Bench, how: str) -> None:
-    """The others go on: whoever edits a claim all the time holds up nobody but himself."""
-    await bench.create_accepted_class("hosted")
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
-    await bench.create(RECORD_SETS, CLAIM, WWW)
+async def test_finalizer_conflict_requeues_without_blocking_other_record_sets(harness: Harness, how: str) -> None:
+    await harness.create_accepted_class("hosted")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(RECORD_SETS, CLAIM, WWW)
     other = ObjectKey(CLAIM.namespace, "other")
-    await bench.create(RECORD_SETS, other, {**WWW, "name": "other"})
-    bench.stop_following()
+    await harness.create(RECORD_SETS, other, {**WWW, "name": "other"})
+    harness.stop_informers()
     if how == "gone":
-        await bench.client.delete(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
+        await harness.client.delete(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
     else:
         edited = {"metadata": {"annotations": {"edited": "just now"}}}
-        await bench.client.patch_merge(RECORD_SETS, edited, namespace=CLAIM.namespace, name=CLAIM.name)
+        await harness.client.patch_merge(RECORD_SETS, edited, namespace=CLAIM.namespace, name=CLAIM.name)
 
-    assert await bench.reconcile_at(0) == CONFLICT_RETRY_S
+    assert await harness.reconcile_at(0) == CONFLICT_RETRY_S
 
-    (unit,) = (await bench.client.list(ZONE_UNITS)).items
+    (unit,) = (await harness.client.list(ZONE_UNITS)).items
     assert [item["recordSetName"] for item in unit["spec"]["recordSets"]] == ["other"]
 
 
-async def test_a_status_is_not_written_to_a_claim_that_came_under_the_name(bench: Bench) -> None:
-    await bench.create(RECORD_SETS, CLAIM, WWW)
-    await bench.reconcile_at(0)
-    bench.stop_following()
-    await bench.client.delete(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
+async def test_status_is_not_written_to_a_recreated_record_set(harness: Harness) -> None:
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    await harness.reconcile_at(0)
+    harness.stop_informers()
+    await harness.client.delete(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
     metadata = {"namespace": CLAIM.namespace, "name": CLAIM.name}
     obj = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": WWW}
-    await bench.client.create(RECORD_SETS, obj)
+    await harness.client.create(RECORD_SETS, obj)
 
     with pytest.raises(Conflict):
-        await bench.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
+        await harness.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
 
-    assert not await bench.has_status(RECORD_SETS, CLAIM)
+    assert not await harness.has_status(RECORD_SETS, CLAIM)
 
 
-async def test_a_status_that_is_refused_without_a_cause_is_no_conflict(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
+async def test_status_rejection_without_causes_is_not_treated_as_a_conflict(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever meets a conflict tries again at once, and somebody's webhook may refuse for ever."""
-    await bench.create(RECORD_SETS, CLAIM, WWW)
-    await bench.reconcile_at(0)
+    """Conflicts are retried at once, which would cause a hot loop if a third-party webhook keeps rejecting."""
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    await harness.reconcile_at(0)
 
     async def refuse(*_: Any, **__: Any) -> dict[str, Any]:
         raise Invalid("no", code=422, reason="Invalid")
 
-    monkeypatch.setattr(bench.client, "patch_json", refuse)
+    monkeypatch.setattr(harness.client, "patch_json", refuse)
     with pytest.raises(Invalid):
-        await bench.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
+        await harness.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
 
 
-async def test_a_ledger_that_lost_its_finalizer_is_held_again(bench: Bench) -> None:
-    await bench.create_accepted_class("hosted")
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
-    await bench.reconcile_at(0)
-    await until(lambda: bench.core.zone_units.get(ZONE) is not None)
-    await bench.client.patch_merge(
+async def test_missing_zone_unit_finalizer_is_restored(harness: Harness) -> None:
+    await harness.create_accepted_class("hosted")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.reconcile_at(0)
+    await until(lambda: harness.core.zone_units.get(ZONE) is not None)
+    await harness.client.patch_merge(
         ZONE_UNITS, {"metadata": {"finalizers": None}}, namespace=ZONE.namespace, name=ZONE.name
     )
-    await until(lambda: bool((unit := bench.core.zone_units.get(ZONE)) and not unit.meta.finalizers))
+    await until(lambda: bool((unit := harness.core.zone_units.get(ZONE)) and not unit.meta.finalizers))
 
-    await bench.reconcile_at(0)
+    await harness.reconcile_at(0)
 
-    unit = await bench.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name)
+    unit = await harness.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name)
     assert unit["metadata"]["finalizers"] == [CORE_FINALIZER]
 
 
-async def test_an_event_tells_of_a_change_of_status_or_reason_only(bench: Bench) -> None:
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "none"}, "provider": PROVIDER})
-    await bench.create(RECORD_SETS, CLAIM, WWW)
-    await bench.reconcile_at(0)
-    await bench.reconcile_at(1)
+async def test_event_is_emitted_only_when_status_or_reason_changes(harness: Harness) -> None:
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "none"}, "provider": PROVIDER})
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    await harness.reconcile_at(0)
+    await harness.reconcile_at(1)
     told = ["Zone ZoneClassNotResolved", "RecordSet ZoneClassNotResolved"]
-    assert bench.recorder.told == told
-    await until(lambda: bool((told := bench.core.record_sets.get(CLAIM)) and told.status.conditions))
+    assert harness.recorder.told == told
+    await until(lambda: bool((told := harness.core.record_sets.get(CLAIM)) and told.status.conditions))
 
     edited = {"spec": {"ttl": 61}}
-    await bench.client.patch_merge(RECORD_SETS, edited, namespace=CLAIM.namespace, name=CLAIM.name)
-    await until(lambda: bool((claim := bench.core.record_sets.get(CLAIM)) and claim.meta.generation == 2))
-    await bench.reconcile_at(2)
-    await bench.reconcile_at(3)
+    await harness.client.patch_merge(RECORD_SETS, edited, namespace=CLAIM.namespace, name=CLAIM.name)
+    await until(lambda: bool((claim := harness.core.record_sets.get(CLAIM)) and claim.meta.generation == 2))
+    await harness.reconcile_at(2)
+    await harness.reconcile_at(3)
 
-    await until(lambda: bool((told := bench.core.record_sets.get(CLAIM)) and told.status.observed_generation == 2))
-    assert bench.recorder.told == told
+    await until(lambda: bool((told := harness.core.record_sets.get(CLAIM)) and told.status.observed_generation == 2))
+    assert harness.recorder.told == told
 
 
 @pytest.mark.parametrize("foreign", [False, True])
-async def test_a_result_that_admission_refuses_is_told_once(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch, foreign: bool
+async def test_fallback_for_a_rejected_status_is_written_once(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch, foreign: bool
 ) -> None:
-    """However often the zone is looked at, and whatever stands in the status that admission would not have let in."""
-    await bench.create_accepted_class("hosted")
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
-    await bench.create(RECORD_SETS, CLAIM, WWW)
+    await harness.create_accepted_class("hosted")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(RECORD_SETS, CLAIM, WWW)
     if foreign:
-        await _patch_status(bench, RECORD_SETS, CLAIM, {"conditions": [condition("Foreign", "True", "Found")]})
-        await until(lambda: bool((claim := bench.core.record_sets.get(CLAIM)) and claim.status.conditions))
-    await bench.reconcile_at(0)
-    await until(lambda: bool((unit := bench.core.zone_units.get(ZONE)) and unit.spec.record_sets))
+        await _patch_status(harness, RECORD_SETS, CLAIM, {"conditions": [condition("Foreign", "True", "Found")]})
+        await until(lambda: bool((claim := harness.core.record_sets.get(CLAIM)) and claim.status.conditions))
+    await harness.reconcile_at(0)
+    await until(lambda: bool((unit := harness.core.zone_units.get(ZONE)) and unit.spec.record_sets))
     results = [condition("Accepted", "True", "Accepted"), condition("Programmed", "False", "QuotaIsUsedUp")]
     result = {"recordSetNamespace": CLAIM.namespace, "recordSetName": CLAIM.name, "observedGeneration": 1}
     given = {"observedGeneration": 1, "recordSets": [{**result, "conditions": results}]}
-    await _patch_status(bench, ZONE_UNITS, ZONE, given)
-    await until(lambda: bool((unit := bench.core.zone_units.get(ZONE)) and unit.status.record_sets))
-    refusals = _refuse(monkeypatch, bench.client, "QuotaIsUsedUp", "Foreign")
+    await _patch_status(harness, ZONE_UNITS, ZONE, given)
+    await until(lambda: bool((unit := harness.core.zone_units.get(ZONE)) and unit.status.record_sets))
+    refusals = _reject_statuses(monkeypatch, harness.client, "QuotaIsUsedUp", "Foreign")
 
     versions = set()
     for after_s in range(1, 5):
-        bench.today += timedelta(hours=1)
-        again_s = await bench.reconcile_at(after_s)
-        assert again_s == REJECTION_TTL_S - max(after_s - 1 - foreign, 0), "nothing else may ever happen to the zone"
-        claim = await bench.client.get(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
+        harness.today += timedelta(hours=1)
+        again_s = await harness.reconcile_at(after_s)
+        assert again_s == REJECTION_TTL_S - max(after_s - 1 - foreign, 0), "the retry must be scheduled"
+        claim = await harness.client.get(RECORD_SETS, namespace=CLAIM.namespace, name=CLAIM.name)
         assert [each["reason"] for each in claim["status"]["conditions"]] == ["Accepted", "ReconcileError"]
         version = claim["metadata"]["resourceVersion"]
         versions.add(version)
-        await bench.until_seen(RECORD_SETS, CLAIM, version)
+        await harness.until_seen(RECORD_SETS, CLAIM, version)
 
     assert len(versions) == 1
-    # With a status that nobody has touched it is the same refusal each time, which is asked for anew after a while only.
+    # The rejection is cached, so the same status is not sent again until the entry expires.
     assert len(refusals) == 1 + foreign
-    await bench.reconcile_at(5 + REJECTION_TTL_S)
+    await harness.reconcile_at(5 + REJECTION_TTL_S)
     assert len(refusals) == 2 + foreign
 
 
-async def _patch_status(bench: Bench, ref: ResourceRef, key: ObjectKey, status: dict[str, Any]) -> None:
-    await bench.client.patch_merge(
+async def _patch_status(harness: Harness, ref: ResourceRef, key: ObjectKey, status: dict[str, Any]) -> None:
+    await harness.client.patch_merge(
         ref, {"status": status}, namespace=key.namespace, name=key.name, subresource="status"
     )
 
 
-def _refuse(monkeypatch: pytest.MonkeyPatch, client: Client, *words: str) -> list[str]:
-    """Have the API refuse statuses of RecordSets with one of these words in them, as admission does; returns what it has refused."""
+def _reject_statuses(monkeypatch: pytest.MonkeyPatch, client: Client, *words: str) -> list[str]:
+    """Reject RecordSet status patches that contain one of these strings. Return the live list of rejections."""
     write = client.patch_json
     refusals: list[str] = []
 
-    async def judged(ref: ResourceRef, operations: list[dict[str, Any]], **where: Any) -> dict[str, Any]:
+    async def reject_matching(ref: ResourceRef, operations: list[dict[str, Any]], **where: Any) -> dict[str, Any]:
         if ref is RECORD_SETS and (found := [each for each in words if f"'{each}'" in str(operations)]):
             message = f"found {found[0]}"
             refusals.append(message)
@@ -336,33 +333,33 @@ def _refuse(monkeypatch: pytest.MonkeyPatch, client: Client, *words: str) -> lis
             raise Invalid(message, code=422, reason="Invalid", causes=(cause,))
         return await write(ref, operations, **where)
 
-    monkeypatch.setattr(client, "patch_json", judged)
+    monkeypatch.setattr(client, "patch_json", reject_matching)
     return refusals
 
 
-async def test_what_was_written_and_is_not_seen_yet_is_waited_for(bench: Bench) -> None:
-    await bench.create_accepted_class("hosted")
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
-    bench.stop_following()
-    await bench.reconcile_at(0)
-    unit = await bench.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name)
+async def test_reconcile_waits_until_the_cache_shows_its_last_write(harness: Harness) -> None:
+    await harness.create_accepted_class("hosted")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    harness.stop_informers()
+    await harness.reconcile_at(0)
+    unit = await harness.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name)
 
-    assert await bench.reconcile_at(0.5) == PROVISIONAL_STATUS_DELAY_S
+    assert await harness.reconcile_at(0.5) == PROVISIONAL_STATUS_DELAY_S
 
-    assert await bench.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name) == unit
+    assert await harness.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name) == unit
 
 
-async def test_a_change_of_anything_that_a_zone_rests_on_is_taken_up(bench: Bench) -> None:
-    await bench.create_accepted_class("hosted")
-    await bench.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> None:
+    await harness.create_accepted_class("hosted")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
     away = ObjectKey("away", CLAIM.name)
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": away.namespace}}
-    await bench.client.create(NAMESPACES, namespace)
-    await bench.create(RECORD_SETS, away, {**WWW, "zoneRef": {"namespace": ZONE.namespace, "name": ZONE.name}})
-    await bench.reconcile_at(0)
-    await until(lambda: bench.core.zone_units.get(ZONE) is not None)
-    await until(lambda: bool((held := bench.core.zones.get(ZONE)) and held.meta.finalizers))
-    await until(lambda: bool((told := bench.core.record_sets.get(away)) and told.status.conditions))
+    await harness.client.create(NAMESPACES, namespace)
+    await harness.create(RECORD_SETS, away, {**WWW, "zoneRef": {"namespace": ZONE.namespace, "name": ZONE.name}})
+    await harness.reconcile_at(0)
+    await until(lambda: harness.core.zone_units.get(ZONE) is not None)
+    await until(lambda: bool((cached := harness.core.zones.get(ZONE)) and cached.meta.finalizers))
+    await until(lambda: bool((told := harness.core.record_sets.get(away)) and told.status.conditions))
     refused = {"status": {"conditions": [condition("Accepted", "False", "DeniedByPolicy")]}}
     labelled = {"metadata": {"labels": {"dns": "yes"}}}
     for ref, key, patch, subresource in (
@@ -373,24 +370,24 @@ async def test_a_change_of_anything_that_a_zone_rests_on_is_taken_up(bench: Benc
         (NAMESPACES, ObjectKey("", away.namespace), labelled, None),
         (RECORD_SETS, away, {"spec": {"ttl": 61}}, None),
     ):
-        await bench.taken_up()
-        changed = await bench.client.patch_merge(
+        await harness.drain_queue()
+        changed = await harness.client.patch_merge(
             ref, patch, name=key.name, namespace=key.namespace, subresource=subresource
         )
-        await bench.until_seen(ref, key, changed["metadata"]["resourceVersion"])
-        assert ZONE in await bench.taken_up(), ref.kind
+        await harness.until_seen(ref, key, changed["metadata"]["resourceVersion"])
+        assert ZONE in await harness.drain_queue(), ref.kind
 
 
-async def until(holds: Callable[[], bool]) -> None:
+async def until(predicate: Callable[[], bool]) -> None:
     async with asyncio.timeout(WAIT_S):
-        while not holds():  # noqa: ASYNC110 - several caches, any of which may be the one
+        while not predicate():    # noqa: ASYNC110 - the predicate may depend on several caches
             await asyncio.sleep(0.005)
 
 
 async def _until_served(client: Client) -> None:
     async with asyncio.timeout(WAIT_S):
         for ref in (PROVIDERS, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS):
-            while not await _is_served(client, ref):  # noqa: ASYNC110 - only the API knows
+            while not await _is_served(client, ref):    # noqa: ASYNC110 - there is no event to wait for
                 await asyncio.sleep(0.02)
 
 

@@ -1,4 +1,4 @@
-"""The composer on an API with a conversion webhook behind real TLS: what its claims are told and what its ledger holds."""
+"""Tests for CoreReconciler with the embedded API server and an HTTPS conversion webhook."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ DEFINITIONS = ResourceRef(
 )
 LIMIT_S = 60.0
 Object = dict[str, Any]
-Told = tuple[str, str]
+StatusAndReason = tuple[str, str]
 
 
 class World:
-    """A running composer, its API and its webhook; classes are accepted by the test."""
+    """Helpers for a running core controller. No provider runs, so the test accepts ZoneClasses itself."""
 
     def __init__(self, client: Client, webhook: ConversionServer) -> None:
         self.client = client
@@ -54,7 +54,7 @@ class World:
         webhook.convert_payload = lambda request: {"options": {"raw": request["payload"]["options"]["mode"] == "raw"}}
 
     async def set_up(self) -> None:
-        """A Provider whose v1alpha1 is converted to v2 by the webhook, a class, and a Zone."""
+        """Create a Provider that converts v1alpha1 to v2 by webhook, a ZoneClass and a Zone."""
         await self.create(PROVIDERS, "", PROVIDER["name"], provider_spec(self.webhook.declaration()))
         await self.zone("example")
 
@@ -99,14 +99,14 @@ class World:
         found = unit["spec"].get("recordSets", ()) if unit else ()
         return next((each for each in found if each["recordSetName"] == name), None)
 
-    async def until_item(self, name: str, holds: Callable[[Object], bool], zone: str = "example") -> Object:
+    async def until_item(self, name: str, predicate: Callable[[Object], bool], zone: str = "example") -> Object:
         async with asyncio.timeout(LIMIT_S):
-            while (found := await self.item(name, zone)) is None or not holds(found):  # noqa: ASYNC110 - only the API knows
+            while (found := await self.item(name, zone)) is None or not predicate(found):    # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(0.02)
         return found
 
-    async def until_told(self, name: str, told: Told, ref: ResourceRef = RECORD_SETS) -> str:
-        """Wait until an object has an Accepted condition for its newest generation; returns the message."""
+    async def until_accepted_is(self, name: str, expected: StatusAndReason, ref: ResourceRef = RECORD_SETS) -> str:
+        """Wait for an up-to-date Accepted condition with this status and reason, and return its message."""
         last: Object | None = None
         try:
             async with asyncio.timeout(LIMIT_S):
@@ -114,7 +114,7 @@ class World:
                     last = await self.find(ref, name)
                     for each in last.get("status", {}).get("conditions", ()) if last else ():
                         fresh = each["observedGeneration"] == last["metadata"]["generation"] if last else False
-                        if each["type"] == "Accepted" and fresh and (each["status"], each["reason"]) == told:
+                        if each["type"] == "Accepted" and fresh and (each["status"], each["reason"]) == expected:
                             return str(each["message"])
                     await asyncio.sleep(0.02)
         except TimeoutError:
@@ -178,7 +178,7 @@ async def world(tmp_path: Path, authority: CertificateAuthority) -> AsyncIterato
         composer.close()
 
 
-async def test_payloads_stand_in_the_ledger_as_the_webhook_converted_them(world: World) -> None:
+async def test_zone_unit_stores_payloads_converted_by_the_webhook(world: World) -> None:
     await world.claim("www", "raw")
     await world.claim("plain", None)
     item = await world.until_item("www", lambda _: True)
@@ -206,7 +206,7 @@ async def test_payloads_stand_in_the_ledger_as_the_webhook_converted_them(world:
     assert len(world.webhook.requests) == 2
 
 
-async def test_while_the_webhook_is_down_the_ledger_stays_and_afterwards_it_goes_on(world: World) -> None:
+async def test_webhook_outage_keeps_existing_items_until_it_recovers(world: World) -> None:
     await world.claim("www", "raw")
     before = await world.until_item("www", lambda _: True)
 
@@ -217,11 +217,11 @@ async def test_while_the_webhook_is_down_the_ledger_stays_and_afterwards_it_goes
     await world.edit("www", options={"mode": "plain"}, ttl=77)
     await world.claim("new", "raw")
     await world.claim("plain", None)
-    message = await world.until_told("www", ("Unknown", "ProviderConversionUnavailable"))
+    message = await world.until_accepted_is("www", ("Unknown", "ProviderConversionUnavailable"))
     assert message == (
         "The conversion from v1alpha1 to v2 is not available: Service dns-system/convert answered with HTTP status 503."
     )
-    await world.until_told("new", ("Unknown", "ProviderConversionUnavailable"))
+    await world.until_accepted_is("new", ("Unknown", "ProviderConversionUnavailable"))
     await world.until_item("plain", lambda _: True)
     assert await world.item("www") == before
     assert await world.item("new") is None
@@ -231,96 +231,96 @@ async def test_while_the_webhook_is_down_the_ledger_stays_and_afterwards_it_goes
     await world.until_item("new", lambda item: item["options"] == {"raw": True})
 
 
-async def test_a_refusal_of_the_webhook_is_a_refusal_of_the_claim(world: World) -> None:
+async def test_permanent_webhook_failure_rejects_the_record_set(world: World) -> None:
     async def refuse(request: web.Request) -> web.StreamResponse:
         return web.json_response(failure(await uid_of(request), retryable=False, message="raw is gone"))
 
     world.webhook.handler = refuse
     await world.claim("www", "raw")
-    message = await world.until_told("www", ("False", "ProviderConversionFailed"))
+    message = await world.until_accepted_is("www", ("False", "ProviderConversionFailed"))
     assert message == "The conversion from v1alpha1 to v2 failed: the webhook says Unsupported: raw is gone."
     assert await world.item("www") is None
 
 
-async def test_an_answer_that_the_storage_version_refuses_is_a_failure(world: World) -> None:
+async def test_webhook_output_invalid_for_the_storage_version_is_rejected(world: World) -> None:
     world.webhook.convert_payload = lambda request: request["payload"]
     await world.claim("www", "raw")
-    message = await world.until_told("www", ("False", "ProviderConversionFailed"))
+    message = await world.until_accepted_is("www", ("False", "ProviderConversionFailed"))
     assert "v2 refuses what it gave: options.mode" in message
 
 
-async def test_a_payload_that_the_named_version_refuses_never_reaches_the_webhook(world: World) -> None:
+async def test_invalid_payload_is_not_sent_to_the_webhook(world: World) -> None:
     await world.claim("www", "odd")
-    message = await world.until_told("www", ("False", "InvalidProviderPayload"))
+    message = await world.until_accepted_is("www", ("False", "InvalidProviderPayload"))
     assert 'spec.options.mode: found "odd"' in message
     assert world.webhook.requests == []
 
 
-async def test_zones_do_not_wait_for_a_webhook_that_hangs(world: World) -> None:
+async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
     world.webhook.handler = hang
     stuck = [f"stuck-{number}" for number in range(8)]
     for name in stuck:
         await world.zone(name)
         await world.claim(f"{name}-www", "raw", zone=name)
-    while not world.webhook.requests:  # noqa: ASYNC110 - the webhook has no news to tell
+    while not world.webhook.requests:    # noqa: ASYNC110 - there is no event to wait for
         await asyncio.sleep(0.01)
     await world.zone("free")
     await world.claim("free-www", None, zone="free")
     await asyncio.wait_for(world.until_item("free-www", lambda _: True, zone="free"), 1.5)
     for name in stuck:
-        await world.until_told(f"{name}-www", ("Unknown", "ProviderConversionUnavailable"))
+        await world.until_accepted_is(f"{name}-www", ("Unknown", "ProviderConversionUnavailable"))
 
 
-async def test_a_provider_that_is_mended_is_asked_at_once(world: World) -> None:
+async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: World) -> None:
     bundle, world.webhook.authority = world.webhook.authority, CertificateAuthority()
     spec = provider_spec(world.webhook.declaration())
     world.webhook.authority = bundle
     await world.client.patch_merge(PROVIDERS, {"spec": spec}, name=PROVIDER["name"])
     await world.claim("www", "raw")
-    message = await world.until_told("www", ("Unknown", "ProviderConversionUnavailable"))
+    message = await world.until_accepted_is("www", ("Unknown", "ProviderConversionUnavailable"))
     assert "cannot be trusted" in message
     mended = provider_spec(world.webhook.declaration())
     await world.client.patch_merge(PROVIDERS, {"spec": mended}, name=PROVIDER["name"])
     await asyncio.wait_for(world.until_item("www", lambda _: True), 5)
 
 
-async def test_an_edit_that_the_ledger_has_no_room_for_is_told_so_and_changes_nothing(world: World) -> None:
+async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
     before = await world.until_item("first", lambda _: True)
     await world.until_item("second", lambda _: True)
     await world.edit("first", txt={"values": texts(300)})
-    message = await world.until_told("first", ("Unknown", "ReconcileError"))
+    message = await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
     assert message.startswith("The ledger has no room for it in part 0: ")
     assert await world.item("first") == before
     await world.edit("first", txt={"values": texts(2)})
     await world.until_item("first", lambda item: len(item["txt"]["values"]) == 2)
 
 
-async def test_an_edit_that_the_ledger_has_no_room_for_holds_up_no_other(world: World) -> None:
+async def test_oversized_update_does_not_block_other_record_sets(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
     for name in ("edited", "leaving"):
         await world.claim(name, "raw")
         await world.until_item(name, lambda _: True)
     await world.edit("first", txt={"values": texts(300)})
-    await world.until_told("first", ("Unknown", "ReconcileError"))
+    await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
     await world.edit("edited", ttl=77)
     await world.until_item("edited", lambda item: item["ttl"] == 77)
     await world.client.delete(RECORD_SETS, name="leaving", namespace="default")
     await world.until_item("leaving", lambda item: item["deletionRequested"])
-    await world.until_told("first", ("Unknown", "ReconcileError"))
+    await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
 
 
 def texts(count: int) -> list[str]:
-    """So many texts of 4000 octets."""
+    """Return `count` distinct strings of 4000 bytes each."""
     return [f"{number:04}" + "x" * 3996 for number in range(count)]
 
 
 async def until_served(client: Client) -> None:
     async with asyncio.timeout(LIMIT_S):
         for ref in (PROVIDERS, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS):
-            while not await is_served(client, ref):  # noqa: ASYNC110 - only the API knows
+            while not await is_served(client, ref):    # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(0.02)
 
 

@@ -1,4 +1,4 @@
-"""Plans: what is told of each zone, and that it is what composition then does."""
+"""Tests for dry-run plans and their agreement with composition."""
 
 from __future__ import annotations
 
@@ -64,8 +64,8 @@ def world(
     )
 
 
-def settled(*record_sets: RecordSet, **more: Any) -> ClusterState:
-    """A world whose ledger holds what its claims say."""
+def reconciled(*record_sets: RecordSet, **more: Any) -> ClusterState:
+    """Build a fully reconciled cluster state."""
     zones = list(more.get("zones", (zone(),)))
     labels = {"team": {}, "other": {"team": "other"}}
     composed = compose(inputs(*record_sets, zone=zones[0], labels=labels))
@@ -90,22 +90,22 @@ def changes(plan: ZoneDiff, name: str) -> dict[str, tuple[Any, Any]]:
     return {each.field: (each.before, each.after) for each in of(plan, name).changes}
 
 
-def test_nothing_changed_is_nothing_told() -> None:
-    here = settled(record_set("www"))
+def test_plan_is_empty_when_nothing_changes() -> None:
+    here = reconciled(record_set("www"))
 
     assert make_plan(here, here).zones == ()
 
 
-def test_what_is_asked_about_is_told_even_if_nothing_happens_to_it() -> None:
+def test_zone_of_a_requested_record_set_is_reported_when_unchanged() -> None:
     www = record_set("www")
-    here = settled(www, record_set("api", "api"))
+    here = reconciled(www, record_set("api", "api"))
 
     found = only(make_plan(here, here, named=[www.key]))
 
     assert (found.key, found.action, found.record_sets, found.unchanged) == (ZONE, PlanAction.NONE, (), 2)
 
 
-def test_a_new_zone_is_told_with_all_that_is_new_in_it() -> None:
+def test_new_zone_is_reported_with_its_record_sets() -> None:
     before = world(zones=(), zone_classes=())
 
     plan = make_plan(before, world(record_set("www", "www"), record_set("api", "api"), zone_classes=[zone_class(None)]))
@@ -117,7 +117,7 @@ def test_a_new_zone_is_told_with_all_that_is_new_in_it() -> None:
     assert plan.assumed == (Assumption(zone_class().key),)
 
 
-def test_a_class_that_nobody_has_judged_yet_is_not_taken_to_be_accepted() -> None:
+def test_existing_unreconciled_class_is_not_assumed_accepted() -> None:
     unjudged = zone_class(None)
     before = world(zones=(), zone_classes=[unjudged])
 
@@ -130,7 +130,7 @@ def test_a_class_that_nobody_has_judged_yet_is_not_taken_to_be_accepted() -> Non
     assert of(found, "www").action is PlanAction.NONE
 
 
-def test_a_class_that_is_mended_is_taken_to_be_accepted() -> None:
+def test_changed_class_is_assumed_accepted() -> None:
     broken = zone_class(("False", "InvalidParameters"), parameters={"a": 1})
     mended = zone_class(("False", "InvalidParameters"), parameters={"a": 2})
 
@@ -140,7 +140,7 @@ def test_a_class_that_is_mended_is_taken_to_be_accepted() -> None:
     assert effects(only(plan)) == {"www": PlanAction.CREATE}
 
 
-def test_a_class_whose_parameters_a_webhook_converts_is_told_with_the_webhook() -> None:
+def test_assumption_names_the_pending_webhook_conversion() -> None:
     both = {"zoneClass": {"schemas": {"parameters": schema(mode={"type": "string"})}}}
     served = {"zoneClass": {**both["zoneClass"], "conversion": {"toStorage": {"webhook": WEBHOOK}}}}
     providers = [two_versions(served, both)]
@@ -152,7 +152,7 @@ def test_a_class_whose_parameters_a_webhook_converts_is_told_with_the_webhook() 
     assert plan.assumed == (Assumption(new.key, asked),)
 
 
-def test_a_change_is_told_field_by_field() -> None:
+def test_update_is_reported_per_field() -> None:
     old = record_set("www", options={"proxied": True, "tags": ["a"]}, ttl=60)
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     contract = {"supportedTypes": ["A"], "schemas": {"options": {"openAPIV3Schema": schema}}}
@@ -178,17 +178,17 @@ def test_a_change_is_told_field_by_field() -> None:
     }
 
 
-def test_a_change_of_labels_is_one_of_the_claim_alone() -> None:
+def test_label_change_is_reported_as_a_metadata_change() -> None:
     old, new = record_set("www"), record_set("www", metadata={"labels": {"team": "x"}})
-    before = settled(old)
+    before = reconciled(old)
 
     found = only(make_plan(before, world(new, zone_units=before.zone_units.values())))
 
     assert changes(found, "www") == {"metadata.labels[team]": (None, "x")}
 
 
-def test_what_loses_a_name_is_told_with_the_owner() -> None:
-    before = settled(record_set("www"))
+def test_conflict_is_reported_with_the_current_owner() -> None:
+    before = reconciled(record_set("www"))
     rival = record_set("rival", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
 
     found = only(make_plan(before, world(record_set("www"), rival, zone_units=before.zone_units.values())))
@@ -200,10 +200,10 @@ def test_what_loses_a_name_is_told_with_the_owner() -> None:
     assert found.unchanged == 1
 
 
-def test_a_grant_that_is_taken_away_is_told_at_the_records_that_it_shuts_out() -> None:
+def test_revoked_grant_is_reported_on_affected_record_sets() -> None:
     granted, denied = zone(allowedRecordSets=[ANY_HOST]), zone({"generation": 2})
     guest = record_set("guest", "guest", namespace="other")
-    before = settled(guest, zones=[granted])
+    before = reconciled(guest, zones=[granted])
 
     found = only(make_plan(before, world(guest, zones=[denied], zone_units=before.zone_units.values())))
 
@@ -215,7 +215,7 @@ def test_a_grant_that_is_taken_away_is_told_at_the_records_that_it_shuts_out() -
     assert record.result.reason == "NotAllowedByZone"
 
 
-def test_labels_of_a_namespace_that_open_a_zone_are_seen() -> None:
+def test_namespace_label_change_can_admit_a_record_set() -> None:
     granted = zone(allowedRecordSets=[ANY_HOST])
     guest = record_set("guest", "guest", namespace="third")
     before = world(guest, zones=[granted], labels={"third": {}})
@@ -225,8 +225,8 @@ def test_labels_of_a_namespace_that_open_a_zone_are_seen() -> None:
     assert effects(found) == {"guest": PlanAction.CREATE}
 
 
-def test_what_goes_away_is_told_with_what_it_was() -> None:
-    before = settled(record_set("www"), record_set("api", "api"))
+def test_record_set_deletion_is_reported_with_removed_fields() -> None:
+    before = reconciled(record_set("www"), record_set("api", "api"))
     after = world(
         record_set("www", metadata=deleting()), record_set("api", "api"), zone_units=before.zone_units.values()
     )
@@ -238,14 +238,14 @@ def test_what_goes_away_is_told_with_what_it_was() -> None:
     assert found.unchanged == 1
 
 
-def test_a_zone_that_goes_away_with_nothing_in_it_is_deleted() -> None:
-    before = settled()
+def test_empty_terminating_zone_is_planned_for_deletion() -> None:
+    before = reconciled()
     after = world(zones=[zone(deleting())], zone_units=before.zone_units.values())
 
     assert only(make_plan(before, after)).action is PlanAction.DELETE
 
 
-def test_a_record_set_without_its_zone_waits() -> None:
+def test_record_set_without_a_zone_is_reported_as_unresolved() -> None:
     www = record_set("www")
 
     found = only(make_plan(world(zones=()), world(www, zones=()), named=[www.key]))
@@ -257,9 +257,9 @@ def test_a_record_set_without_its_zone_waits() -> None:
     assert (verdict.status, verdict.reason) == ("Unknown", "ZoneNotResolved")
 
 
-def test_what_was_refused_before_is_no_news_unless_asked_about() -> None:
+def test_existing_record_set_rejection_is_reported_only_on_request() -> None:
     rival = record_set("rival", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
-    before = settled(record_set("www"), rival)
+    before = reconciled(record_set("www"), rival)
     after = world(record_set("www"), rival, record_set("api", "api"), zone_units=before.zone_units.values())
 
     assert effects(only(make_plan(before, after))) == {"api": PlanAction.CREATE}
@@ -269,10 +269,10 @@ def test_what_was_refused_before_is_no_news_unless_asked_about() -> None:
     }
 
 
-def test_a_zone_that_is_refused_as_before_is_no_news() -> None:
-    rival_class = zone_class(("False", "InvalidParameters"))
-    before = world(record_set("www"), zone_classes=[rival_class])
-    after = world(record_set("www"), zone_classes=[rival_class], labels={"team": {"a": "b"}})
+def test_existing_zone_rejection_is_reported_only_on_request() -> None:
+    rejected_class = zone_class(("False", "InvalidParameters"))
+    before = world(record_set("www"), zone_classes=[rejected_class])
+    after = world(record_set("www"), zone_classes=[rejected_class], labels={"team": {"a": "b"}})
 
     assert make_plan(before, after).zones == ()
     told = only(make_plan(before, after, named_zones=[ZONE]))
@@ -288,7 +288,7 @@ json_values = st.recursive(
 
 
 @given(value=json_values)
-def test_a_value_does_not_differ_from_itself(value: Any) -> None:
+def test_diff_of_equal_values_is_empty(value: Any) -> None:
     assert list(diff_fields(value, value)) == []
 
 
@@ -296,7 +296,7 @@ def test_a_value_does_not_differ_from_itself(value: Any) -> None:
     before=st.dictionaries(st.sampled_from("abc"), json_values),
     after=st.dictionaries(st.sampled_from("abc"), json_values),
 )
-def test_changes_lead_from_one_value_to_the_other(before: dict[str, Any], after: dict[str, Any]) -> None:
+def test_applying_a_diff_produces_the_new_value(before: dict[str, Any], after: dict[str, Any]) -> None:
     leaves = dict(_leaves(before))
     for change in diff_fields(before, after):
         for known in [each for each in leaves if each == change.field or each.startswith(f"{change.field}.")]:
@@ -306,7 +306,7 @@ def test_changes_lead_from_one_value_to_the_other(before: dict[str, Any], after:
 
 
 def _leaves(value: Any, path: str = "") -> Iterable[tuple[str, Any]]:
-    """Leaves as an object has them: what is empty or None is not there."""
+    """Yield (path, value) for each leaf, skipping None and empty objects."""
     if isinstance(value, dict):
         for name, child in value.items():
             yield from _leaves(child, f"{path}.{name}" if path else name)
@@ -336,9 +336,9 @@ claim_sets = st.lists(claims, max_size=6, unique_by=lambda claim: claim.key)
 
 @settings(deadline=None, max_examples=effort(35, full=150))
 @given(first=claim_sets, second=claim_sets, granted=st.booleans())
-def test_a_plan_is_what_composition_then_does(first: list[RecordSet], second: list[RecordSet], granted: bool) -> None:
+def test_plan_matches_actual_composition(first: list[RecordSet], second: list[RecordSet], granted: bool) -> None:
     here = zone(allowedRecordSets=[ANY_HOST] if granted else [])
-    before = settled(*first, zones=[zone(allowedRecordSets=[ANY_HOST])])
+    before = reconciled(*first, zones=[zone(allowedRecordSets=[ANY_HOST])])
     after_claims = list({claim.key: claim for claim in [*first, *second]}.values())
     after = world(*after_claims, zones=[here], zone_units=before.zone_units.values())
 
@@ -366,5 +366,5 @@ def _differs(old: UnitRecordSet | None, new: UnitRecordSet | None) -> bool:
     return old.model_copy(update={"observed_generation": 0}) != new.model_copy(update={"observed_generation": 0})
 
 
-def test_a_list_is_one_value() -> None:
+def test_diff_treats_a_list_as_one_value() -> None:
     assert list(diff_fields({"a": [1, 2]}, {"a": [2]})) == [FieldChange("a", [1, 2], [2])]

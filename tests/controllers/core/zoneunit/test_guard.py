@@ -1,4 +1,4 @@
-"""The change guard: what it counts, what it holds, what confirms it, and that nothing is lost."""
+"""Tests for the change guard's threshold, exemptions, confirmation and batching."""
 
 from __future__ import annotations
 
@@ -62,8 +62,8 @@ def edited(claim: RecordSet, generation: int = 2, **spec: Any) -> RecordSet:
     return record_set(name, owner, namespace=namespace, metadata=metadata, type="A", **(spec or MOVED))
 
 
-def ledger(today: Sequence[RecordSet], **more: Any) -> list[ZoneUnit]:
-    return units(compose(inputs(*today, **more)))
+def programmed_units(existing: Sequence[RecordSet], **more: Any) -> list[ZoneUnit]:
+    return units(compose(inputs(*existing, **more)))
 
 
 def confirmed(by: str | None) -> Any:
@@ -75,7 +75,7 @@ def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
     return {item.key: item for spec in composition.parts.values() for item in spec.record_sets}
 
 
-def hold_of(composition: Composition) -> ConditionResult | None:
+def blocked_result_of(composition: Composition) -> ConditionResult | None:
     return composition.change_set.blocked_result if composition.change_set is not None else None
 
 
@@ -84,11 +84,11 @@ def hash_of(composition: Composition) -> str:
     return confirmation_hash(composition.change_set.changes)
 
 
-def step_of(count: int, of: int, change: Any = deleted, **more: Any) -> tuple[list[RecordSet], ZoneInputs]:
-    """A zone of `of` programmed record sets of which the first `count` are to change; and what it is composed of."""
-    today = claims(of)
-    after = [change(each) for each in today[:count]] + today[count:]
-    return today, inputs(*after, units=ledger(today), **{"zone_class": GUARDED, **more})
+def zone_with_changes(count: int, of: int, change: Any = deleted, **more: Any) -> tuple[list[RecordSet], ZoneInputs]:
+    """Return `of` programmed RecordSets, and inputs in which `change` is applied to the first `count`."""
+    existing = claims(of)
+    after = [change(each) for each in existing[:count]] + existing[count:]
+    return existing, inputs(*after, units=programmed_units(existing), **{"zone_class": GUARDED, **more})
 
 
 @pytest.mark.parametrize("change", [deleted, edited])
@@ -108,56 +108,56 @@ def step_of(count: int, of: int, change: Any = deleted, **more: Any) -> tuple[li
         (1, 3, {"maxPercent": 34, "minRecords": 3}, False),
     ],
 )
-def test_a_step_is_held_when_it_is_more_than_the_share(
+def test_changes_over_the_threshold_are_blocked(
     change: Any, count: int, of: int, guard: dict[str, int], held: bool
 ) -> None:
-    today, given = step_of(count, of, change, zone_class=zone_class(changeGuard=guard))
+    existing, given = zone_with_changes(count, of, change, zone_class=zone_class(changeGuard=guard))
     composed = compose(given)
-    assert composed.blocked == (frozenset(each.key for each in today[:count]) if held else frozenset())
+    assert composed.blocked == (frozenset(each.key for each in existing[:count]) if held else frozenset())
     before = {item.key: item for unit in given.units for item in unit.spec.record_sets}
     assert (items(composed) == before) is held
     assert composed.needs_finalizer == before.keys(), "every claim keeps its finalizer"
-    assert (hold_of(composed) is not None) is held
+    assert (blocked_result_of(composed) is not None) is held
 
 
-def test_no_guard_holds_nothing() -> None:
-    _, given = step_of(20, 20, zone_class=zone_class())
+def test_nothing_is_blocked_without_a_guard() -> None:
+    _, given = zone_with_changes(20, 20, zone_class=zone_class())
     composed = compose(given)
     assert (composed.change_set, composed.blocked) == (None, frozenset())
     assert all(item.deletion_requested for item in items(composed).values())
 
 
 @pytest.mark.parametrize(("count", "held"), [(60, False), (61, True)])
-def test_all_parts_of_a_ledger_count_together(count: int, held: bool) -> None:
+def test_threshold_applies_across_all_parts(count: int, held: bool) -> None:
     def text(number: int, **more: Any) -> RecordSet:
         return record_set(f"r{number:04}", f"w{number}", type="TXT", txt={"values": [f"{number}" + "x" * 3900]}, **more)
 
-    there = ledger([text(number) for number in range(200)])
-    assert len(there) > 1
+    stored = programmed_units([text(number) for number in range(200)])
+    assert len(stored) > 1
     step = 200 // count
     chosen = list(range(0, 200, step))[:count]
     after = [text(number, metadata=deleting(generation=2) if number in chosen else {}) for number in range(200)]
-    composed = compose(inputs(*after, units=there, zone_class=GUARDED))
+    composed = compose(inputs(*after, units=stored, zone_class=GUARDED))
     assert len(composed.blocked) == (count if held else 0)
-    before = {item.key: item for unit in there for item in unit.spec.record_sets}
+    before = {item.key: item for unit in stored for item in unit.spec.record_sets}
     assert (items(composed) == before) is held
 
 
-def test_the_message_has_the_counts_and_the_annotation() -> None:
-    today = claims(20)
-    after = [*(deleted(each) for each in today[:5]), *(edited(each) for each in today[5:7]), *today[7:]]
-    composed = compose(inputs(*after, units=ledger(today), zone_class=GUARDED))
-    hold = hold_of(composed)
-    assert hold is not None
-    assert (hold.status, hold.reason) == (ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING)
-    assert "5 of 20 programmed record sets would be deleted and 2 changed" in hold.message
-    assert "30 percent" in hold.message
-    assert hold.message.endswith(f"{CONFIRM_CHANGE}: {hash_of(composed)}")
-    assert {composed.record_results[each.key] for each in today[:7]} == {BLOCKED_BY_GUARD}
+def test_message_contains_counts_and_confirmation_annotation() -> None:
+    existing = claims(20)
+    after = [*(deleted(each) for each in existing[:5]), *(edited(each) for each in existing[5:7]), *existing[7:]]
+    composed = compose(inputs(*after, units=programmed_units(existing), zone_class=GUARDED))
+    guard_condition = blocked_result_of(composed)
+    assert guard_condition is not None
+    assert (guard_condition.status, guard_condition.reason) == (ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING)
+    assert "5 of 20 programmed record sets would be deleted and 2 changed" in guard_condition.message
+    assert "30 percent" in guard_condition.message
+    assert guard_condition.message.endswith(f"{CONFIRM_CHANGE}: {hash_of(composed)}")
+    assert {composed.record_results[each.key] for each in existing[:7]} == {BLOCKED_BY_GUARD}
 
 
-def test_creations_go_in_beside_what_is_held() -> None:
-    _, given = step_of(15, 20)
+def test_creations_proceed_while_other_changes_are_blocked() -> None:
+    _, given = zone_with_changes(15, 20)
     new = [record_set(f"new-{number}", f"n{number}") for number in range(30)]
     composed = compose(replace(given, record_sets=(*given.record_sets, *new)))
     assert len(composed.blocked) == 15
@@ -165,143 +165,143 @@ def test_creations_go_in_beside_what_is_held() -> None:
     assert all(composed.record_results[each.key].accepted for each in new)
 
 
-def test_creations_alone_are_no_step() -> None:
-    today = claims(10)
-    composed = compose(inputs(*claims(100), units=ledger(today), zone_class=GUARDED))
+def test_creations_are_not_counted() -> None:
+    existing = claims(10)
+    composed = compose(inputs(*claims(100), units=programmed_units(existing), zone_class=GUARDED))
     assert composed.change_set is None
     assert len(items(composed)) == 100
 
 
-def test_a_newcomer_meets_what_is_held_as_it_is() -> None:
-    _, given = step_of(10, 10)
+def test_new_record_set_conflicts_with_one_whose_deletion_is_blocked() -> None:
+    _, given = zone_with_changes(10, 10)
     rival = record_set("rival", "w0")
     composed = compose(replace(given, record_sets=(*given.record_sets, rival)))
     assert composed.record_results[rival.key].reason is Reason.RECORD_SET_CONFLICT
 
 
-def test_what_is_not_programmed_is_not_counted() -> None:
-    today = claims(20)
-    unseen = units(compose(inputs(*today)), reported=False)
-    composed = compose(inputs(*map(deleted, today), units=unseen, zone_class=GUARDED))
+def test_unprogrammed_record_sets_are_not_counted() -> None:
+    existing = claims(20)
+    unseen = units(compose(inputs(*existing)), reported=False)
+    composed = compose(inputs(*map(deleted, existing), units=unseen, zone_class=GUARDED))
     assert composed.blocked == frozenset()
 
 
-def test_deletions_under_way_are_not_counted_again() -> None:
-    today = claims(20)
-    half = [*map(deleted, today[:10]), *today[10:]]
-    going = ledger(half, units=ledger(today))
+def test_deletions_in_progress_are_not_counted_again() -> None:
+    existing = claims(20)
+    half = [*map(deleted, existing[:10]), *existing[10:]]
+    going = programmed_units(half, units=programmed_units(existing))
     assert compose(inputs(*half, units=going, zone_class=GUARDED)).change_set is None
-    composed = compose(inputs(*map(deleted, today), units=going, zone_class=GUARDED))
-    assert composed.blocked == {each.key for each in today[10:]}
-    hold = hold_of(composed)
-    assert hold is not None
-    assert "10 of 10" in hold.message
+    composed = compose(inputs(*map(deleted, existing), units=going, zone_class=GUARDED))
+    assert composed.blocked == {each.key for each in existing[10:]}
+    guard_condition = blocked_result_of(composed)
+    assert guard_condition is not None
+    assert "10 of 10" in guard_condition.message
 
 
-def test_a_new_generation_with_the_same_content_is_no_change() -> None:
-    today, given = step_of(20, 20, lambda each: edited(each, a={"addresses": ["192.0.2.1"]}))
+def test_new_generation_with_unchanged_content_is_not_counted() -> None:
+    existing, given = zone_with_changes(20, 20, lambda each: edited(each, a={"addresses": ["192.0.2.1"]}))
     composed = compose(given)
     assert composed.change_set is None
     assert {item.observed_generation for item in items(composed).values()} == {2}
-    assert len(today) == 20
+    assert len(existing) == 20
 
 
-def test_claims_that_became_other_records_count_as_deletions() -> None:
-    _, given = step_of(10, 10, lambda each: record_set(each.meta.name, f"x{each.spec.name}"))
+def test_record_set_recreated_with_a_new_name_counts_as_a_deletion() -> None:
+    _, given = zone_with_changes(10, 10, lambda each: record_set(each.meta.name, f"x{each.spec.name}"))
     composed = compose(given)
     assert composed.change_set is not None
     assert {each.action for each in composed.change_set.changes} == {GuardedAction.DELETE}
     assert not any(item.deletion_requested for item in items(composed).values())
 
 
-def test_records_that_a_policy_shuts_out_are_frozen_and_not_counted() -> None:
-    today = [record_set(f"r{number}", f"w{number}", namespace="other") for number in range(20)]
+def test_revoked_grant_is_not_counted() -> None:
+    existing = [record_set(f"r{number}", f"w{number}", namespace="other") for number in range(20)]
     team = {"team": {}, "other": {"team": "other"}}
     selector = {"selector": {"matchLabels": {"team": "other"}}}
     grant = zone(allowedRecordSets=[{"namespaces": selector, "records": [{"name": {"pattern": ".*"}, "types": ["A"]}]}])
-    there = ledger(today, zone=grant, labels=team)
-    composed = compose(inputs(*today, labels=team, units=there, zone_class=GUARDED))
+    stored = programmed_units(existing, zone=grant, labels=team)
+    composed = compose(inputs(*existing, labels=team, units=stored, zone_class=GUARDED))
     assert composed.change_set is None
     assert not any(item.allowed for item in items(composed).values())
 
 
-def test_a_move_of_the_ledger_to_another_version_is_not_counted() -> None:
-    today, there = claims(20), ledger(claims(20))
-    composed = compose(inputs(*today, provider=two_versions(), units=there, zone_class=GUARDED))
+def test_storage_version_migration_is_not_counted() -> None:
+    existing, stored = claims(20), programmed_units(claims(20))
+    composed = compose(inputs(*existing, provider=two_versions(), units=stored, zone_class=GUARDED))
     assert composed.change_set is None
     assert composed.parts is not None
     assert composed.parts[0].provider.version == "v2"
 
 
-def test_a_zone_that_is_being_deleted_is_exempt() -> None:
-    _, given = step_of(20, 20, zone=zone(deleting()))
+def test_terminating_zone_is_exempt() -> None:
+    _, given = zone_with_changes(20, 20, zone=zone(deleting()))
     composed = compose(given)
     assert composed.change_set is None
     assert all(item.deletion_requested for item in items(composed).values())
 
 
-def test_a_namespace_that_is_being_deleted_is_exempt() -> None:
-    _, given = step_of(20, 20)
+def test_zone_in_a_terminating_namespace_is_exempt() -> None:
+    _, given = zone_with_changes(20, 20)
     composed = compose(replace(given, terminating_namespaces=frozenset({ZONE.namespace})))
     assert composed.change_set is None
     assert all(item.deletion_requested for item in items(composed).values())
 
 
-def test_claims_of_a_namespace_that_is_being_deleted_are_exempt() -> None:
+def test_record_sets_in_a_terminating_namespace_are_exempt() -> None:
     ours = claims(10)
     theirs = [record_set(f"t{number}", f"t{number}", namespace="other") for number in range(10)]
     team = {"team": {}, "other": {"team": "other"}}
     selector = {"selector": {"matchLabels": {"team": "other"}}}
     grant = zone(allowedRecordSets=[{"namespaces": selector, "records": [{"name": {"pattern": ".*"}, "types": ["A"]}]}])
-    there = ledger([*ours, *theirs], zone=grant, labels=team)
-    given = inputs(*ours, *map(deleted, theirs), zone=grant, labels=team, units=there, zone_class=GUARDED)
+    stored = programmed_units([*ours, *theirs], zone=grant, labels=team)
+    given = inputs(*ours, *map(deleted, theirs), zone=grant, labels=team, units=stored, zone_class=GUARDED)
     assert compose(given).blocked == {each.key for each in theirs}
     assert compose(replace(given, terminating_namespaces=frozenset({"other"}))).blocked == frozenset()
 
 
 @pytest.mark.parametrize("change", [deleted, edited])
-def test_exactly_what_is_confirmed_goes_through(change: Any) -> None:
-    today, given = step_of(10, 20, change)
+def test_confirmation_applies_only_to_the_exact_change_set(change: Any) -> None:
+    existing, given = zone_with_changes(10, 20, change)
     confirmation = hash_of(compose(given))
     through = compose(replace(given, zone=confirmed(confirmation)))
     assert (through.change_set, through.blocked) == (None, frozenset())
     before = {item.key: item for unit in given.units for item in unit.spec.record_sets}
-    assert {key for key, item in items(through).items() if item != before[key]} == {each.key for each in today[:10]}
+    assert {key for key, item in items(through).items() if item != before[key]} == {each.key for each in existing[:10]}
 
-    one_more = (*given.record_sets[:10], change(today[10]), *given.record_sets[11:])
+    one_more = (*given.record_sets[:10], change(existing[10]), *given.record_sets[11:])
     other = compose(replace(given, zone=confirmed(confirmation), record_sets=one_more))
     assert len(other.blocked) == 11
     assert hash_of(other) != confirmation
 
 
-def test_a_confirmation_is_of_one_step_only() -> None:
-    today, given = step_of(10, 20, edited)
+def test_confirmation_cannot_be_reused() -> None:
+    existing, given = zone_with_changes(10, 20, edited)
     confirmation = hash_of(compose(given))
-    there = units(compose(replace(given, zone=confirmed(confirmation))))
-    back = [edited(each, 3, a={"addresses": ["192.0.2.1"]}) for each in today[:10]] + today[10:]
-    assert len(compose(inputs(*back, units=there, zone=confirmed(confirmation), zone_class=GUARDED)).blocked) == 10
-    again = [edited(each, 4) for each in today[:10]] + today[10:]
-    first = ledger(back, units=there)
+    stored = units(compose(replace(given, zone=confirmed(confirmation))))
+    back = [edited(each, 3, a={"addresses": ["192.0.2.1"]}) for each in existing[:10]] + existing[10:]
+    assert len(compose(inputs(*back, units=stored, zone=confirmed(confirmation), zone_class=GUARDED)).blocked) == 10
+    again = [edited(each, 4) for each in existing[:10]] + existing[10:]
+    first = programmed_units(back, units=stored)
     assert len(compose(inputs(*again, units=first, zone=confirmed(confirmation), zone_class=GUARDED)).blocked) == 10
 
 
-def test_a_claim_that_came_back_needs_a_new_confirmation() -> None:
-    _, given = step_of(20, 20)
+def test_recreated_record_sets_need_a_new_confirmation() -> None:
+    _, given = zone_with_changes(20, 20)
     confirmation = hash_of(compose(given))
-    reborn = [replace(each, meta=replace(each.meta, uid=f"new-{each.meta.uid}")) for each in given.record_sets]
-    composed = compose(replace(given, zone=confirmed(confirmation), record_sets=tuple(reborn)))
+    recreated = [replace(each, meta=replace(each.meta, uid=f"new-{each.meta.uid}")) for each in given.record_sets]
+    composed = compose(replace(given, zone=confirmed(confirmation), record_sets=tuple(recreated)))
     assert len(composed.blocked) == 20
 
 
-def test_what_was_confirmed_and_written_in_part_goes_on() -> None:
-    today, given = step_of(20, 20)
+def test_confirmation_survives_a_partial_write() -> None:
+    existing, given = zone_with_changes(20, 20)
     memory = CompositionCache()
     agreed = confirmed(hash_of(compose(given, memory)))
     compose(replace(given, zone=agreed), memory)
-    half = ledger([*map(deleted, today[:5]), *today[5:]], units=given.units)
+    half = programmed_units([*map(deleted, existing[:5]), *existing[5:]], units=given.units)
     rest = replace(given, zone=agreed, units=tuple(half))
     assert compose(rest, memory).blocked == frozenset()
-    assert len(compose(rest).blocked) == 15, "whoever does not remember asks again"
+    assert len(compose(rest).blocked) == 15, "a restart requires a new confirmation"
 
 
 @pytest.mark.parametrize(
@@ -314,10 +314,10 @@ def test_what_was_confirmed_and_written_in_part_goes_on() -> None:
     ],
     ids=["class not accepted", "class not judged", "guard switched off", "class gone"],
 )
-def test_deletions_in_a_zone_that_is_not_accepted_are_guarded_as_long_as_there_is_a_guard(
+def test_guard_applies_to_deletions_in_an_unaccepted_zone(
     surroundings: Any, held: int
 ) -> None:
-    _, given = step_of(20, 20, zone_class=surroundings)
+    _, given = zone_with_changes(20, 20, zone_class=surroundings)
     composed = compose(given)
     assert len(composed.blocked) == held
     assert composed.needs_finalizer == {each.key for each in given.record_sets}
@@ -330,25 +330,25 @@ def test_deletions_in_a_zone_that_is_not_accepted_are_guarded_as_long_as_there_i
 
 
 @pytest.mark.parametrize("change", [deleted, edited])
-def test_nothing_is_lost_when_the_guard_is_switched_off(change: Any) -> None:
-    _, given = step_of(20, 20, change)
+def test_blocked_changes_are_applied_when_the_guard_is_removed(change: Any) -> None:
+    _, given = zone_with_changes(20, 20, change)
     assert len(compose(given).blocked) == 20
     free = compose(replace(given, zone_class=zone_class()))
     assert free == compose(replace(given, zone_class=zone_class(), batch_window_open=True))
     assert all(item.deletion_requested or item.a == edited(claims(1)[0]).spec.a for item in items(free).values())
 
 
-def test_a_small_step_waits_in_silence_while_it_is_collected() -> None:
-    today, given = step_of(1, 20)
+def test_small_change_is_deferred_while_the_batch_window_is_open() -> None:
+    existing, given = zone_with_changes(1, 20)
     composed = compose(replace(given, batch_window_open=True))
-    assert composed.blocked == {today[0].key}
-    assert hold_of(composed) is None
-    assert composed.record_results[today[0].key] == AWAITING_BATCH
+    assert composed.blocked == {existing[0].key}
+    assert blocked_result_of(composed) is None
+    assert composed.record_results[existing[0].key] == AWAITING_BATCH
     assert not any(item.deletion_requested for item in items(composed).values())
 
 
-def test_a_small_zone_is_not_collected() -> None:
-    _, given = step_of(1, 9)
+def test_zone_below_min_records_is_not_batched() -> None:
+    _, given = zone_with_changes(1, 9)
     assert compose(given).change_set is None
 
 
@@ -358,30 +358,30 @@ def test_a_small_zone_is_not_collected() -> None:
     st.integers(0, 12),
     st.booleans(),
 )
-def test_whatever_happens_a_step_is_within_bounds_or_held_whole(
+def test_change_set_is_applied_or_blocked_atomically(
     changes: list[Any], percent: int, least: int, collecting: bool
 ) -> None:
     named = list(zip(claims(len(changes)), changes, strict=True))
-    today = [claim for claim, change in named if change != "new"]
+    existing = [claim for claim, change in named if change != "new"]
     after = [change(claim) if callable(change) else claim for claim, change in named]
     guarded = zone_class(changeGuard={"maxPercent": percent, "minRecords": least})
-    there = ledger(today)
-    scene = replace(inputs(*after, units=there, zone_class=guarded), batch_window_open=collecting)
+    stored = programmed_units(existing)
+    scene = replace(inputs(*after, units=stored, zone_class=guarded), batch_window_open=collecting)
     composed, memory = compose(scene), CompositionCache()
     assert composed == compose(scene, memory) == compose(scene, memory)
-    before = {item.key: item for unit in there for item in unit.spec.record_sets}
+    before = {item.key: item for unit in stored for item in unit.spec.record_sets}
     tomorrow = items(composed)
     assert tomorrow.keys() == {claim.key for claim in after}
     asked = {claim.key for claim, change in named if callable(change)}
     altered = {key for key, item in before.items() if tomorrow[key] != item}
     assert altered in (set(), asked)
     assert composed.blocked == asked - altered
-    over = len(asked) * 100 > percent * len(today) and len(today) >= least
-    assert (hold_of(composed) is not None) is over
+    over = len(asked) * 100 > percent * len(existing) and len(existing) >= least
+    assert (blocked_result_of(composed) is not None) is over
     assert not (altered and over)
 
 
-def test_a_single_change_looks_at_few_records() -> None:
+def test_single_change_reads_only_one_result() -> None:
     class Counting(dict[ObjectKey, Any]):
         asked = 0
 
@@ -389,7 +389,7 @@ def test_a_single_change_looks_at_few_records() -> None:
             self.asked += 1
             return super().get(key, default)
 
-    _, given = step_of(1, 1000, edited)
+    _, given = zone_with_changes(1, 1000, edited)
     composed = compose(given)
     counting = Counting(composed.current.results)
     watched = replace(composed.current, results=counting)
@@ -398,7 +398,7 @@ def test_a_single_change_looks_at_few_records() -> None:
     assert counting.asked == 1
 
 
-def test_the_hash_does_not_depend_on_the_order() -> None:
+def test_hash_ignores_order_and_covers_every_field() -> None:
     changes = [GuardedChange(ObjectKey("team", f"r{n}"), GuardedAction.DELETE, f"u{n}", n) for n in range(20)]
     assert confirmation_hash(changes) == confirmation_hash(reversed(changes))
     variants: Iterable[GuardedChange] = (
@@ -411,10 +411,10 @@ def test_the_hash_does_not_depend_on_the_order() -> None:
 
 
 @pytest.mark.parametrize("change", [deleted, edited])
-def test_a_held_claim_is_told_that_it_is_held_and_what_is_programmed(change: Any) -> None:
-    today, given = step_of(20, 20, change)
+def test_blocked_record_set_reports_the_guard_and_its_programmed_generation(change: Any) -> None:
+    existing, given = zone_with_changes(20, 20, change)
     composed = compose(given)
-    key = today[0].key
+    key = existing[0].key
     claim = next(each for each in given.record_sets if each.key == key)
     verdict, item, result = composed.record_results[key], composed.current.items[key], composed.current.results[key]
     status = project_record_set(claim, ZONE, verdict, item, result, NOW, blocked=True).status
@@ -427,8 +427,8 @@ def test_a_held_claim_is_told_that_it_is_held_and_what_is_programmed(change: Any
     assert (programmed.status, programmed.reason, programmed.observed_generation) == ("True", "Programmed", 1)
 
 
-def test_a_held_claim_keeps_what_it_said_while_its_provider_has_not_spoken() -> None:
-    _, given = step_of(20, 20, edited)
+def test_blocked_record_set_keeps_programmed_without_a_provider_result() -> None:
+    _, given = zone_with_changes(20, 20, edited)
     composed = compose(given)
     claim = given.record_sets[0]
     said = claim.status.model_validate({"conditions": [condition("Programmed", "True", "Programmed")]})
@@ -439,11 +439,11 @@ def test_a_held_claim_keeps_what_it_said_while_its_provider_has_not_spoken() -> 
     assert find_condition(status.conditions, ConditionType.PROGRAMMED) == said.conditions[0]
 
 
-def test_a_zone_with_a_held_step_is_not_programmed() -> None:
-    _, given = step_of(20, 20)
+def test_zone_is_not_programmed_while_a_change_is_blocked() -> None:
+    _, given = zone_with_changes(20, 20)
     composed = compose(given)
     assert given.zone is not None
-    found = project_zone(given.zone, composed.zone_result, given.units, (), NOW, guard_result=hold_of(composed)).status
+    found = project_zone(given.zone, composed.zone_result, given.units, (), NOW, guard_result=blocked_result_of(composed)).status
     accepted = find_condition(found.conditions, ConditionType.ACCEPTED)
     programmed = find_condition(found.conditions, ConditionType.PROGRAMMED)
     assert accepted is not None
@@ -453,13 +453,13 @@ def test_a_zone_with_a_held_step_is_not_programmed() -> None:
     assert found.dump()["nameServers"] == ["ns1.example.com"]
 
 
-def test_a_step_is_whole_when_it_stays_the_same_or_took_long() -> None:
+def test_batch_window_closes_after_the_quiet_period_or_maximum_wait() -> None:
     now = 0.0
-    collection = BatchWindow(lambda: now)
+    window = BatchWindow(lambda: now)
     changes = [GuardedChange(ObjectKey("team", f"r{n}"), GuardedAction.DELETE, f"u{n}", n) for n in range(100)]
 
     def left_s(count: int) -> float:
-        return collection.remaining_s(ZONE, GuardedChangeSet(frozenset(changes[:count])) if count else None)
+        return window.remaining_s(ZONE, GuardedChangeSet(frozenset(changes[:count])) if count else None)
 
     assert left_s(1) == QUIET_PERIOD_S
     now = QUIET_PERIOD_S / 2

@@ -1,4 +1,4 @@
-"""What the series tell of RecordSets that are not programmed, as a cache tells of them."""
+"""Tests for the gauges of unprogrammed objects."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from kube.timestamp import format_time
 from tests.controllers.core.build import record_set
 
 CREATED_S = 1_793_491_200.0
-"""When RecordSets of `build` were made."""
+"""The creationTimestamp of RecordSets from `build`."""
 
 
-class Followed:
-    """RecordSets by name, and a clock in the test's hand."""
+class Harness:
+    """A source of fake informer events, with a fake clock."""
 
     def __init__(self) -> None:
         self.now = CREATED_S
         self.watched = UnprogrammedMetrics(lambda: self.now)
         self._known: dict[str, RecordSet] = {}
 
-    def becomes(self, name: str, **statuses: str) -> None:
-        """Have conditions be `True`, or the word that they are not with."""
+    def set_conditions(self, name: str, **statuses: str) -> None:
+        """Set a RecordSet's conditions. Each value is "True" or the reason of a False condition."""
         since = format_time(datetime.fromtimestamp(self.now, UTC))
         conditions = tuple(
             Condition(
@@ -44,69 +44,69 @@ class Followed:
         self.watched.observe("RecordSet", Change(claim.key, self._known.get(name), claim))
         self._known[name] = claim
 
-    def goes(self, name: str) -> None:
+    def delete(self, name: str) -> None:
         claim = self._known.pop(name)
         self.watched.observe("RecordSet", Change(claim.key, claim, None))
 
 
 @pytest.fixture
-def followed() -> Iterator[Followed]:
-    made = Followed()
+def harness() -> Iterator[Harness]:
+    made = Harness()
     yield made
     made.watched.close()
 
 
-def told(reason: str) -> tuple[float | None, float | None]:
-    """How many, and for how long at most."""
+def gauges(reason: str) -> tuple[float | None, float | None]:
+    """Return the object count and the maximum age for a reason."""
     labels = {"kind": "RecordSet", "reason": reason}
     value = REGISTRY.get_sample_value
     return value("dns_api_unprogrammed_objects", labels), value("dns_api_unprogrammed_seconds", labels)
 
 
-def test_objects_count_by_the_first_condition_that_is_not_true(followed: Followed) -> None:
-    followed.becomes("a", Accepted="NotAllowedByZone", Programmed="ProviderConflict")
-    followed.becomes("b", Accepted="True", Programmed="ProviderConflict")
-    followed.becomes("c", Accepted="True", Programmed="ProviderConflict")
-    followed.becomes("d", Accepted="True", Programmed="True")
-    assert (told("NotAllowedByZone"), told("ProviderConflict"), told("True")) == ((1, 0), (2, 0), (None, None))
+def test_objects_are_counted_by_their_first_failing_condition(harness: Harness) -> None:
+    harness.set_conditions("a", Accepted="NotAllowedByZone", Programmed="ProviderConflict")
+    harness.set_conditions("b", Accepted="True", Programmed="ProviderConflict")
+    harness.set_conditions("c", Accepted="True", Programmed="ProviderConflict")
+    harness.set_conditions("d", Accepted="True", Programmed="True")
+    assert (gauges("NotAllowedByZone"), gauges("ProviderConflict"), gauges("True")) == ((1, 0), (2, 0), (None, None))
 
 
-def test_the_longest_wait_counts_whatever_it_was_for(followed: Followed) -> None:
-    followed.becomes("a", Accepted="NotAllowedByZone")
-    followed.now += 60
-    followed.becomes("b", Accepted="True", Programmed="ProviderConflict")
-    assert told("ProviderConflict") == (1, 0)
-    followed.now += 60
-    followed.becomes("a", Accepted="True", Programmed="ProviderConflict")
-    assert (told("NotAllowedByZone"), told("ProviderConflict")) == ((0, 0), (2, 120))
+def test_age_is_kept_when_the_reason_changes(harness: Harness) -> None:
+    harness.set_conditions("a", Accepted="NotAllowedByZone")
+    harness.now += 60
+    harness.set_conditions("b", Accepted="True", Programmed="ProviderConflict")
+    assert gauges("ProviderConflict") == (1, 0)
+    harness.now += 60
+    harness.set_conditions("a", Accepted="True", Programmed="ProviderConflict")
+    assert (gauges("NotAllowedByZone"), gauges("ProviderConflict")) == ((0, 0), (2, 120))
 
 
-def test_what_comes_and_goes_waits_never_long(followed: Followed) -> None:
+def test_age_resets_when_an_object_is_programmed_or_deleted(harness: Harness) -> None:
     for _ in range(3):
-        followed.now += 60
-        followed.becomes("a", Accepted="True", Programmed="ProviderChangePending")
-        assert told("ProviderChangePending") == (1, 0)
-        followed.becomes("a", Accepted="True", Programmed="True")
-        assert told("ProviderChangePending") == (0, 0)
-    followed.becomes("a", Accepted="True", Programmed="ProviderChangePending")
-    followed.goes("a")
-    assert told("ProviderChangePending") == (0, 0)
+        harness.now += 60
+        harness.set_conditions("a", Accepted="True", Programmed="ProviderChangePending")
+        assert gauges("ProviderChangePending") == (1, 0)
+        harness.set_conditions("a", Accepted="True", Programmed="True")
+        assert gauges("ProviderChangePending") == (0, 0)
+    harness.set_conditions("a", Accepted="True", Programmed="ProviderChangePending")
+    harness.delete("a")
+    assert gauges("ProviderChangePending") == (0, 0)
 
 
-def test_an_object_that_nobody_looks_at_waits_since_it_was_made(followed: Followed) -> None:
-    followed.now += 90
-    followed.becomes("a")
-    followed.becomes("b", Accepted="True")
-    assert told("NotJudged") == (2, 90)
+def test_age_starts_at_creation_when_a_condition_is_missing(harness: Harness) -> None:
+    harness.now += 90
+    harness.set_conditions("a")
+    harness.set_conditions("b", Accepted="True")
+    assert gauges("NotJudged") == (2, 90)
 
 
-def test_clocks_that_disagree_make_no_negative_wait(followed: Followed) -> None:
-    followed.now -= 5
-    followed.becomes("a")
-    assert told("NotJudged") == (1, 0)
+def test_clock_skew_does_not_cause_a_negative_age(harness: Harness) -> None:
+    harness.now -= 5
+    harness.set_conditions("a")
+    assert gauges("NotJudged") == (1, 0)
 
 
-def test_whoever_leads_no_longer_tells_nothing(followed: Followed) -> None:
-    followed.becomes("a")
-    followed.watched.close()
-    assert told("NotJudged") == (None, None)
+def test_close_removes_the_series(harness: Harness) -> None:
+    harness.set_conditions("a")
+    harness.watched.close()
+    assert gauges("NotJudged") == (None, None)

@@ -1,4 +1,4 @@
-"""Placement of items over the parts of a ledger."""
+"""Tests for assigning items to ZoneUnit parts."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ def position(parts: dict[int, list[UnitRecordSet]]) -> dict[ObjectKey, int]:
     return {item.key: part for part, items in parts.items() for item in items}
 
 
-def test_a_small_zone_has_one_part_even_when_empty() -> None:
+def test_small_or_empty_zone_has_one_part() -> None:
     assert assign_parts([], {}) == {0: []}
     assert assign_parts([large(1, 1)], {}).keys() == {0}
 
 
-def test_what_does_not_fit_opens_the_next_part() -> None:
+def test_new_part_is_added_when_existing_parts_are_full() -> None:
     parts = assign_parts([large(number, 300) for number in range(5)], {})
     assert [len(items) for items in parts.values()] == [2, 2, 1]
 
 
-def test_items_stay_where_they_are_and_gaps_are_filled() -> None:
+def test_existing_items_do_not_move_and_new_items_fill_gaps() -> None:
     items = [large(number, 300) for number in range(5)]
     before = position(assign_parts(items, {}))
     kept = [item for item in items if item.key != items[0].key]
@@ -40,7 +40,7 @@ def test_items_stay_where_they_are_and_gaps_are_filled() -> None:
     assert after[newcomer.key] == before[items[0].key]
 
 
-def test_an_empty_part_is_left_out_and_its_number_used_again() -> None:
+def test_empty_part_is_dropped_and_its_number_reused() -> None:
     items = [large(number, 500) for number in range(3)]
     before = position(assign_parts(items, {}))
     assert sorted(before.values()) == [0, 1, 2]
@@ -50,20 +50,20 @@ def test_an_empty_part_is_left_out_and_its_number_used_again() -> None:
 
 
 @given(sizes=st.lists(st.integers(1, 400), max_size=12))
-def test_no_part_passes_the_limit(sizes: list[int]) -> None:
+def test_no_part_exceeds_the_size_limit(sizes: list[int]) -> None:
     parts = assign_parts([large(number, size) for number, size in enumerate(sizes)], {})
     assert all(sum(map(estimate_size_bytes, items)) <= MAX_PART_BYTES for items in parts.values())
     assert sum(len(items) for items in parts.values()) == len(sizes)
 
 
 @given(kilobytes=st.integers(0, 50))
-def test_the_estimate_covers_the_json_and_what_comes_with_it(kilobytes: int) -> None:
+def test_size_estimate_covers_json_and_overhead(kilobytes: int) -> None:
     item = large(1, kilobytes) if kilobytes else build_item(record_set("r1"))
     actual = len(item.model_dump_json(by_alias=True, exclude_none=True))
     assert actual + 1000 <= estimate_size_bytes(item) <= actual + 1400
 
 
-def test_a_part_of_short_records_stays_far_below_the_object_limit() -> None:
+def test_many_small_records_are_split_across_parts() -> None:
     items = [build_item(record_set(f"r{number}", f"w{number}")) for number in range(1000)]
     parts = assign_parts(items, {})
     assert len(parts) == 2

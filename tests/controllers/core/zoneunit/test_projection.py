@@ -1,4 +1,4 @@
-"""Projection: which results of a provider reach the claims, and when."""
+"""Tests for copying provider results to Zone and RecordSet status."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def result(item: UnitRecordSet, *conditions: dict[str, Any], **more: Any) -> Uni
     )
 
 
-def said(status: RecordSetStatus | ZoneStatus, kind: str) -> tuple[ConditionStatus, str, str] | None:
+def condition_of(status: RecordSetStatus | ZoneStatus, kind: str) -> tuple[ConditionStatus, str, str] | None:
     found = find_condition(status.conditions, kind)
     return None if found is None else (found.status, found.reason, found.message)
 
@@ -53,7 +53,7 @@ def project(claim: Any, verdict: ConditionResult, item: Any, of: Any) -> RecordS
     return status
 
 
-def test_status_reason_and_message_go_over_unchanged() -> None:
+def test_provider_conditions_and_data_are_copied_unchanged() -> None:
     claim = record_set("www")
     item = build_item(claim)
     of = result(
@@ -63,48 +63,48 @@ def test_status_reason_and_message_go_over_unchanged() -> None:
         provider={"data": {"id": 1}, "state": {"secret": 2}},
     )
     status = project(claim, ACCEPTED, item, of)
-    assert said(status, "Accepted") == (TRUE, "Accepted", "")
-    assert said(status, "Programmed") == (FALSE, "ProviderConflict", "Somebody else's.")
+    assert condition_of(status, "Accepted") == (TRUE, "Accepted", "")
+    assert condition_of(status, "Programmed") == (FALSE, "ProviderConflict", "Somebody else's.")
     assert status.provider is not None
     assert status.provider.dump() == {"data": {"id": 1}}
     assert status.zone is not None
     assert status.zone.dump() == {"ref": {"namespace": "team", "name": "example"}}
 
 
-def test_a_result_for_an_older_item_does_not_count() -> None:
+def test_result_for_an_older_item_is_ignored() -> None:
     claim = record_set("www", metadata={"generation": 2})
     item = build_item(claim)
     old = result(item, condition("Programmed", "True", "Programmed"), observedGeneration=1)
     projected = project_record_set(claim, ZONE, ACCEPTED, item, old, NOW)
     assert projected.provisional
     assert isinstance(projected.status, RecordSetStatus)
-    assert said(projected.status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+    assert condition_of(projected.status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
 
 
-def test_a_result_for_an_item_that_the_claim_has_moved_past_does_not_count() -> None:
+def test_result_is_ignored_when_the_record_set_is_newer_than_its_item() -> None:
     item = build_item(record_set("www"))
     claim = record_set("www", metadata={"generation": 2})
     of = result(item, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     status = project(claim, ACCEPTED, item, of)
-    assert said(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
 
 
-def test_a_refused_newcomer_has_no_programmed_condition() -> None:
+def test_rejected_new_record_set_has_no_programmed_condition() -> None:
     status = project(record_set("www"), condition_false(Reason.RECORD_SET_CONFLICT, "Taken."), None, None)
-    assert said(status, "Accepted") == (FALSE, "RecordSetConflict", "Taken.")
-    assert said(status, "Programmed") is None
+    assert condition_of(status, "Accepted") == (FALSE, "RecordSetConflict", "Taken.")
+    assert condition_of(status, "Programmed") is None
 
 
-def test_a_refused_owner_keeps_the_providers_word_on_its_records() -> None:
+def test_rejected_existing_record_set_keeps_its_programmed_condition() -> None:
     claim = record_set("www")
     item = build_item(claim)
     of = result(item, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     status = project(claim, condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No."), item, of)
-    assert said(status, "Accepted") == (FALSE, "NotAllowedByZone", "No.")
-    assert said(status, "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(status, "Accepted") == (FALSE, "NotAllowedByZone", "No.")
+    assert condition_of(status, "Programmed") == (TRUE, "Programmed", "")
 
 
-def test_the_transition_time_moves_with_the_status_only() -> None:
+def test_transition_time_is_kept_when_only_the_reason_changes() -> None:
     claim = record_set("www")
     item = build_item(claim)
     first = project(claim, ACCEPTED, item, result(item, condition("Programmed", "False", "ProviderUnavailable")))
@@ -123,16 +123,16 @@ def parse_with(status: RecordSetStatus) -> Any:
     return type(claim)(claim.meta, claim.spec, status)
 
 
-def test_a_zone_gets_its_servers_and_results() -> None:
+def test_zone_status_gets_name_servers_and_conditions() -> None:
     composed = compose(inputs(record_set("www")))
     status = project_zone(zone(), composed.zone_result, units(composed), (), NOW).status
     assert isinstance(status, ZoneStatus)
-    assert said(status, "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(status, "Programmed") == (TRUE, "Programmed", "")
     assert status.name_servers == ("ns1.example.com",)
 
 
-def test_a_result_for_an_older_zone_does_not_count() -> None:
-    """Neither when the ledger is of an older generation, nor when the provider's conditions are of one that the ledger has moved past."""
+def test_result_for_an_older_zone_generation_is_ignored() -> None:
+    """Cover both a stale ZoneUnit spec and stale provider conditions."""
     composed = compose(inputs())
     (unit,) = units(composed)
     newer = replace(
@@ -142,12 +142,12 @@ def test_a_result_for_an_older_zone_does_not_count() -> None:
     for ledger in (unit, newer):
         status = project_zone(zone({"generation": 2}), ACCEPTED, [ledger], (), NOW).status
         assert isinstance(status, ZoneStatus)
-        assert said(status, "Accepted") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
-        assert said(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+        assert condition_of(status, "Accepted") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+        assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
         assert status.name_servers == ()
 
 
-def test_a_generation_of_a_zone_that_is_kept_out_does_not_wait_for_the_provider() -> None:
+def test_rejected_zone_update_reports_the_stored_generation() -> None:
     composed = compose(inputs())
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE_CLASS, "No.")
     for generation, told in (
@@ -157,16 +157,16 @@ def test_a_generation_of_a_zone_that_is_kept_out_does_not_wait_for_the_provider(
             (
                 UNKNOWN,
                 "Reconciling",
-                "The ledger keeps generation 1 of the Zone; what keeps this one out is said by Accepted.",
+                "The ZoneUnit still has generation 1 of the Zone; see the Accepted condition.",
             ),
         ),
     ):
         status = project_zone(zone({"generation": generation}), denied, units(composed), (), NOW).status
         assert isinstance(status, ZoneStatus)
-        assert said(status, "Programmed") == told
+        assert condition_of(status, "Programmed") == told
 
 
-def test_public_data_is_that_of_the_item_that_stands_there() -> None:
+def test_stale_result_does_not_overwrite_provider_data() -> None:
     claim = record_set("www", metadata={"generation": 2})
     known = parse_with(RecordSetStatus.model_validate({"provider": {"data": {"id": "known"}}}))
     edited = replace(known, meta=claim.meta)
@@ -176,7 +176,7 @@ def test_public_data_is_that_of_the_item_that_stands_there() -> None:
     assert status.provider.data == {"id": "known"}
 
 
-def test_a_leaving_zone_names_the_claims_it_waits_for() -> None:
+def test_terminating_zone_lists_remaining_record_sets() -> None:
     composed = compose(inputs(record_set("www")))
     remaining = [ObjectKey("team", f"r{number}") for number in range(7)]
     status = project_zone(zone(deleting()), None, units(composed), remaining, NOW).status
@@ -194,9 +194,9 @@ def test_a_leaving_zone_names_the_claims_it_waits_for() -> None:
         ({"generation": 2, **deleting()}, "ProviderChangePending"),
         ({"generation": 1}, "ProviderChangePending"),
     ],
-    ids=["of the deletion", "of before it", "of a ledger that stays"],
+    ids=["deletion observed", "deletion not observed", "ZoneUnit not terminating"],
 )
-def test_a_leaving_zone_tells_what_keeps_its_provider_from_cleaning_up(ledger: dict[str, Any], reason: str) -> None:
+def test_terminating_zone_reports_only_current_cleanup_errors(ledger: dict[str, Any], reason: str) -> None:
     composed = compose(inputs())
     (before,) = units(composed, metadata=ledger)
     conflict = Condition.model_validate(
@@ -212,14 +212,13 @@ def test_a_leaving_zone_tells_what_keeps_its_provider_from_cleaning_up(ledger: d
 
 
 @pytest.mark.parametrize("held", [False, True])
-def test_what_is_programmed_of_a_former_claim_is_not_said_of_one_that_is_kept_out(held: bool) -> None:
-    """The claim was made again with the generation that the former one had."""
+def test_unaccepted_recreated_record_set_does_not_inherit_programmed(held: bool) -> None:
     former = build_item(record_set("www"))
     of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     again = record_set("www", metadata={"uid": "another"}, ttl=77)
     verdict = BLOCKED_BY_GUARD if held else condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
     status = project_record_set(again, ZONE, verdict, former, of, NOW, blocked=held).status
-    words = "The ledger keeps the records of a former claim of this name; what keeps these out is said by Accepted."
+    words = "The ZoneUnit still has the records of a previous RecordSet with this name; see the Accepted condition."
     found = find_condition(status.conditions, "Programmed")
     assert found is not None
     assert (found.status, found.reason, found.message) == (UNKNOWN, "Reconciling", words)
@@ -227,10 +226,10 @@ def test_what_is_programmed_of_a_former_claim_is_not_said_of_one_that_is_kept_ou
 
 @pytest.mark.parametrize("has_been_told", [False, True])
 @pytest.mark.parametrize("payload", ["options", "adoption"])
-def test_a_claim_that_is_kept_out_and_has_options_is_programmed_when_it_was_told_so_itself(
+def test_rejected_record_set_with_payloads_is_programmed_only_if_it_already_was(
     payload: str, has_been_told: bool
 ) -> None:
-    """It may have been made again with other options, which the ledger has in a version that claims are not compared in."""
+    """It may have been recreated with other payloads, which cannot be compared across versions."""
     former = build_item(record_set("www"), {payload: {"proxied": False}})
     programmed = condition("Programmed", "True", "Programmed")
     of = result(former, condition("Accepted", "True", "Accepted"), programmed)
@@ -239,14 +238,14 @@ def test_a_claim_that_is_kept_out_and_has_options_is_programmed_when_it_was_told
     if has_been_told:
         again = replace(again, status=RecordSetStatus.model_validate({"conditions": [programmed]}))
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
-    told = said(project(again, denied, former, of), "Programmed")
+    told = condition_of(project(again, denied, former, of), "Programmed")
     assert told == (
         (TRUE, "Programmed", "") if has_been_told else (UNKNOWN, "Reconciling", "Waiting for the provider.")
     )
-    assert said(project(again, ACCEPTED, former, of), "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(project(again, ACCEPTED, former, of), "Programmed") == (TRUE, "Programmed", "")
 
 
-def test_waiting_for_the_provider_does_not_make_a_result_of_a_former_claim_ones_own() -> None:
+def test_recreated_record_set_does_not_inherit_programmed_on_a_later_reconcile() -> None:
     former = build_item(record_set("www"), {"options": {"proxied": False}})
     of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     again = record_set("www")
@@ -254,20 +253,20 @@ def test_waiting_for_the_provider_does_not_make_a_result_of_a_former_claim_ones_
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
     for _ in range(2):
         again = replace(again, status=project(again, denied, former, of))
-        assert said(again.status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+        assert condition_of(again.status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
 
 
-def test_a_generation_that_is_kept_out_does_not_wait_for_the_provider() -> None:
+def test_rejected_record_set_update_reports_the_stored_generation() -> None:
     former = build_item(record_set("www"))
     edited = record_set("www", metadata={"generation": 2})
     of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
     status = project(edited, denied, former, of)
-    words = "The ledger keeps generation 1 of the claim; what keeps this one out is said by Accepted."
-    assert said(status, "Programmed") == (UNKNOWN, "Reconciling", words)
-    assert said(project(edited, ACCEPTED, former, of), "Programmed") == (
+    words = "The ZoneUnit still has generation 1 of the RecordSet; see the Accepted condition."
+    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", words)
+    assert condition_of(project(edited, ACCEPTED, former, of), "Programmed") == (
         UNKNOWN,
         "Reconciling",
         "Waiting for the provider.",
     )
-    assert said(project(record_set("www"), denied, former, of), "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(project(record_set("www"), denied, former, of), "Programmed") == (TRUE, "Programmed", "")

@@ -1,4 +1,4 @@
-"""What of a part is written when the API takes not all of it, and who is told."""
+"""Tests for fallback specs and error reporting when a ZoneUnit write is rejected."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.controllers.core.build import inputs, record_set, units
 
 
 def spec(**texts: str | None) -> ZoneUnitSpec:
-    """A part with a TXT record set for each text; one of None has its deletion requested."""
+    """Build a part with one TXT item per argument. None marks the item for deletion."""
     claims = [record_set(name, name, type="TXT", txt={"values": [text or "former"]}) for name, text in texts.items()]
     parts = compose(inputs(*claims)).parts
     assert parts is not None
@@ -21,7 +21,7 @@ def spec(**texts: str | None) -> ZoneUnitSpec:
     return parts[0].model_copy(update={"record_sets": tuple(items)})
 
 
-def shown(part: ZoneUnitSpec) -> dict[str, Any]:
+def txt_values(part: ZoneUnitSpec) -> dict[str, Any]:
     return {item.name: None if item.deletion_requested else _text(item) for item in part.record_sets}
 
 
@@ -30,45 +30,44 @@ def _text(item: UnitRecordSet) -> str:
     return item.txt.values[0]
 
 
-def test_only_the_item_that_grows_most_is_left_out_at_first() -> None:
+def test_first_fallback_omits_only_the_item_that_grows_most() -> None:
     old = spec(a="a", b="b", c="c", d="former")
     new = spec(a="a" * 3000, b="bb", c="c", d=None, e="e" * 500)
     first, last = fallback_specs(old, new)
-    assert shown(first) == {"a": "a", "b": "bb", "c": "c", "d": None, "e": "e" * 500}
-    assert shown(last) == {"a": "a", "b": "b", "c": "c", "d": None}
+    assert txt_values(first) == {"a": "a", "b": "bb", "c": "c", "d": None, "e": "e" * 500}
+    assert txt_values(last) == {"a": "a", "b": "b", "c": "c", "d": None}
 
 
-def test_what_the_api_names_is_left_out_first() -> None:
-    """Of several claims that are refused each is left out, the largest stays, and what is named beside items matters not."""
+def test_items_named_in_the_api_error_are_omitted_first() -> None:
     old, new = spec(a="a", b="b"), spec(a="a" * 3000, b="bb", c="c", d="d")
     fields = ("spec.recordSets[1].txt.values[0]", "spec.recordSets[2].ttl", "spec.recordSets", "spec.zone", "")
     causes = tuple(StatusCause(field, "FieldValueInvalid", "no") for field in fields)
     named = errors_by_claim(Invalid("no", code=422, reason="Invalid", causes=causes), new)
     first, second, last = fallback_specs(old, new, named)
-    assert shown(first) == {"a": "a" * 3000, "b": "b", "d": "d"}
-    assert shown(second) == {"a": "a", "b": "bb", "c": "c", "d": "d"}
+    assert txt_values(first) == {"a": "a" * 3000, "b": "b", "d": "d"}
+    assert txt_values(second) == {"a": "a", "b": "bb", "c": "c", "d": "d"}
     assert last == old
 
 
-def test_whoever_is_named_alone_is_left_out_once() -> None:
+def test_fallback_is_not_repeated_when_the_invalid_item_is_the_largest() -> None:
     new = spec(a="a" * 3000, b="b")
     named = {item.key for item in new.record_sets if item.name == "a"}
     first, last = fallback_specs(spec(), new, named)
-    assert [shown(each) for each in (first, last)] == [{"b": "b"}, {}]
+    assert [txt_values(each) for each in (first, last)] == [{"b": "b"}, {}]
 
 
-def test_a_newcomer_that_is_largest_is_left_out() -> None:
+def test_largest_new_item_is_omitted() -> None:
     first, _ = fallback_specs(spec(a="a"), spec(a="aa", b="b" * 3000))
-    assert shown(first) == {"a": "aa"}
+    assert txt_values(first) == {"a": "aa"}
 
 
-def test_of_a_single_change_nothing_is_left() -> None:
+def test_single_change_falls_back_to_the_old_spec() -> None:
     old = spec(a="a", b="b")
     (last,) = fallback_specs(old, spec(a="a" * 3000, b="b"))
     assert last == old
 
 
-def test_what_is_decided_of_an_item_goes_through_beside_a_change_that_does_not() -> None:
+def test_fallback_keeps_changes_to_the_allowed_flag() -> None:
     old = spec(a="a")
     new = old.model_copy(
         update={"record_sets": tuple(item.model_copy(update={"allowed": False}) for item in old.record_sets)}
@@ -76,51 +75,51 @@ def test_what_is_decided_of_an_item_goes_through_beside_a_change_that_does_not()
     assert list(fallback_specs(old, new)) == [new]
 
 
-def test_who_wants_what_does_not_stand_there_is_told() -> None:
+def test_only_unwritten_record_sets_report_the_failure() -> None:
     first = [record_set(name, name) for name in ("a", "b", "c")]
     ledger = units(compose(inputs(*first)))
     edited = [record_set(name, name, metadata={"generation": 2}, ttl=77) for name in ("a", "b")]
     composed = compose(inputs(*edited, first[2], units=ledger))
     assert composed.parts is not None
     before = {item.key: item for item in ledger[0].spec.record_sets}
-    stands = composed.parts[0].model_copy(
+    stored = composed.parts[0].model_copy(
         update={
             "record_sets": tuple(
                 before[item.key] if item.name == "a" else item for item in composed.parts[0].record_sets
             )
         }
     )
-    short = apply_write_failures(composed, {0: WriteFailure(0, TooLarge("2 MB", code=413, reason=""), stands)})
-    told = {key.name: (each.status, each.reason, each.message) for key, each in short.record_results.items()}
+    failed = apply_write_failures(composed, {0: WriteFailure(0, TooLarge("2 MB", code=413, reason=""), stored)})
+    told = {key.name: (each.status, each.reason, each.message) for key, each in failed.record_results.items()}
     accepted = (ConditionStatus.TRUE, Reason.ACCEPTED, "")
     assert told["b"] == told["c"] == accepted
     message = "The ledger has no room for it in part 0: 2 MB"
     assert told["a"] == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR, message)
-    assert short.zone_result == composed.zone_result
+    assert failed.zone_result == composed.zone_result
 
 
-def test_a_zone_without_its_ledger_is_told_why() -> None:
+def test_zone_reports_the_error_when_its_zone_unit_cannot_be_created() -> None:
     composed = compose(inputs(record_set("a")))
     error = Invalid("spec.zone: no", code=422, reason="Invalid")
-    short = apply_write_failures(composed, {0: WriteFailure(0, error, None)})
-    assert short.zone_result is not None
-    assert (short.zone_result.status, short.zone_result.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
-    assert short.zone_result.message == "The ledger does not take it in part 0: spec.zone: no"
-    assert {each.reason for each in short.record_results.values()} == {Reason.RECONCILE_ERROR}
+    failed = apply_write_failures(composed, {0: WriteFailure(0, error, None)})
+    assert failed.zone_result is not None
+    assert (failed.zone_result.status, failed.zone_result.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
+    assert failed.zone_result.message == "The ledger does not take it in part 0: spec.zone: no"
+    assert {each.reason for each in failed.record_results.values()} == {Reason.RECONCILE_ERROR}
 
 
-def test_a_claim_is_told_of_no_other_what_the_ledger_says_of_it() -> None:
-    """Claims of a zone are of many namespaces, which may not read one another's objects."""
+def test_record_set_does_not_see_errors_of_other_record_sets() -> None:
+    """They may be in different namespaces."""
     composed = compose(inputs(*(record_set(name, name) for name in ("a", "b", "c"))))
     assert composed.parts is not None
     fields = (("spec.recordSets[0].ttl", "found 1"), ("spec.recordSets[0].a", "found 2"), ("spec.recordSets[1]", "odd"))
     causes = tuple(StatusCause(field, "FieldValueInvalid", message) for field, message in fields)
     error = Invalid("all of it", code=422, reason="Invalid", causes=causes)
-    short = WriteFailure(0, error, None, errors_by_claim(error, composed.parts[0]))
-    told = {key.name: each.message for key, each in apply_write_failures(composed, {0: short}).record_results.items()}
+    failed = WriteFailure(0, error, None, errors_by_claim(error, composed.parts[0]))
+    told = {key.name: each.message for key, each in apply_write_failures(composed, {0: failed}).record_results.items()}
     beginning = "The ledger does not take it in part 0: "
     assert told == {
         "a": f"{beginning}ttl: found 1; a: found 2",
         "b": f"{beginning}odd",
-        "c": f"{beginning}something that is written with it is refused.",
+        "c": f"{beginning}another change in the same write is invalid.",
     }

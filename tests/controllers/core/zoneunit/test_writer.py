@@ -1,4 +1,4 @@
-"""What the composer writes of finalizers: each once, whatever the caches still show."""
+"""Tests for ZoneUnit and finalizer writes."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from tests.controllers.core.build import deleting, inputs, record_set, unit, zone
 
-NOTHING_HELD = Composition(MergedZoneUnit({}, {}, {}, frozenset()), None, {}, zone_needs_finalizer=True)
+EMPTY_COMPOSITION = Composition(MergedZoneUnit({}, {}, {}, frozenset()), None, {}, zone_needs_finalizer=True)
 
 
 class Recorder(Client):
-    """A client that writes nothing and remembers what it was asked to; `failure` is what the next write ends with."""
+    """A client that records writes instead of sending them. The next merge patch raises `failure`, if set."""
 
     def __init__(self) -> None:
         super().__init__(ClientConfig("http://127.0.0.1:1"))
@@ -75,7 +75,7 @@ class Recorder(Client):
         field_manager: str | None = None,
         field_validation: str | None = None,
     ) -> dict[str, Any]:
-        """Refuse what holds an item of the claim "bad", as admission does."""
+        """Reject a ZoneUnit that contains the RecordSet named "bad"."""
         names = [item["recordSetName"] for item in obj["spec"].get("recordSets", ())]
         self.asked.append(f"create {obj['metadata']['name']} {','.join(names)}".strip())
         if "bad" in names:
@@ -98,20 +98,20 @@ class Recorder(Client):
         return {}
 
 
-async def test_a_part_is_emptied_before_it_is_deleted() -> None:
-    """Items that moved out of it must never stand in two parts, and admission lets only a part go that holds nothing."""
+async def test_part_is_emptied_before_it_is_deleted() -> None:
+    """Admission allows deleting a part of an active Zone only when it is empty."""
     composed = compose(inputs(record_set("www")))
     assert composed.parts is not None
     main, further = composed.parts[0], composed.parts[0].model_copy(update={"part": 1})
-    held = {"finalizers": [CORE_FINALIZER]}
+    with_finalizer = {"finalizers": [CORE_FINALIZER]}
     for spec, asked in ((further, "change"), (further.model_copy(update={"record_sets": ()}), "delete")):
         client = Recorder()
-        parts = [unit(main, metadata=held), unit(spec, metadata=held)]
+        parts = [unit(main, metadata=with_finalizer), unit(spec, metadata=with_finalizer)]
         await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=parts), composed)
         assert client.asked == [f"{asked} example.part-1"]
 
 
-async def test_a_claim_that_the_ledger_cannot_take_keeps_no_zone_from_having_one() -> None:
+async def test_invalid_item_does_not_block_zone_unit_creation() -> None:
     client = Recorder()
     large = record_set("large", type="TXT", txt={"values": ["x" * 3000]})
     composed = compose(inputs(record_set("bad", "bad"), large))
@@ -125,7 +125,7 @@ async def test_a_claim_that_the_ledger_cannot_take_keeps_no_zone_from_having_one
 
 
 @pytest.mark.parametrize(("part", "made"), [(0, ["create example"]), (1, [])])
-async def test_of_parts_only_the_first_is_made_empty(part: int, made: list[str]) -> None:
+async def test_only_part_0_is_created_empty(part: int, made: list[str]) -> None:
     client, composed = Recorder(), compose(inputs(record_set("bad", "bad")))
     assert composed.parts is not None
     spec = composed.parts[0].model_copy(update={"part": part})
@@ -139,14 +139,14 @@ async def test_of_parts_only_the_first_is_made_empty(part: int, made: list[str])
 @pytest.mark.parametrize(
     "error", [Forbidden("no", code=403, reason="Forbidden"), Invalid("no", code=422, reason="Invalid")]
 )
-async def test_a_claim_that_may_not_be_held_holds_up_no_other_and_is_told(error: Exception) -> None:
+async def test_rejected_finalizer_is_reported_and_does_not_block_others(error: Exception) -> None:
     client, claims = Recorder(), [record_set("refused"), record_set("held", "held")]
     composed = compose(inputs(*claims))
     client.failure = error
-    zone_is_held = inputs(*claims, zone=zone({"finalizers": [CORE_FINALIZER]}))
-    unheld = await ZoneUnitWriter(client, Expectations()).add_finalizers(zone_is_held, composed)
-    assert unheld == {claims[0].key: "no"}
-    left = apply_finalizer_failures(composed, unheld)
+    zone_inputs = inputs(*claims, zone=zone({"finalizers": [CORE_FINALIZER]}))
+    failures = await ZoneUnitWriter(client, Expectations()).add_finalizers(zone_inputs, composed)
+    assert failures == {claims[0].key: "no"}
+    left = apply_finalizer_failures(composed, failures)
     assert left.parts is not None
     assert [item.key for item in left.parts[0].record_sets] == [claims[1].key]
     told = left.record_results[claims[0].key]
@@ -155,34 +155,34 @@ async def test_a_claim_that_may_not_be_held_holds_up_no_other_and_is_told(error:
     assert left.record_results[claims[1].key].accepted
 
 
-async def test_a_reconcile_request_that_does_not_fit_into_the_ledger_stops_nothing() -> None:
+async def test_oversized_reconcile_request_does_not_fail_the_write() -> None:
     client, composed = Recorder(), compose(inputs(record_set("www")))
     assert composed.parts is not None
     asking = zone({"finalizers": [CORE_FINALIZER], "annotations": {RECONCILE_REQUEST: "x" * 200_000}})
     part = unit(composed.parts[0], metadata={"finalizers": [CORE_FINALIZER]})
     client.failure = TooLarge("no", code=413, reason="RequestEntityTooLarge")
     written = await ZoneUnitWriter(client, Expectations()).write_zone_units(
-        inputs(zone=asking, units=[part]), NOTHING_HELD
+        inputs(zone=asking, units=[part]), EMPTY_COMPOSITION
     )
     assert written == {}
     assert client.asked == ["example"]
 
 
-async def test_a_claim_with_records_in_the_ledger_is_not_let_go() -> None:
+async def test_finalizer_is_kept_while_the_record_set_has_an_item() -> None:
     client, claim = Recorder(), leaving("7")
-    held = Composition(
-        NOTHING_HELD.current, None, {}, zone_needs_finalizer=True, needs_finalizer=frozenset({claim.key})
+    with_finalizer = Composition(
+        EMPTY_COMPOSITION.current, None, {}, zone_needs_finalizer=True, needs_finalizer=frozenset({claim.key})
     )
-    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(claim), held)
+    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(claim), with_finalizer)
     assert client.asked == []
 
 
 @pytest.mark.parametrize(("providers", "asked"), [([PROVIDER_FINALIZER], []), ([], ["example"])])
-async def test_a_part_is_let_go_after_its_provider_has_let_it_go(providers: list[str], asked: list[str]) -> None:
+async def test_core_finalizer_is_removed_after_the_provider_finalizer(providers: list[str], asked: list[str]) -> None:
     client, composed = Recorder(), compose(inputs(record_set("www")))
     assert composed.parts is not None
     part = unit(composed.parts[0], metadata=deleting(finalizers=[CORE_FINALIZER, *providers]))
-    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=[part]), NOTHING_HELD)
+    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=[part]), EMPTY_COMPOSITION)
     assert client.asked == asked
 
 
@@ -190,21 +190,21 @@ def leaving(version: str) -> RecordSet:
     return record_set("www", metadata={**deleting(), "finalizers": [CORE_FINALIZER], "resourceVersion": version})
 
 
-async def test_a_claim_that_was_let_go_is_not_written_again_while_the_caches_lag() -> None:
+async def test_finalizer_removal_is_not_repeated_while_the_cache_is_stale() -> None:
     client = Recorder()
     writer = ZoneUnitWriter(client, Expectations())
     for version in ("7", "7", "8"):
-        await writer.remove_finalizers(inputs(leaving(version)), NOTHING_HELD)
+        await writer.remove_finalizers(inputs(leaving(version)), EMPTY_COMPOSITION)
     assert len(client.asked) == 2
-    await writer.remove_finalizers(inputs(), NOTHING_HELD)
-    await writer.remove_finalizers(inputs(leaving("8")), NOTHING_HELD)
-    assert len(client.asked) == 3, "what has gone is forgotten"
+    await writer.remove_finalizers(inputs(), EMPTY_COMPOSITION)
+    await writer.remove_finalizers(inputs(leaving("8")), EMPTY_COMPOSITION)
+    assert len(client.asked) == 3, "state for deleted objects must be dropped"
 
 
-async def test_a_claim_that_could_not_be_let_go_is_tried_again() -> None:
+async def test_finalizer_removal_is_retried_after_a_conflict() -> None:
     client = Recorder()
     writer = ZoneUnitWriter(client, Expectations())
     client.failure = Conflict("modified", code=409, reason="Conflict")
-    assert await writer.remove_finalizers(inputs(leaving("7")), NOTHING_HELD) == {leaving("7").key: ""}
-    assert await writer.remove_finalizers(inputs(leaving("7")), NOTHING_HELD) == {}
+    assert await writer.remove_finalizers(inputs(leaving("7")), EMPTY_COMPOSITION) == {leaving("7").key: ""}
+    assert await writer.remove_finalizers(inputs(leaving("7")), EMPTY_COMPOSITION) == {}
     assert len(client.asked) == 2

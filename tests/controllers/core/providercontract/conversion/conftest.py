@@ -1,4 +1,4 @@
-"""A clock that need not be waited for, an authority, and a conversion server on a port of its own."""
+"""Fixtures for conversion tests: a virtual clock, a CA and a webhook server."""
 
 from __future__ import annotations
 

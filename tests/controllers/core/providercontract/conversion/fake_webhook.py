@@ -1,4 +1,4 @@
-"""A conversion webhook over real TLS that answers as a test says, and the name resolution that leads to it."""
+"""A scriptable HTTPS conversion webhook and a resolver for its Service name."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class LocalResolver(AbstractResolver):
-    """Every Service is on this machine, but for those that are unknown."""
+    """A resolver that maps the webhook's Service to loopback and fails for other names."""
 
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
@@ -39,11 +39,11 @@ class LocalResolver(AbstractResolver):
         ]
 
     async def close(self) -> None:
-        """Nothing is held."""
+        ...
 
 
 class ConversionServer:
-    """Listens on a free port; `handler` may be replaced at any time, `requests` are the reviews that came."""
+    """A webhook on a free port. Tests can replace `handler` and inspect `requests`."""
 
     def __init__(self, authority: CertificateAuthority, directory: Path, host: str = HOST) -> None:
         self.authority = authority
@@ -79,14 +79,14 @@ class ConversionServer:
         return base64.b64encode(self.authority.pem).decode()
 
     def declaration(self, **changes: Any) -> dict[str, Any]:
-        """The webhook as a Provider declares it."""
+        """Return the webhook configuration for a Provider manifest."""
         service = {"namespace": NAMESPACE, "name": NAME, "port": self.port, **changes.pop("service", {})}
         return {"clientConfig": {"service": service, "caBundle": self.ca_bundle}, "timeoutSeconds": 2, **changes}
 
     async def convert(self, request: web.Request) -> web.StreamResponse:
-        """Answer as a webhook should."""
-        asked = (await request.json())["request"]
-        return web.json_response(success(asked["uid"], self.convert_payload(asked)))
+        """Respond with a successful conversion."""
+        conversion = (await request.json())["request"]
+        return web.json_response(success(conversion["uid"], self.convert_payload(conversion)))
 
     async def _handle(self, request: web.Request) -> web.StreamResponse:
         self.paths.append(f"{request.method} {request.path}")
@@ -114,6 +114,6 @@ async def uid_of(request: web.Request) -> str:
 
 
 async def hang(request: web.Request) -> web.StreamResponse:
-    """Let the caller wait."""
+    """Never respond."""
     await asyncio.Event().wait()
-    raise AssertionError("nobody sets the event")
+    raise AssertionError("unreachable")

@@ -1,4 +1,4 @@
-"""The conversion client against a real HTTPS server: what is sent, and what becomes of every way to answer or not to."""
+"""Tests for ConversionClient against a real HTTPS server."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ async def client() -> AsyncIterator[ConversionClient]:
         yield opened
 
 
-def question(declaration: dict[str, Any]) -> ConversionRequest:
+def make_request(declaration: dict[str, Any]) -> ConversionRequest:
     return ConversionRequest(
         key=ConversionKey("claim-uid", 1, "provider-uid", 1),
         webhook=ConversionWebhook.model_validate(declaration),
@@ -60,10 +60,10 @@ def question(declaration: dict[str, Any]) -> ConversionRequest:
     )
 
 
-async def test_a_review_says_what_is_converted_for_whom(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_request_contains_versions_payload_and_context(client: ConversionClient, webhook: ConversionServer) -> None:
     webhook.convert_payload = lambda request: {"options": {"raw": True}}
 
-    outcome = await client.convert(question(webhook.declaration()))
+    outcome = await client.convert(make_request(webhook.declaration()))
 
     assert outcome == Converted({"options": {"raw": True}})
     (review,) = webhook.requests
@@ -82,15 +82,15 @@ async def test_a_review_says_what_is_converted_for_whom(client: ConversionClient
     assert webhook.paths == ["POST /convert"]
 
 
-async def test_every_attempt_has_a_uid_of_its_own(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_each_attempt_has_a_unique_uid(client: ConversionClient, webhook: ConversionServer) -> None:
     for _ in range(2):
-        await client.convert(question(webhook.declaration()))
+        await client.convert(make_request(webhook.declaration()))
     first, second = (review["request"]["uid"] for review in webhook.requests)
     assert first != second
 
 
-async def test_the_service_may_name_a_path(client: ConversionClient, webhook: ConversionServer) -> None:
-    await client.convert(question(webhook.declaration(service={"path": "/v1/convert"})))
+async def test_request_uses_the_configured_path(client: ConversionClient, webhook: ConversionServer) -> None:
+    await client.convert(make_request(webhook.declaration(service={"path": "/v1/convert"})))
     assert webhook.paths == ["POST /v1/convert"]
 
 
@@ -122,14 +122,14 @@ async def test_the_service_may_name_a_path(client: ConversionClient, webhook: Co
         ),
     ],
 )
-async def test_an_answer_is_taken_at_its_word_or_not_at_all(
+async def test_review_response_is_parsed_strictly(
     client: ConversionClient, webhook: ConversionServer, answer: Answer, expected: Any, words: str
 ) -> None:
     async def handle(request: web.Request) -> web.StreamResponse:
         return web.json_response(answer(await uid_of(request)))
 
     webhook.handler = handle
-    outcome = await client.convert(question(webhook.declaration()))
+    outcome = await client.convert(make_request(webhook.declaration()))
     check(outcome, expected, words)
     if isinstance(outcome, ConversionUnavailable):
         assert outcome.reachable
@@ -160,7 +160,7 @@ async def test_an_answer_is_taken_at_its_word_or_not_at_all(
         (lambda: web.Response(status=503, body=b"secret"), ConversionUnavailable, "HTTP status 503"),
     ],
 )
-async def test_what_is_no_answer_is_told_by_what_it_is(
+async def test_http_and_body_errors_are_classified_as_permanent_or_retryable(
     client: ConversionClient,
     webhook: ConversionServer,
     response: Callable[[], web.Response],
@@ -171,21 +171,21 @@ async def test_what_is_no_answer_is_told_by_what_it_is(
         return response()
 
     webhook.handler = handle
-    outcome = await client.convert(question(webhook.declaration()))
+    outcome = await client.convert(make_request(webhook.declaration()))
     check(outcome, expected, words)
     assert "secret" not in str(outcome)
     assert webhook.paths == ["POST /convert"]
 
 
-async def test_a_webhook_that_takes_too_long_is_not_available(
+async def test_timeout_is_retryable(
     client: ConversionClient, webhook: ConversionServer
 ) -> None:
     webhook.handler = hang
-    outcome = await client.convert(question(webhook.declaration(timeoutSeconds=1)))
+    outcome = await client.convert(make_request(webhook.declaration(timeoutSeconds=1)))
     check(outcome, ConversionUnavailable, "Service dns-system/convert did not answer within 1 s")
 
 
-async def test_an_answer_that_drips_ends_with_the_timeout(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_slowly_streamed_response_times_out(client: ConversionClient, webhook: ConversionServer) -> None:
     async def drip(request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
@@ -195,11 +195,11 @@ async def test_an_answer_that_drips_ends_with_the_timeout(client: ConversionClie
         return response
 
     webhook.handler = drip
-    outcome = await client.convert(question(webhook.declaration(timeoutSeconds=1)))
+    outcome = await client.convert(make_request(webhook.declaration(timeoutSeconds=1)))
     check(outcome, ConversionUnavailable, "did not answer within 1 s")
 
 
-async def test_an_answer_that_is_cut_is_not_available(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_truncated_response_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
     async def cut(request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse(headers={"Content-Length": "1000"})
         await response.prepare(request)
@@ -209,59 +209,59 @@ async def test_an_answer_that_is_cut_is_not_available(client: ConversionClient, 
         return response
 
     webhook.handler = cut
-    check(await client.convert(question(webhook.declaration())), ConversionUnavailable, "cannot be reached")
+    check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "cannot be reached")
 
 
-async def test_nobody_listening_is_not_available(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_connection_refused_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
     declaration = webhook.declaration()
     await webhook.__aexit__(None, None, None)
-    check(await client.convert(question(declaration)), ConversionUnavailable, "cannot be reached")
+    check(await client.convert(make_request(declaration)), ConversionUnavailable, "cannot be reached")
 
 
-async def test_a_name_without_addresses_is_not_available(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_dns_lookup_failure_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
     declaration = webhook.declaration(service={"name": "elsewhere"})
-    outcome = await client.convert(question(declaration))
+    outcome = await client.convert(make_request(declaration))
     check(outcome, ConversionUnavailable, "Service dns-system/elsewhere cannot be reached: its name cannot be resolved")
 
 
-async def test_a_server_under_another_authority_is_not_trusted(
+async def test_certificate_from_another_ca_is_rejected(
     client: ConversionClient, webhook: ConversionServer
 ) -> None:
     webhook.authority = CertificateAuthority()
-    check(await client.convert(question(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
+    check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
     assert webhook.paths == []
 
 
-async def test_a_server_with_another_name_is_not_trusted(
+async def test_certificate_for_another_hostname_is_rejected(
     client: ConversionClient, authority: CertificateAuthority, tmp_path: Path
 ) -> None:
     async with ConversionServer(authority, tmp_path, host="other.dns-system.svc") as webhook:
-        check(await client.convert(question(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
+        check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
         assert webhook.paths == []
 
 
-async def test_a_server_without_tls_is_not_available(client: ConversionClient, webhook: ConversionServer) -> None:
-    async def babble(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def test_server_without_tls_is_reported_unavailable(client: ConversionClient, webhook: ConversionServer) -> None:
+    async def reply_without_tls(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
         await reader.read()
         writer.close()
 
-    async with await asyncio.start_server(babble, "127.0.0.1", 0) as plain:
+    async with await asyncio.start_server(reply_without_tls, "127.0.0.1", 0) as plain:
         port = plain.sockets[0].getsockname()[1]
-        outcome = await client.convert(question(webhook.declaration(service={"port": port})))
-    check(outcome, ConversionUnavailable, "cannot be")
+        outcome = await client.convert(make_request(webhook.declaration(service={"port": port})))
+    check(outcome, ConversionUnavailable, "failed TLS verification")
 
 
 @pytest.mark.parametrize("bundle", ["", "%", "aGVsbG8=", "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCg=="])
-async def test_a_bundle_without_certificates_is_not_available(
+async def test_invalid_ca_bundle_is_reported_unavailable(
     client: ConversionClient, webhook: ConversionServer, bundle: str
 ) -> None:
     declaration = webhook.declaration()
     declaration["clientConfig"]["caBundle"] = bundle
-    check(await client.convert(question(declaration)), ConversionUnavailable, "caBundle")
+    check(await client.convert(make_request(declaration)), ConversionUnavailable, "caBundle")
 
 
-async def test_what_a_webhook_tells_people_stays_one_short_line(
+async def test_webhook_message_is_sanitized_and_truncated(
     client: ConversionClient, webhook: ConversionServer
 ) -> None:
     async def handle(request: web.Request) -> web.StreamResponse:
@@ -269,15 +269,15 @@ async def test_what_a_webhook_tells_people_stays_one_short_line(
         return web.json_response(failure(uid, retryable=False, reason="x" * 500, message="a\n\x1b[31mb\t" + "y" * 9999))
 
     webhook.handler = handle
-    outcome = await client.convert(question(webhook.declaration()))
+    outcome = await client.convert(make_request(webhook.declaration()))
     assert isinstance(outcome, ConversionFailed)
     assert outcome.message.isprintable()
     assert len(outcome.message) < 700
     assert "a [31mb y" in outcome.message
 
 
-async def test_many_questions_share_a_client(client: ConversionClient, webhook: ConversionServer) -> None:
-    outcomes = await asyncio.gather(*(client.convert(question(webhook.declaration())) for _ in range(50)))
+async def test_client_supports_concurrent_requests(client: ConversionClient, webhook: ConversionServer) -> None:
+    outcomes = await asyncio.gather(*(client.convert(make_request(webhook.declaration())) for _ in range(50)))
     assert all(isinstance(each, Converted) for each in outcomes)
 
 
