@@ -297,8 +297,8 @@ def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) 
     ("options", "message"),
     [
         (("--provider", "hosted"), "Provider name and version, such as hosted.dns.appthrust.io/v1alpha1"),
-        (("--zone-class", "Big"), "the name of an object"),
-        (("--name", "a_b"), "the name of an object"),
+        (("--zone-class", "Big"), "an object name"),
+        (("--name", "a_b"), "an object name"),
         (("--limit", "0"), "greater than or equal to 1"),
         (("-o", "xml"), "xml"),
     ],

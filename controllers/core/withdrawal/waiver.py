@@ -31,7 +31,9 @@ def waiver_mismatch(waiver: RecordWithdrawalWaiver, claim: RecordWithdrawal | No
         )
     if spec.spec_digest != (digest := spec_digest(claim)):
         return f"spec.specDigest: must be {digest} to match RecordWithdrawal {name}, got {spec.spec_digest}."
-    if not is_canonical_address(spec.address) or spec.address != claim.spec.address:
+    if not is_canonical_address(spec.address):
+        return f"spec.address: must be in canonical form, got {spec.address}."
+    if spec.address != claim.spec.address:
         return f"spec.address: must be {claim.spec.address} to match RecordWithdrawal {name}, got {spec.address}."
     return None
 

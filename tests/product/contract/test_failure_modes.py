@@ -191,7 +191,7 @@ async def test_a_reason_that_the_provider_gave_up_keeps_no_status_from_being_wri
     await other.install()
     await world.start_manager()
     found = await stage.until_condition(RECORD_SETS, WWW.name, "Programmed", "Unknown", "ReconcileError")
-    assert found["message"].startswith("The provider's QuotaIsUsedUp cannot be told: ")
+    assert found["message"].startswith("Cannot report the provider's reason QuotaIsUsedUp: ")
     await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "True", "Accepted")
     await other.write_status(GOOD, GOOD)
     await stage.until_programmed(RECORD_SETS, WWW.name)

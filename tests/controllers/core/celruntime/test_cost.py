@@ -47,21 +47,21 @@ HOSTILE: Final = {
     "two loops": "self.texts.all(a, self.texts.all(b, a != b || true))",
     "three loops over a short list": "self.few.all(a, self.few.all(b, self.few.all(c, self.few.all(d, a + b != c + d))))",
     "a loop over a loop's result": "self.texts.map(a, self.texts.map(b, b)).all(c, c.all(d, d == 'x'))",
-    "texts in each other": "self.texts.all(a, self.texts.exists(b, a.contains(b)))",
-    "a long text in each text": "self.texts.all(a, a.contains(self.text))",
-    "membership in each": "self.texts.all(a, a in self.texts)",
+    "pairwise contains": "self.texts.all(a, self.texts.exists(b, a.contains(b)))",
+    "contains in a loop": "self.texts.all(a, a.contains(self.text))",
+    "membership test in a loop": "self.texts.all(a, a in self.texts)",
     "splitting into characters": "self.text.split('').map(c, c + c).size() > 0",
     "splitting twice": "self.text.split('').all(c, self.text.split('').all(d, c != d || true))",
-    "replacing the empty text": "self.text.replace('', self.text).replace('', self.text).size() > 0",
-    "doubling a text": nested_concat(8, 8, "self.text"),
-    "doubling a list": nested_concat(8, 6, "self.texts"),
-    "doubling labels": "self.labels.all(a, self.labels.all(b, self.labels[a] == self.labels[b]))",
+    "replacing the empty string": "self.text.replace('', self.text).replace('', self.text).size() > 0",
+    "exponential string growth": nested_concat(8, 8, "self.text"),
+    "exponential list growth": nested_concat(8, 6, "self.texts"),
+    "nested loops over a map": "self.labels.all(a, self.labels.all(b, self.labels[a] == self.labels[b]))",
     "a pattern from a value": "self.text.matches(self.text)",
-    "a pattern put together": "self.text.matches('a' + 'b')",
-    "a heavy pattern everywhere": "self.texts.all(a, a.matches('(a?){100}b'))",
-    "a pattern that RE2 refuses": "self.text.matches('(?=a)')",
-    "a pattern past the bound": "self.text.matches('" + "a" * 600 + "')",
-    "anything in anything": "self.any.all(a, self.any.all(b, a == b))",
+    "concatenated pattern": "self.text.matches('a' + 'b')",
+    "expensive pattern in a loop": "self.texts.all(a, a.matches('(a?){100}b'))",
+    "invalid RE2 pattern": "self.text.matches('(?=a)')",
+    "pattern too long": "self.text.matches('" + "a" * 600 + "')",
+    "nested loops over untyped input": "self.any.all(a, self.any.all(b, a == b))",
     "formatting": "'%s'.format([self.text]) == ''",
 }
 
@@ -77,9 +77,9 @@ HARMLESS: Final = {
     "a larger pattern on short texts": "self.few.all(a, a.matches('^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$'))",
     "a loop over objects": "self.things.all(t, t.a.matches('^[a-z]+$') && t.n > 0)",
     "addresses": "self.texts.all(a, isIP(a) || isDNSName(a))",
-    "each once in a short list": "self.few.all(a, self.few.exists_one(b, a.lowerAscii() == b.lowerAscii()))",
+    "uniqueness in a short list": "self.few.all(a, self.few.exists_one(b, a.lowerAscii() == b.lowerAscii()))",
     "pairs in a short list": "self.few.all(a, self.few.all(b, a == b || !a.startsWith(b)))",
-    "a list made anew": "self.texts.map(a, a.lowerAscii()).size() > 0",
+    "map over a list": "self.texts.map(a, a.lowerAscii()).size() > 0",
     "labels": "self.labels.all(k, self.labels[k] != '')",
     "choices": "self.text in ['A', 'AAAA', 'CNAME'] && self.texts.size() <= 100",
     "joining": "self.texts.join(',').size() < 4096",
@@ -158,14 +158,14 @@ def test_largest_inputs_need_a_bounded_number_of_python_calls(value: dict[str, A
 
 
 @pytest.mark.parametrize(
-    ("value", "why"),
+    ("value", "expected_text"),
     [
-        ({"text": "a" * (MAX_TEXT_BYTES + 1)}, "octets"),
-        ({"text": "é" * MAX_TEXT_BYTES}, "octets"),
+        ({"text": "a" * (MAX_TEXT_BYTES + 1)}, "bytes"),
+        ({"text": "é" * MAX_TEXT_BYTES}, "bytes"),
         ({"texts": ["a"] * (MAX_ITEMS + 1)}, "items"),
         ({"few": ["a"] * 21}, "items"),
-        ({"few": ["a" * 401]}, "octets"),
-        ({"texts": ["a" * 4000] * 200}, "octets"),
+        ({"few": ["a" * 401]}, "bytes"),
+        ({"texts": ["a" * 4000] * 200}, "bytes"),
         ({"any": {f"k{index}": 1 for index in range(MAX_ITEMS + 1)}}, "items"),
         ({"text": "\ud800"}, "surrogate"),
         ({"any": 2**64}, "64 bits"),
@@ -173,12 +173,12 @@ def test_largest_inputs_need_a_bounded_number_of_python_calls(value: dict[str, A
         ({"any": {1: 2}, "text": b"x"}, "JSON"),
     ],
 )
-def test_oversized_or_invalid_input_is_rejected(value: dict[str, Any], why: str) -> None:
+def test_oversized_or_invalid_input_is_rejected(value: dict[str, Any], expected_text: str) -> None:
     found = OPEN.bind({"self": value})
 
     assert isinstance(found, CelFailure)
-    assert why in found.reason
-    assert found.reason.startswith(("self.", "everything up to self."))
+    assert expected_text in found.reason
+    assert found.reason.startswith(("self.", f"total input size exceeds {MAX_INPUT_BYTES} bytes at self."))
 
 
 def test_deeply_nested_input_is_rejected() -> None:

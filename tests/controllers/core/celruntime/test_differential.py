@@ -97,9 +97,7 @@ DIFFERENT: Final[list[tuple[str, str, dict[str, Any], Any, Any]]] = [
 @pytest.mark.parametrize(
     ("text", "value", "our", "their"), [each[1:] for each in DIFFERENT], ids=lambda each: str(each)
 )
-def test_known_engine_differences_follow_the_cel_spec(
-    text: str, value: dict[str, Any], our: Any, their: Any
-) -> None:
+def test_known_engine_differences_follow_the_cel_spec(text: str, value: dict[str, Any], our: Any, their: Any) -> None:
     assert ours(text, value) == our
     assert evaluate_reference(text, {"self": value}) == their
 
@@ -146,12 +144,14 @@ def _pairs() -> Iterator[dict[str, Any]]:
         yield {**items, **about, "provider": {"name": "edge.example.com", "version": "v1"}}
 
 
-def compare_rule_set(book: RuleSet, read: dict[str, Any]) -> int:
+def compare_rule_set(rule_group: RuleSet, read: dict[str, Any]) -> int:
     """Assert that the engines agree on each expression that both support, and return the number compared."""
-    found = book.bind(read)
+    found = rule_group.bind(read)
     assert isinstance(found, Bindings), found
-    rules: list[CompiledRule | CompiledToggle] = [*book.rules, *book.toggles]
-    shared = [each.expression for each in rules if not any(own in each.expression.text for own in UNSUPPORTED_BY_REFERENCE)]
+    rules: list[CompiledRule | CompiledToggle] = [*rule_group.rules, *rule_group.toggles]
+    shared = [
+        each.expression for each in rules if not any(own in each.expression.text for own in UNSUPPORTED_BY_REFERENCE)
+    ]
     for each in shared:
         assert _answer(each, found) == evaluate_reference(each.text, read), (each.text, read)
     return len(shared)
@@ -162,14 +162,14 @@ def test_engines_agree_on_provider_rules_and_toggles() -> None:
     compared = 0
     for contract in _contracts():
         for target in (ClaimKind.ZONE_CLASS, ClaimKind.ZONE, ClaimKind.RECORD_SET):
-            if (book := contract.rule_set(target)) is not None:
-                compared += sum(compare_rule_set(book, claim_variables(claim)) for claim in _claims(target))
+            if (rule_group := contract.rule_set(target)) is not None:
+                compared += sum(compare_rule_set(rule_group, claim_variables(claim)) for claim in _claims(target))
     assert compared > MANY
 
 
 def test_engines_agree_on_provider_pair_rules() -> None:
-    books = [contract.pair_rules for contract in _contracts() if contract.pair_rules is not None]
-    assert books
-    for book in books:
+    rule_groups = [contract.pair_rules for contract in _contracts() if contract.pair_rules is not None]
+    assert rule_groups
+    for rule_group in rule_groups:
         for pair in _pairs():
-            compare_rule_set(book, pair)
+            compare_rule_set(rule_group, pair)

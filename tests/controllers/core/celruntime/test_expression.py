@@ -66,7 +66,7 @@ def run_expression(text: str, value: object, outcome: ResultType = ResultType.BO
 
 
 @pytest.mark.parametrize(
-    ("text", "why"),
+    ("text", "expected_text"),
     [
         ("self.nmae == 'x'", "undefined field 'nmae'"),
         ("self.inner.nothing", "undefined field 'nothing'"),
@@ -89,16 +89,16 @@ def run_expression(text: str, value: object, outcome: ResultType = ResultType.BO
         ("true " + " " * 5000, "characters"),
     ],
 )
-def test_invalid_expression_fails_to_compile_with_a_reason(text: str, why: str) -> None:
-    assert why in compile_error(text)
+def test_invalid_expression_fails_to_compile_with_a_reason(text: str, expected_text: str) -> None:
+    assert expected_text in compile_error(text)
 
 
 @pytest.mark.parametrize(
-    ("text", "why"),
+    ("text", "expected_text"),
     [("self.inner", "map"), ("self.name", "STRING"), ("[1]", "LIST"), ("{1: 'a'}", "MAP<INT")],
 )
-def test_conversion_expression_must_return_an_object(text: str, why: str) -> None:
-    assert why in compile_error(text, ResultType.OBJECT)
+def test_conversion_expression_must_return_an_object(text: str, expected_text: str) -> None:
+    assert expected_text in compile_error(text, ResultType.OBJECT)
 
 
 @pytest.mark.parametrize(
@@ -143,7 +143,7 @@ def test_conversion_expression_returns_json() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "value", "why"),
+    ("text", "value", "expected_text"),
     [
         ("self.count > 3", {}, "count"),
         ("self.inner.namespace == 'a'", {}, "inner"),
@@ -156,11 +156,11 @@ def test_conversion_expression_returns_json() -> None:
         ("self.numbers.all(a, self.numbers.all(b, a <= b || true))", {"numbers": [1] * 150}, "budget"),
     ],
 )  # fmt: skip
-def test_runtime_error_is_returned_instead_of_raised(text: str, value: dict[str, Any], why: str) -> None:
+def test_runtime_error_is_returned_instead_of_raised(text: str, value: dict[str, Any], expected_text: str) -> None:
     result = run_expression(text, value)
 
     assert isinstance(result, CelFailure)
-    assert why.lower() in result.reason.lower()
+    assert expected_text.lower() in result.reason.lower()
     assert "\n" not in result.reason
 
 

@@ -66,9 +66,9 @@ class Cluster:
         return self.reason(zone)
 
     def reason(self, zone: str) -> str:
-        verdict = self._reconcile(key(zone)).zone_result
-        assert verdict is not None
-        return verdict.reason
+        acceptance = self._reconcile(key(zone)).zone_result
+        assert acceptance is not None
+        return acceptance.reason
 
     def record(self, text: str, zone: str = PARENT, **metadata: Any) -> str:
         """Create `namespace name` as an A record, or `namespace name server` as an NS record; return its reason."""

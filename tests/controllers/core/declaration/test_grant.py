@@ -31,7 +31,7 @@ def grant(pattern: str, *types: str, selector: Any = None) -> dict[str, Any]:
     return {"namespaces": {"selector": GRANTED if selector is None else selector}, "records": records}
 
 
-def judge(owner: str, *grants: dict[str, Any], labels: dict[str, str] | None = None, **spec: Any) -> ConditionResult:
+def validate(owner: str, *grants: dict[str, Any], labels: dict[str, str] | None = None, **spec: Any) -> ConditionResult:
     claim = record_set("claim", owner, namespace="other", **spec)
     here = zone(allowedRecordSets=list(grants))
     return evaluate_record_set_grant(claim, here, LABELS if labels is None else labels)
@@ -64,7 +64,7 @@ NEAR_MISSES = [
 
 @pytest.mark.parametrize(("pattern", "owner"), NEAR_MISSES)
 def test_partial_pattern_match_is_denied(pattern: str, owner: str) -> None:
-    assert judge(owner, grant(pattern)).message == NAME_DENIED
+    assert validate(owner, grant(pattern)).message == NAME_DENIED
 
 
 @pytest.mark.parametrize(
@@ -82,13 +82,13 @@ def test_partial_pattern_match_is_denied(pattern: str, owner: str) -> None:
     ],
 )
 def test_full_pattern_match_is_granted(pattern: str, owner: str) -> None:
-    assert judge(owner, grant(pattern)).accepted
+    assert validate(owner, grant(pattern)).accepted
 
 
 def test_separate_grants_are_not_combined() -> None:
     other = {"matchLabels": {"team": "mail"}}
-    assert judge("mx", grant("www"), grant("mx", selector=other)).message == NAME_DENIED
-    assert judge("www", grant("www", "TXT"), grant("mx", "A")).message == TYPE_DENIED
+    assert validate("mx", grant("www"), grant("mx", selector=other)).message == NAME_DENIED
+    assert validate("www", grant("www", "TXT"), grant("mx", "A")).message == TYPE_DENIED
 
 
 @pytest.mark.parametrize(
@@ -105,13 +105,13 @@ def test_separate_grants_are_not_combined() -> None:
     ],
 )
 def test_empty_or_partly_matching_selector_grants_nothing(selector: dict[str, Any]) -> None:
-    assert judge("www", grant(".*", selector=selector)).message == NAMESPACE_DENIED
+    assert validate("www", grant(".*", selector=selector)).message == NAMESPACE_DENIED
 
 
 def test_invalid_pattern_grants_nothing() -> None:
-    assert judge("www", grant("(www")).message == NAME_DENIED
-    assert judge("www", grant("(?=www).*")).message == NAME_DENIED
-    assert judge("www", grant("a" * 600)).message == NAME_DENIED
+    assert validate("www", grant("(www")).message == NAME_DENIED
+    assert validate("www", grant("(?=www).*")).message == NAME_DENIED
+    assert validate("www", grant("a" * 600)).message == NAME_DENIED
 
 
 @pytest.mark.parametrize("operator", ["Exists", "DoesNotExist"])
@@ -120,10 +120,10 @@ def test_record_set_waits_when_its_namespace_is_not_cached(operator: str) -> Non
     selector = {"matchExpressions": [{"key": "team", "operator": operator}]}
     claim = record_set("claim", "www", namespace="other")
     here = zone(allowedRecordSets=[grant(".*", selector=selector)])
-    memory = CompositionCache()
+    cache = CompositionCache()
 
-    unseen = compose(inputs(claim, zone=here, labels={}), memory)
-    seen = compose(inputs(claim, zone=here, labels={"other": {}}), memory)
+    unseen = compose(inputs(claim, zone=here, labels={}), cache)
+    seen = compose(inputs(claim, zone=here, labels={"other": {}}), cache)
 
     assert unseen.record_results[claim.key].reason is Reason.RECONCILING
     assert unseen.parts is not None
@@ -154,12 +154,14 @@ def test_zone_ref_defaults_to_the_record_set_namespace() -> None:
 
 def test_grant_does_not_displace_an_older_record_set() -> None:
     owner = record_set("owner", "www", metadata={"creationTimestamp": "2026-11-02T00:00:00Z"})
-    rival = record_set("rival", "www", namespace="other", metadata={"creationTimestamp": "2026-11-03T00:00:00Z"})
+    duplicate = record_set(
+        "duplicate", "www", namespace="other", metadata={"creationTimestamp": "2026-11-03T00:00:00Z"}
+    )
 
-    composed = compose(inputs(owner, rival, zone=zone(allowedRecordSets=[grant(".*")]), labels={"other": LABELS}))
+    composed = compose(inputs(owner, duplicate, zone=zone(allowedRecordSets=[grant(".*")]), labels={"other": LABELS}))
 
     assert composed.record_results[owner.key].accepted
-    assert composed.record_results[rival.key].reason is Reason.RECORD_SET_CONFLICT
+    assert composed.record_results[duplicate.key].reason is Reason.RECORD_SET_CONFLICT
 
 
 OWNERS = st.sampled_from(["@", "*", "www", "www.a", "a.www", "*.a", "a", "b", "a-b"])
@@ -177,10 +179,10 @@ def test_grant_matching_agrees_with_python_re(owner: str, pattern: str, kinds: s
         named = re.fullmatch(pattern, owner) is not None
     except re.error:
         return
-    verdict = judge(owner, grant(pattern, *kinds), labels=LABELS if inside else {"team": "mail"})
+    acceptance = validate(owner, grant(pattern, *kinds), labels=LABELS if inside else {"team": "mail"})
 
     expected = NAMESPACE_DENIED if not inside else NAME_DENIED if not named else TYPE_DENIED if "A" not in kinds else ""
-    assert verdict.message == expected
+    assert acceptance.message == expected
 
 
 SECRETS = st.text("qxz", min_size=6, max_size=10).map(lambda text: f"zq{text}")
@@ -203,9 +205,9 @@ def test_denial_message_does_not_leak_selectors_or_patterns(secrets: list[str], 
 
     for the_class, accepted in ((zone_class(), True), (closed, False)):
         composed = compose(inputs(claim, zone=here, zone_class=the_class, labels=labels))
-        verdict = composed.record_results[claim.key]
-        assert verdict.status is not ConditionStatus.TRUE
-        assert verdict.message in TENANT_MESSAGES or not accepted
+        acceptance = composed.record_results[claim.key]
+        assert acceptance.status is not ConditionStatus.TRUE
+        assert acceptance.message in TENANT_MESSAGES or not accepted
         zone_message = composed.zone_result.message if composed.zone_result else ""
         assert zone_message in {"", CLASS_DENIED}
-        assert not [each for each in secrets if each in verdict.message + zone_message]
+        assert not [each for each in secrets if each in acceptance.message + zone_message]

@@ -39,7 +39,7 @@ FLATTENING = {
             }
         ],
         "validationRules": [
-            {"rule": "self.type != 'NS'", "message": "NS stands alone."},
+            {"rule": "self.type != 'NS'", "message": "NS must be the only type."},
         ],
     }
 }
@@ -50,7 +50,7 @@ def claim(name: str, record_type: str, owner: str = "www", **more: Any) -> Recor
     return record_set(name, owner, type=record_type, **BODIES[record_type], **more)
 
 
-def verdict(composition: Composition, of: RecordSet) -> ConditionResult:
+def acceptance(composition: Composition, of: RecordSet) -> ConditionResult:
     return composition.record_results[of.key]
 
 
@@ -72,17 +72,17 @@ def test_record_type_coexistence_follows_provider_rules(pair: tuple[str, str], f
     for first, second in (pair, reversed(pair)):
         older, younger = claim("a-older", first), claim("b-younger", second)
         composed = compose(inputs(younger, older, provider=rules))
-        assert verdict(composed, older).accepted
-        assert verdict(composed, younger).accepted is can_coexist(pair, flattening), (first, second)
+        assert acceptance(composed, older).accepted
+        assert acceptance(composed, younger).accepted is can_coexist(pair, flattening), (first, second)
         if not can_coexist(pair, flattening):
-            assert verdict(composed, younger).reason is Reason.RECORD_SET_CONFLICT
-            assert f"RecordSet team/a-older owns {first} at www; " in verdict(composed, younger).message
+            assert acceptance(composed, younger).reason is Reason.RECORD_SET_CONFLICT
+            assert f"RecordSet team/a-older owns {first} at www; " in acceptance(composed, younger).message
 
 
 def test_conflict_message_includes_the_provider_rule() -> None:
     ns, txt = claim("a", "NS"), claim("b", "TXT")
-    message = verdict(compose(inputs(ns, txt, provider=provider(**FLATTENING))), txt).message
-    assert "NS stands alone." in message
+    message = acceptance(compose(inputs(ns, txt, provider=provider(**FLATTENING))), txt).message
+    assert "NS must be the only type." in message
     assert "hosted.dns.appthrust.io/v1alpha1" in message
 
 
@@ -90,7 +90,7 @@ def test_duplicate_type_conflicts_regardless_of_provider_rules() -> None:
     generous = {"disableValidations": [{"name": "forbid-cname-coexistence", "when": "true"}]}
     one, other = claim("a", "CNAME"), claim("b", "CNAME")
     composed = compose(inputs(one, other, provider=provider(zoneUnit=generous)))
-    assert verdict(composed, other).reason is Reason.RECORD_SET_CONFLICT
+    assert acceptance(composed, other).reason is Reason.RECORD_SET_CONFLICT
 
 
 def test_different_names_do_not_conflict() -> None:
@@ -121,7 +121,7 @@ def test_rule_evaluation_error_is_a_conflict_that_names_the_rule() -> None:
     failing = {"validationRules": [{"rule": "self.ttl > other.ttl || self.ttl <= other.ttl"}]}
     toggles = {"zoneUnit": {**failing}, "recordSet": without_ttl()}
     one, other = claim("a", "A"), claim("b", "TXT", ttl=None)
-    found = verdict(compose(inputs(one, other, provider=provider(**toggles))), other)
+    found = acceptance(compose(inputs(one, other, provider=provider(**toggles))), other)
     assert found.reason is Reason.RECORD_SET_CONFLICT
     assert "validationRules[0]" in found.message
 
@@ -130,7 +130,7 @@ def test_validation_stays_enabled_when_its_toggle_fails() -> None:
     failing = {"disableValidations": [{"name": "forbid-cname-coexistence", "when": "self.ttl + other.ttl > 0"}]}
     one, other = claim("a", "CNAME"), claim("b", "TXT", ttl=None)
     rules = provider(zoneUnit=failing, recordSet=without_ttl())
-    assert verdict(compose(inputs(one, other, provider=rules)), other).reason is Reason.RECORD_SET_CONFLICT
+    assert acceptance(compose(inputs(one, other, provider=rules)), other).reason is Reason.RECORD_SET_CONFLICT
 
 
 def without_ttl() -> dict[str, Any]:
@@ -141,11 +141,11 @@ def test_pair_over_the_cel_input_limit_is_rejected() -> None:
     values = [f"{number:04}" + "x" * 3996 for number in range(100)]
     huge, other = record_set("a", type="TXT", txt={"values": values}), claim("b", "A")
     rules = provider(zoneUnit={"validationRules": [{"rule": "true"}]})
-    assert verdict(compose(inputs(huge, other, provider=rules)), other).accepted
+    assert acceptance(compose(inputs(huge, other, provider=rules)), other).accepted
     values = [f"{number:04}" + "x" * 3996 for number in range(200)]
     found = compose(inputs(record_set("a", type="TXT", txt={"values": values}), other, provider=rules))
-    assert verdict(found, other).reason is Reason.RECORD_SET_CONFLICT
-    assert "cannot read" in verdict(found, other).message
+    assert acceptance(found, other).reason is Reason.RECORD_SET_CONFLICT
+    assert "CEL input limits" in acceptance(found, other).message
 
 
 def by_option() -> Provider:
@@ -169,12 +169,12 @@ def test_conflicting_update_is_rejected_and_keeps_the_old_item() -> None:
     before = compose(inputs(a, txt, provider=tiers))
     assert len(items(before)) == 2
     edited = claim("a", "A", options={"tier": "lead"}, metadata={"generation": 2})
-    memory = CompositionCache()
+    cache = CompositionCache()
     for _ in range(2):
-        after = compose(inputs(edited, txt, provider=tiers, units=units(before)), memory)
-        assert verdict(after, a).reason is Reason.RECORD_SET_CONFLICT
-        assert "One tier for a name." in verdict(after, a).message
-        assert verdict(after, txt).accepted
+        after = compose(inputs(edited, txt, provider=tiers, units=units(before)), cache)
+        assert acceptance(after, a).reason is Reason.RECORD_SET_CONFLICT
+        assert "One tier for a name." in acceptance(after, a).message
+        assert acceptance(after, txt).accepted
         assert after.parts == before.parts
 
 
@@ -195,7 +195,7 @@ def test_inconsistent_updates_to_one_name_are_all_rejected() -> None:
     for order in (edits, edits[::-1]):
         after = compose(inputs(*order, provider=tiers, units=units(before)))
         assert after.parts == before.parts
-        assert {verdict(after, each).reason for each in edits} == {Reason.RECORD_SET_CONFLICT}
+        assert {acceptance(after, each).reason for each in edits} == {Reason.RECORD_SET_CONFLICT}
 
 
 def edited(name: str, kind: str, tier: str) -> RecordSet:
@@ -208,19 +208,19 @@ def test_existing_record_sets_are_kept_when_rules_become_stricter() -> None:
     stricter = provider(**FLATTENING)
     after = compose(inputs(a, ns, provider=stricter, units=units(before)))
     assert after.parts == before.parts
-    assert verdict(after, a).accepted
-    assert verdict(after, ns).accepted
-    newcomer = claim("c", "TXT")
-    assert verdict(compose(inputs(a, ns, newcomer, provider=stricter, units=units(before))), newcomer).reason is (
+    assert acceptance(after, a).accepted
+    assert acceptance(after, ns).accepted
+    new_claim = claim("c", "TXT")
+    assert acceptance(compose(inputs(a, ns, new_claim, provider=stricter, units=units(before))), new_claim).reason is (
         Reason.RECORD_SET_CONFLICT
     )
 
 
 def test_new_record_set_waits_when_the_conflicting_owner_is_missing() -> None:
     before = compose(inputs(claim("lost", "CNAME")))
-    newcomer = claim("new", "A")
-    after = compose(inputs(newcomer, units=units(before)))
-    assert verdict(after, newcomer).reason is Reason.OWNER_STATE_NOT_RESOLVED
+    new_claim = claim("new", "A")
+    after = compose(inputs(new_claim, units=units(before)))
+    assert acceptance(after, new_claim).reason is Reason.OWNER_STATE_NOT_RESOLVED
 
 
 @given(
@@ -251,26 +251,26 @@ def test_composition_is_order_independent_and_conflict_free(
 
 
 def test_pair_results_are_cached_until_a_record_set_changes(monkeypatch: pytest.MonkeyPatch) -> None:
-    judged: list[tuple[str, str]] = []
+    evaluated: list[tuple[str, str]] = []
     original = PairRules.__call__
 
     def counting(self: PairRules, one: UnitRecordSet, other: UnitRecordSet) -> str | None:
-        judged.append((one.record_set_name, other.record_set_name))
+        evaluated.append((one.record_set_name, other.record_set_name))
         return original(self, one, other)
 
     monkeypatch.setattr(PairRules, "__call__", counting)
-    memory, rules = CompositionCache(), provider(**FLATTENING)
+    cache, rules = CompositionCache(), provider(**FLATTENING)
     losers = [claim(f"loser-{number}", "A") for number in range(50)]
     owner = claim("a-owner", "CNAME")
-    ledger = units(compose(inputs(owner, provider=rules)))
-    given = inputs(owner, *losers, provider=rules, units=ledger)
-    compose(given, memory)
-    assert len(judged) == 50
-    compose(given, memory)
-    assert len(judged) == 50
+    stored = units(compose(inputs(owner, provider=rules)))
+    given = inputs(owner, *losers, provider=rules, units=stored)
+    compose(given, cache)
+    assert len(evaluated) == 50
+    compose(given, cache)
+    assert len(evaluated) == 50
     again = claim("loser-7", "A", metadata={"generation": 2})
-    compose(inputs(owner, *losers[:7], again, *losers[8:], provider=rules, units=ledger), memory)
-    assert len(judged) == 51
+    compose(inputs(owner, *losers[:7], again, *losers[8:], provider=rules, units=stored), cache)
+    assert len(evaluated) == 51
 
 
 def test_same_type_conflict_skips_cel_evaluation(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -278,8 +278,8 @@ def test_same_type_conflict_skips_cel_evaluation(monkeypatch: pytest.MonkeyPatch
         raise AssertionError("pair rules must not be evaluated")
 
     monkeypatch.setattr(PairRules, "__call__", never)
-    rivals = [claim(f"r{number}", "A") for number in range(200)]
-    composed = compose(inputs(*rivals, provider=provider(**FLATTENING)))
+    duplicates = [claim(f"r{number}", "A") for number in range(200)]
+    composed = compose(inputs(*duplicates, provider=provider(**FLATTENING)))
     assert sum(each.accepted for each in composed.record_results.values()) == 1
 
 

@@ -62,10 +62,10 @@ STRICT: dict[str, Any] = {
     },
 }
 TO_RAW = "{'options': {'raw': self.options.mode == 'raw'}}"
-PENDING_CONVERSION = "the conversion webhook, Service dns-system/convert, to give spec.options of v1alpha1 in v2"
+PENDING_CONVERSION = "conversion webhook dns-system/convert to convert spec.options from v1alpha1 to v2"
 
 
-def verdict(composition: Composition, claim: RecordSet) -> ConditionResult:
+def acceptance(composition: Composition, claim: RecordSet) -> ConditionResult:
     return composition.record_results[claim.key]
 
 
@@ -75,7 +75,7 @@ def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
 
 
 @pytest.mark.parametrize(
-    ("claim", "reason", "words"),
+    ("claim", "reason", "expected_text"),
     [
         (record_set("a", options={"mode": "raw"}), Reason.ACCEPTED, ""),
         (record_set("a", options={}), Reason.ACCEPTED, ""),
@@ -107,10 +107,12 @@ def items(composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
         ),
     ],
 )
-def test_record_set_is_validated_against_its_provider_version(claim: RecordSet, reason: Reason, words: str) -> None:
+def test_record_set_is_validated_against_its_provider_version(
+    claim: RecordSet, reason: Reason, expected_text: str
+) -> None:
     composed = compose(inputs(claim, provider=provider(**STRICT)))
-    assert verdict(composed, claim).reason is reason, verdict(composed, claim).message
-    assert words in verdict(composed, claim).message
+    assert acceptance(composed, claim).reason is reason, acceptance(composed, claim).message
+    assert expected_text in acceptance(composed, claim).message
     assert (claim.key in items(composed)) is (reason is Reason.ACCEPTED)
 
 
@@ -138,9 +140,7 @@ def test_record_set_is_validated_against_its_provider_version(claim: RecordSet, 
         ({"type": "A", "name": "b\u00fccher", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
     ],
 )
-def test_invalid_record_set_is_rejected_without_blocking_others(
-    spec: dict[str, Any], field: str
-) -> None:
+def test_invalid_record_set_is_rejected_without_blocking_others(spec: dict[str, Any], field: str) -> None:
     """Invalid objects can exist when a Provider disables validations or admission is bypassed."""
     disabled = ["require-a-addresses", "require-aaaa-addresses", "require-txt-values"]
     toggles = [{"name": name, "when": "true"} for name in disabled]
@@ -148,8 +148,8 @@ def test_invalid_record_set_is_rejected_without_blocking_others(
     body = {field: value for field, value in spec.items() if field != "name"}
     bad, good = record_set("bad", spec.get("name", "bad"), **body), record_set("good", "good")
     composed = compose(inputs(bad, good, provider=lax))
-    assert verdict(composed, bad).reason in {Reason.INVALID_PROVIDER_PAYLOAD, Reason.INVALID_ZONE_REF}
-    assert f"{field}: found " in verdict(composed, bad).message
+    assert acceptance(composed, bad).reason in {Reason.INVALID_PROVIDER_PAYLOAD, Reason.INVALID_ZONE_REF}
+    assert f"{field}: found " in acceptance(composed, bad).message
     assert set(items(composed)) == {good.key}
     (unit,) = units(composed)
     raw = {"metadata": {"name": unit.meta.name, "namespace": unit.meta.namespace}, "spec": unit.spec.dump()}
@@ -157,7 +157,7 @@ def test_invalid_record_set_is_rejected_without_blocking_others(
 
 
 @pytest.mark.parametrize(
-    ("spec", "told"),
+    ("spec", "reported"),
     [
         (
             {"type": "A", "a": {"addresses": []}},
@@ -175,12 +175,12 @@ def test_invalid_record_set_is_rejected_without_blocking_others(
         ({"type": "A", "a": {"addresses": ["192.0.2.1"]}, "mx": {"records": []}}, "spec.mx.records: found []"),
     ],
 )
-def test_unparsable_field_is_reported_in_the_accepted_condition(spec: dict[str, Any], told: str) -> None:
+def test_unparsable_field_is_reported_in_the_accepted_condition(spec: dict[str, Any], reported: str) -> None:
     bad, good = record_set("bad", "bad", **spec), record_set("good", "good")
     composed = compose(inputs(bad, good))
-    assert verdict(composed, bad).reason is Reason.INVALID_PROVIDER_PAYLOAD
-    assert verdict(composed, bad).message.startswith(told)
-    assert verdict(composed, bad).message.count("; ") == 0
+    assert acceptance(composed, bad).reason is Reason.INVALID_PROVIDER_PAYLOAD
+    assert acceptance(composed, bad).message.startswith(reported)
+    assert acceptance(composed, bad).message.count("; ") == 0
     assert set(items(composed)) == {good.key}
 
 
@@ -188,7 +188,7 @@ def test_parse_errors_are_capped_per_field() -> None:
     claim = record_set("bad", type="MX", ttl=0, mx={"records": [{}] * 20_000})
     fields = Counter(each.field for each in claim.spec.invalid_fields)
     assert fields == {"ttl": 1, "mx": MAX_ERRORS_PER_FIELD}
-    assert verdict(compose(inputs(claim)), claim).reason is Reason.INVALID_PROVIDER_PAYLOAD
+    assert acceptance(compose(inputs(claim)), claim).reason is Reason.INVALID_PROVIDER_PAYLOAD
 
 
 @pytest.mark.parametrize("body", [{"a": {}}, {"a": {"addresses": []}}, {"a": None}, {}])
@@ -197,7 +197,7 @@ def test_empty_body_is_treated_as_absent_when_optional(body: dict[str, Any]) -> 
     claim = record_set("a", type="A", **body)
     contract = {"supportedTypes": TYPES, "disableValidations": [toggle]}
     composed = compose(inputs(claim, provider=provider(recordSet=contract)))
-    assert verdict(composed, claim).accepted
+    assert acceptance(composed, claim).accepted
     assert items(composed)[claim.key].a is None
 
 
@@ -208,20 +208,20 @@ def test_body_of_another_type_is_rejected_when_body_is_optional() -> None:
     toggle = {"name": "require-a-addresses", "when": "true"}
     contract = {"supportedTypes": TYPES, "disableValidations": [toggle]}
     composed = compose(inputs(claim, provider=provider(recordSet=contract)))
-    assert verdict(composed, claim).message.startswith("spec.mx: found an object, allowed: nothing")
+    assert acceptance(composed, claim).message.startswith("spec.mx: found an object, allowed: nothing")
     assert not items(composed)
 
 
 def test_unparsable_update_keeps_records_and_allows_deletion() -> None:
     www = record_set("www")
-    ledger = units(compose(inputs(www)))
+    stored = units(compose(inputs(www)))
     spec: dict[str, Any] = {"type": "A", "a": {"addresses": []}}
     edited = record_set("www", metadata={"generation": 2}, **spec)
-    composed = compose(inputs(edited, units=ledger))
-    assert verdict(composed, edited).reason is Reason.INVALID_PROVIDER_PAYLOAD
-    assert items(composed) == {www.key: ledger[0].spec.record_sets[0]}
+    composed = compose(inputs(edited, units=stored))
+    assert acceptance(composed, edited).reason is Reason.INVALID_PROVIDER_PAYLOAD
+    assert items(composed) == {www.key: stored[0].spec.record_sets[0]}
     gone = record_set("www", metadata=deleting(generation=3), **spec)
-    assert items(compose(inputs(gone, units=ledger)))[www.key].deletion_requested
+    assert items(compose(inputs(gone, units=stored)))[www.key].deletion_requested
 
 
 @pytest.mark.parametrize("spec", [{"type": "SRV"}, {"ttl": 60, "provider": "hosted"}])
@@ -235,38 +235,40 @@ def test_non_ascii_txt_requires_a_provider_toggle(disabled: tuple[str, ...], tak
     toggles = [{"name": name, "when": "true"} for name in disabled]
     claim = record_set("a", type="TXT", txt={"values": ["b\u00fccher"]})
     contract = {"supportedTypes": TYPES, "disableValidations": toggles}
-    assert verdict(compose(inputs(claim, provider=provider(recordSet=contract))), claim).accepted is taken
+    assert acceptance(compose(inputs(claim, provider=provider(recordSet=contract))), claim).accepted is taken
 
 
 def test_all_payload_errors_are_reported_together() -> None:
     claim = record_set("a", ttl=None, options={"mode": "odd", "more": 1}, adoption={"id": "12345"})
-    message = verdict(compose(inputs(claim, provider=provider(**STRICT))), claim).message
+    message = acceptance(compose(inputs(claim, provider=provider(**STRICT))), claim).message
     for field in ("spec.options.mode", "spec.options.more", "spec.adoption.id", "spec.ttl"):
         assert field in message
 
 
 @pytest.mark.parametrize(
-    ("spec", "reason", "words"),
+    ("spec", "reason", "expected_text"),
     [
         ({"adoption": {"id": "Z"}}, Reason.ACCEPTED, ""),
         ({"adoption": {"id": 5}}, Reason.INVALID_PROVIDER_PAYLOAD, "spec.adoption.id: found 5"),
         ({"domainName": "bad.example"}, Reason.INVALID_PROVIDER_PAYLOAD, "Not this domain."),
     ],
 )
-def test_zone_is_validated_against_its_provider_version(spec: dict[str, Any], reason: Reason, words: str) -> None:
+def test_zone_is_validated_against_its_provider_version(
+    spec: dict[str, Any], reason: Reason, expected_text: str
+) -> None:
     claim = record_set("a")
     composed = compose(inputs(claim, zone=zone(**spec), provider=provider(**STRICT)))
     assert composed.zone_result is not None
     assert composed.zone_result.reason is reason
-    assert words in composed.zone_result.message
+    assert expected_text in composed.zone_result.message
     if reason is not Reason.ACCEPTED:
         assert composed.parts is None
-        assert verdict(composed, claim).reason is Reason.ZONE_NOT_ACCEPTED
+        assert acceptance(composed, claim).reason is Reason.ZONE_NOT_ACCEPTED
 
 
 def test_payload_without_schema_reports_invalid_provider() -> None:
     claim = record_set("a", options={"mode": "raw"})
-    assert verdict(compose(inputs(claim)), claim).reason is Reason.INVALID_PROVIDER
+    assert acceptance(compose(inputs(claim)), claim).reason is Reason.INVALID_PROVIDER
     adopting = compose(inputs(zone=zone(adoption={"id": "Z"})))
     assert adopting.zone_result is not None
     assert adopting.zone_result.reason is Reason.INVALID_PROVIDER
@@ -278,18 +280,18 @@ def test_invalid_update_keeps_existing_records() -> None:
     before = compose(inputs(www, provider=strict))
     edited = record_set("www", options={"mode": "odd"}, ttl=60, metadata={"generation": 2})
     after = compose(inputs(edited, provider=strict, units=units(before)))
-    assert verdict(after, www).reason is Reason.INVALID_PROVIDER_PAYLOAD
+    assert acceptance(after, www).reason is Reason.INVALID_PROVIDER_PAYLOAD
     assert after.parts == before.parts
 
 
 def test_rules_are_evaluated_again_when_labels_change() -> None:
     rules = [{"rule": "'team' in self.metadata.labels", "message": "A label team."}]
     labelled = provider(recordSet={"supportedTypes": TYPES, "validationRules": rules})
-    memory = CompositionCache()
+    cache = CompositionCache()
     bare = record_set("www", metadata={"labels": {"x": "y"}})
-    assert verdict(compose(inputs(bare, provider=labelled), memory), bare).reason is Reason.INVALID_PROVIDER_PAYLOAD
+    assert acceptance(compose(inputs(bare, provider=labelled), cache), bare).reason is Reason.INVALID_PROVIDER_PAYLOAD
     named = record_set("www", metadata={"labels": {"team": "web"}})
-    assert verdict(compose(inputs(named, provider=labelled), memory), named).accepted
+    assert acceptance(compose(inputs(named, provider=labelled), cache), named).accepted
 
 
 def converting(
@@ -303,22 +305,26 @@ def converting(
 
 
 @pytest.mark.parametrize(
-    ("expression", "reason", "words"),
+    ("expression", "reason", "expected_text"),
     [
         (TO_RAW, Reason.ACCEPTED, ""),
-        ("{'options': self.options}", Reason.PROVIDER_CONVERSION_FAILED, "v2 refuses what it gave: options.mode"),
-        ("{'option': self.options}", Reason.PROVIDER_CONVERSION_FAILED, "'option' beside options and adoption"),
-        ("{'options': {'raw': self.adoption.id == ''}}", Reason.PROVIDER_CONVERSION_FAILED, "expression fails"),
+        (
+            "{'options': self.options}",
+            Reason.PROVIDER_CONVERSION_FAILED,
+            "invalid for hosted.dns.appthrust.io/v2: options.mode",
+        ),
+        ("{'option': self.options}", Reason.PROVIDER_CONVERSION_FAILED, "only options and adoption, got 'option'"),
+        ("{'options': {'raw': self.adoption.id == ''}}", Reason.PROVIDER_CONVERSION_FAILED, "CEL evaluation error"),
         ("{'options': null}", Reason.ACCEPTED, ""),
-        ("{'options': {'raw': 1.0 / 0.0}}", Reason.PROVIDER_CONVERSION_FAILED, "no form in JSON"),
+        ("{'options': {'raw': 1.0 / 0.0}}", Reason.PROVIDER_CONVERSION_FAILED, "cannot be represented as JSON"),
     ],
 )
-def test_cel_conversion_output_is_validated_and_stored(expression: str, reason: Reason, words: str) -> None:
+def test_cel_conversion_output_is_validated_and_stored(expression: str, reason: Reason, expected_text: str) -> None:
     claim = record_set("www", options={"mode": "raw"})
     composed = compose(inputs(claim, provider=converting({"cel": expression})))
-    found = verdict(composed, claim)
+    found = acceptance(composed, claim)
     assert (found.reason, found.status) == (reason, TRUE if reason is Reason.ACCEPTED else FALSE), found.message
-    assert words in found.message
+    assert expected_text in found.message
     if reason is Reason.ACCEPTED:
         assert items(composed)[claim.key].options == (None if "null" in expression else {"raw": True})
         assert composed.parts is not None
@@ -333,31 +339,31 @@ def test_cel_conversion_fails_when_it_returns_bytes() -> None:
     }
     claim = record_set("www", options={"mode": "raw"})
     with_octets = converting({"cel": "{'options': {'raw': b'abc'}}"}, options=open_options)
-    found = verdict(compose(inputs(claim, provider=with_octets)), claim)
+    found = acceptance(compose(inputs(claim, provider=with_octets)), claim)
     assert found.reason is Reason.PROVIDER_CONVERSION_FAILED
 
 
 def test_record_set_without_payloads_skips_conversion() -> None:
     claim = record_set("www")
     composed = compose(inputs(claim, provider=converting({"cel": "{'options': {'raw': self.options.mode == ''}}"})))
-    assert verdict(composed, claim).accepted
+    assert acceptance(composed, claim).accepted
     assert items(composed)[claim.key].options is None
 
 
 def test_conversion_fails_when_the_version_defines_none() -> None:
     claim, plain = record_set("www", options={"mode": "raw"}), record_set("plain", "plain")
     composed = compose(inputs(claim, plain, provider=converting(None)))
-    assert verdict(composed, claim).reason is Reason.PROVIDER_CONVERSION_FAILED
-    assert "does not say how a RecordSet is converted" in verdict(composed, claim).message
-    assert verdict(composed, plain).accepted
+    assert acceptance(composed, claim).reason is Reason.PROVIDER_CONVERSION_FAILED
+    assert "defines no conversion for RecordSet" in acceptance(composed, claim).message
+    assert acceptance(composed, plain).accepted
 
 
 def test_type_unsupported_by_the_storage_version_is_rejected() -> None:
     claim = record_set("txt", type="TXT", txt={"values": ["x"]})
     lacking = two_versions(storage={"recordSet": {"supportedTypes": ["A"]}})
-    found = verdict(compose(inputs(claim, provider=lacking)), claim)
+    found = acceptance(compose(inputs(claim, provider=lacking)), claim)
     assert found.reason is Reason.INVALID_PROVIDER
-    assert "v2 supports: A" in found.message
+    assert "v2 supports (A)" in found.message
 
 
 def pending_requests(composed: ZoneInputs) -> list[ConversionRequest]:
@@ -368,18 +374,26 @@ def pending_requests(composed: ZoneInputs) -> list[ConversionRequest]:
 
 def test_webhook_request_contains_payload_and_context() -> None:
     claim = record_set("www-a", "www", options={"mode": "raw"}, namespace="team")
-    (question,) = pending_requests(
+    (conversion_request,) = pending_requests(
         inputs(claim, record_set("plain", "b"), provider=converting({"webhook": WEBHOOK}, generation=3))
     )
-    assert question.key == ConversionKey("uid-team-www-a", 1, "provider-uid", 3)
-    assert (question.target.kind, question.from_version, question.to_version) == ("RecordSet", "v1alpha1", "v2")
-    assert question.provider == "hosted.dns.appthrust.io"
-    assert question.payload == {"options": {"mode": "raw"}}
-    assert question.context == {
+    assert conversion_request.key == ConversionKey("uid-team-www-a", 1, "provider-uid", 3)
+    assert (conversion_request.target.kind, conversion_request.from_version, conversion_request.to_version) == (
+        "RecordSet",
+        "v1alpha1",
+        "v2",
+    )
+    assert conversion_request.provider == "hosted.dns.appthrust.io"
+    assert conversion_request.payload == {"options": {"mode": "raw"}}
+    assert conversion_request.context == {
         "zone": {"namespace": "team", "name": "example", "domainName": "example.com"},
         "recordSet": {"namespace": "team", "name": "www-a", "recordName": "www", "type": "A"},
     }
-    assert (question.service.namespace, question.service.name, question.service.port) == ("dns-system", "convert", 443)
+    assert (conversion_request.service.namespace, conversion_request.service.name, conversion_request.service.port) == (
+        "dns-system",
+        "convert",
+        443,
+    )
 
 
 @pytest.mark.parametrize(
@@ -390,14 +404,14 @@ def test_webhook_request_contains_payload_and_context() -> None:
         record_set("www", options={"mode": "raw"}, metadata=deleting()),
         record_set("www"),
     ],
-    ids=["refused", "not allowed", "going away", "without payload"],
+    ids=["rejected", "not allowed", "terminating", "without payload"],
 )
 def test_webhook_is_not_called_when_conversion_is_unnecessary(claim: RecordSet) -> None:
     assert pending_requests(inputs(claim, provider=converting({"webhook": WEBHOOK}))) == []
 
 
 @pytest.mark.parametrize(
-    ("answer", "status", "reason", "words"),
+    ("answer", "status", "reason", "expected_text"),
     [
         (None, UNKNOWN, Reason.RECONCILING, f"Waiting for {PENDING_CONVERSION}."),
         (Converted({"options": {"raw": True}}), TRUE, Reason.ACCEPTED, ""),
@@ -416,19 +430,19 @@ def test_webhook_is_not_called_when_conversion_is_unnecessary(claim: RecordSet) 
     ],
 )
 def test_webhook_outcome_determines_the_accepted_condition(
-    answer: ConversionOutcome | None, status: ConditionStatus, reason: Reason, words: str
+    answer: ConversionOutcome | None, status: ConditionStatus, reason: Reason, expected_text: str
 ) -> None:
     claim = record_set("www", options={"mode": "raw"})
     new = with_answer(inputs(claim, provider=converting({"webhook": WEBHOOK})), answer)
     composed = compose(new)
-    found = verdict(composed, claim)
+    found = acceptance(composed, claim)
     assert (found.status, found.reason) == (status, reason), found.message
-    assert words in found.message
+    assert expected_text in found.message
     assert (claim.key in items(composed)) is found.accepted
 
 
 def with_answer(given: ZoneInputs, answer: ConversionOutcome | None) -> ZoneInputs:
-    answers = {question.key: answer for question in pending_requests(given) if answer is not None}
+    answers = {conversion_request.key: answer for conversion_request in pending_requests(given) if answer is not None}
     return replace(given, conversion_results=answers)
 
 
@@ -448,14 +462,14 @@ def test_existing_item_is_kept_until_conversion_succeeds(answer: ConversionOutco
 
 
 def test_cache_picks_up_new_conversion_outcomes() -> None:
-    memory = CompositionCache()
+    cache = CompositionCache()
     given = inputs(record_set("www", options={"mode": "raw"}), provider=converting({"webhook": WEBHOOK}))
     claim = given.record_sets[0]
-    assert verdict(compose(given, memory), claim).reason is Reason.RECONCILING
-    assert verdict(compose(with_answer(given, ConversionUnavailable("x")), memory), claim).status is UNKNOWN
-    composed = compose(with_answer(given, Converted({"options": {"raw": True}})), memory)
+    assert acceptance(compose(given, cache), claim).reason is Reason.RECONCILING
+    assert acceptance(compose(with_answer(given, ConversionUnavailable("x")), cache), claim).status is UNKNOWN
+    composed = compose(with_answer(given, Converted({"options": {"raw": True}})), cache)
     assert items(composed)[claim.key].options == {"raw": True}
-    assert verdict(compose(with_answer(given, ConversionFailed("x")), memory), claim).status is FALSE
+    assert acceptance(compose(with_answer(given, ConversionFailed("x")), cache), claim).status is FALSE
 
 
 def zone_webhook() -> Provider:
@@ -489,7 +503,7 @@ def test_zone_is_composed_only_after_its_adoption_is_converted(
         assert composed.parts[0].zone.adoption == {"zoneID": "Z"}
     else:
         assert composed.parts is None
-        assert verdict(composed, claim).status is status
+        assert acceptance(composed, claim).status is status
 
 
 def test_no_conversion_is_requested_for_an_inactive_zone() -> None:
@@ -534,9 +548,9 @@ def test_storage_migration_is_all_or_nothing(
 ) -> None:
     www, plain, before = composed_in_v1alpha1()
     given = inputs(plain, provider=converting({"webhook": WEBHOOK}), units=units(before))
-    (question,) = pending_requests(given)
-    assert question.key.object_id == f"ledger/{www.key}"
-    assert question.payload == {"options": {"mode": "raw"}}
+    (conversion_request,) = pending_requests(given)
+    assert conversion_request.key.object_id == f"zoneunit/{www.key}"
+    assert conversion_request.payload == {"options": {"mode": "raw"}}
     after = compose(with_answer(given, answer))
     assert after.parts is None
     assert after.zone_result is not None

@@ -38,7 +38,7 @@ BROKEN = {"zone": {"validationRules": [{"rule": "self.spec.domainName"}]}}
 
 
 @pytest.mark.parametrize(
-    ("changed", "status", "reason", "words"),
+    ("changed", "status", "reason", "expected_text"),
     [
         (
             {"zone": zone(zoneClassRef={"name": "Hosted"})},
@@ -53,33 +53,43 @@ BROKEN = {"zone": {"validationRules": [{"rule": "self.spec.domainName"}]}}
             "spec.zoneClassRef.namespace",
         ),
         ({"provider": None}, FALSE, Reason.INVALID_PROVIDER, "which does not exist"),
-        ({"provider": provider(name="v9")}, FALSE, Reason.INVALID_PROVIDER, "no version of it"),
-        ({"provider": provider(**BROKEN)}, FALSE, Reason.INVALID_PROVIDER, "which is broken"),
-        ({"provider": two_versions(storage=BROKEN)}, UNKNOWN, Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED, "broken"),
+        ({"provider": provider(name="v9")}, FALSE, Reason.INVALID_PROVIDER, "which does not exist"),
+        ({"provider": provider(**BROKEN)}, FALSE, Reason.INVALID_PROVIDER, "does not compile"),
+        (
+            {"provider": two_versions(storage=BROKEN)},
+            UNKNOWN,
+            Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED,
+            "does not compile",
+        ),
         (
             {"provider": two_versions(storage={"storage": False})},
             UNKNOWN,
             Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED,
-            "not exactly one storage version",
+            "exactly one storage version",
         ),
         ({"zone_class": None}, UNKNOWN, Reason.ZONE_CLASS_NOT_RESOLVED, "ZoneClass team/hosted does not exist yet."),
         (
             {"provider": provider(identity=IDENTITY)},
             FALSE,
             Reason.INVALID_IDENTITY_REF,
-            "needs one of kind EdgeIdentity.edge.example.com",
+            "requires an identity of kind EdgeIdentity.edge.example.com",
         ),
-        ({"zone_class": zone_class(identityRef={"name": "me"})}, FALSE, Reason.INVALID_IDENTITY_REF, "needs none"),
+        (
+            {"zone_class": zone_class(identityRef={"name": "me"})},
+            FALSE,
+            Reason.INVALID_IDENTITY_REF,
+            "does not use an identity",
+        ),
     ],
 )
 def test_zone_reports_invalid_or_missing_dependency(
-    changed: dict[str, Any], status: ConditionStatus, reason: Reason, words: str
+    changed: dict[str, Any], status: ConditionStatus, reason: Reason, expected_text: str
 ) -> None:
     claim = record_set("www")
     composed = compose(inputs(claim, **changed))
-    assert told(composed) == (status, reason)
+    assert reported(composed) == (status, reason)
     assert composed.zone_result is not None
-    assert words in composed.zone_result.message
+    assert expected_text in composed.zone_result.message
     assert composed.parts is None
     below = composed.record_results[claim.key]
     assert below.status is status
@@ -90,16 +100,16 @@ def test_zone_is_accepted_when_the_required_identity_is_set() -> None:
     composed = compose(
         inputs(provider=provider(identity=IDENTITY), zone_class=zone_class(identityRef={"name": "account"}))
     )
-    assert told(composed) == (ConditionStatus.TRUE, Reason.ACCEPTED)
+    assert reported(composed) == (ConditionStatus.TRUE, Reason.ACCEPTED)
 
 
-def told(composed: Composition) -> tuple[ConditionStatus, Reason]:
+def reported(composed: Composition) -> tuple[ConditionStatus, Reason]:
     assert composed.zone_result is not None
     return composed.zone_result.status, composed.zone_result.reason
 
 
 @pytest.mark.parametrize(
-    ("former", "words"),
+    ("previous", "expected_text"),
     [
         ({"zone": zone(domainName="former.example")}, "belongs to domain former.example"),
         (
@@ -108,12 +118,12 @@ def told(composed: Composition) -> tuple[ConditionStatus, Reason]:
         ),
     ],
 )
-def test_zone_unit_of_another_domain_or_class_is_not_reused(former: dict[str, Any], words: str) -> None:
-    ledger = units(compose(inputs(record_set("www"), **former)))
-    composed = compose(inputs(record_set("www"), units=ledger))
-    assert told(composed) == (FALSE, Reason.MANAGED_RESOURCE_MISMATCH)
+def test_zone_unit_of_another_domain_or_class_is_not_reused(previous: dict[str, Any], expected_text: str) -> None:
+    stored = units(compose(inputs(record_set("www"), **previous)))
+    composed = compose(inputs(record_set("www"), units=stored))
+    assert reported(composed) == (FALSE, Reason.MANAGED_RESOURCE_MISMATCH)
     assert composed.zone_result is not None
-    assert words in composed.zone_result.message
+    assert expected_text in composed.zone_result.message
     assert composed.parts is None
     assert not composed.delete_units
 
@@ -121,9 +131,9 @@ def test_zone_unit_of_another_domain_or_class_is_not_reused(former: dict[str, An
 def test_zone_unit_of_another_provider_is_not_reused() -> None:
     (unit,) = units(compose(inputs(record_set("www"))))
     spec = unit.spec.model_copy(update={"provider": unit.spec.provider.model_copy(update={"name": "other.example"})})
-    ledger = units(Composition(compose(inputs()).current, None, {}, {0: spec}))
-    composed = compose(inputs(record_set("www"), units=ledger))
-    assert told(composed) == (FALSE, Reason.MANAGED_RESOURCE_MISMATCH)
+    stored = units(Composition(compose(inputs()).current, None, {}, {0: spec}))
+    composed = compose(inputs(record_set("www"), units=stored))
+    assert reported(composed) == (FALSE, Reason.MANAGED_RESOURCE_MISMATCH)
     assert composed.parts is None
 
 
@@ -154,14 +164,14 @@ Lose = Callable[[list[ZoneUnit]], list[ZoneUnit]]
 
 @pytest.mark.parametrize(
     ("lose", "missing"),
-    [(lambda ledger: ledger[:1], "team/example.part-1"), (lambda ledger: ledger[1:], "team/example,")],
-    ids=["a further part", "part 0"],
+    [(lambda stored: stored[:1], "team/example.part-1"), (lambda stored: stored[1:], "team/example is missing")],
+    ids=["part 1", "part 0"],
 )
 def test_zone_units_are_unchanged_when_a_part_is_missing(lose: Lose, missing: str) -> None:
-    ledger = lose(all_parts())
-    newcomer = record_set("new", "w9")
-    composed = compose(inputs(*large(), newcomer, units=ledger))
-    assert told(composed) == (UNKNOWN, Reason.OWNER_STATE_NOT_RESOLVED)
+    stored = lose(all_parts())
+    new_claim = record_set("new", "w9")
+    composed = compose(inputs(*large(), new_claim, units=stored))
+    assert reported(composed) == (UNKNOWN, Reason.OWNER_STATE_NOT_RESOLVED)
     assert composed.zone_result is not None
     assert missing in composed.zone_result.message
     assert composed.parts is None
@@ -169,13 +179,13 @@ def test_zone_units_are_unchanged_when_a_part_is_missing(lose: Lose, missing: st
 
 
 def test_deletions_proceed_when_another_part_is_missing() -> None:
-    ledger = all_parts()[1:]
-    leaving = [parse_record_set({**manifest(number), "metadata": terminating_meta(number)}) for number in range(3)]
-    composed = compose(inputs(*leaving, units=ledger))
+    stored = all_parts()[1:]
+    terminating = [parse_record_set({**manifest(number), "metadata": terminating_meta(number)}) for number in range(3)]
+    composed = compose(inputs(*terminating, units=stored))
     assert composed.parts is not None
     assert composed.parts.keys() == {1}
     assert all(item.deletion_requested for item in composed.parts[1].record_sets)
-    without_zone = compose(inputs(*leaving, zone=None, units=ledger))
+    without_zone = compose(inputs(*terminating, zone=None, units=stored))
     assert without_zone.parts == composed.parts
 
 
@@ -188,7 +198,7 @@ def terminating_meta(number: int) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("ref", "reason", "words"),
+    ("ref", "reason", "expected_text"),
     [
         ({"name": "example"}, Reason.ZONE_NOT_RESOLVED, "does not exist yet"),
         ({"name": "Example"}, Reason.INVALID_ZONE_REF, 'spec.zoneRef.name: found "Example"'),
@@ -196,51 +206,53 @@ def terminating_meta(number: int) -> dict[str, Any]:
         ({"name": "example.part-1"}, Reason.INVALID_ZONE_REF, ".part-<digits>"),
     ],
 )
-def test_invalid_zone_ref_is_distinguished_from_a_missing_zone(ref: dict[str, str], reason: Reason, words: str) -> None:
+def test_invalid_zone_ref_is_distinguished_from_a_missing_zone(
+    ref: dict[str, str], reason: Reason, expected_text: str
+) -> None:
     claim = record_set("www", zoneRef=ref)
     found = compose(inputs(claim, zone=None)).record_results[claim.key]
     assert found.reason is reason
-    assert words in found.message
+    assert expected_text in found.message
 
 
 def test_zone_unit_is_unchanged_when_the_version_is_no_longer_served() -> None:
     www = record_set("www")
-    ledger = units(compose(inputs(www)))
-    after = compose(inputs(www, provider=provider(served=False), units=ledger))
-    assert told(after) == (FALSE, Reason.INVALID_PROVIDER)
+    stored = units(compose(inputs(www)))
+    after = compose(inputs(www, provider=provider(served=False), units=stored))
+    assert reported(after) == (FALSE, Reason.INVALID_PROVIDER)
     assert after.parts is None
     assert after.needs_finalizer == {ObjectKey("team", "www")}
     assert PROVIDER["version"] in after.zone_result.message if after.zone_result else False
 
 
 @pytest.mark.parametrize(
-    ("made_again", "words"),
+    ("recreated_class", "expected_text"),
     [
         (None, ""),
         (zone_class(), ""),
         (zone_class(("False", "InvalidParameters")), ""),
         (
-            zone_class(None, controllerName="nobody.example/x"),
-            "Nobody has judged ZoneClass team/hosted, whose controllerName is",
+            zone_class(None, controllerName="unknown.example/x"),
+            "ZoneClass team/hosted has not been reconciled by its controller",
         ),
         (zone_class(("False", "InvalidProvider")), "ZoneClass team/hosted is not accepted by "),
         (
             zone_class(provider={"name": "other.example", "version": "v1"}),
-            f"ZoneClass team/hosted is for other.example: delete it and create it again for {PROVIDER['name']}",
+            f"ZoneClass team/hosted uses other.example, but the zone was created by {PROVIDER['name']}",
         ),
     ],
 )
 def test_blocked_zone_deletion_explains_how_to_fix_the_class(
-    made_again: ZoneClass | None, words: str
+    recreated_class: ZoneClass | None, expected_text: str
 ) -> None:
-    ledger = units(compose(inputs()), metadata=deleting())
-    found = deletion_blocked_reason(inputs(zone=zone(deleting()), units=ledger, zone_class=made_again))
-    assert found.startswith(words)
-    assert bool(found) is bool(words)
-    status = project_zone(zone(deleting()), None, ledger, (), NOW, blocked_reason=found).status
+    stored = units(compose(inputs()), metadata=deleting())
+    found = deletion_blocked_reason(inputs(zone=zone(deleting()), units=stored, zone_class=recreated_class))
+    assert found.startswith(expected_text)
+    assert bool(found) is bool(expected_text)
+    status = project_zone(zone(deleting()), None, stored, (), NOW, blocked_reason=found).status
     (programmed,) = (each for each in status.conditions if each.type == "Programmed")
     assert programmed.message == (found or "Waiting for the provider to clean up.")
-    status = project_zone(zone(deleting()), None, ledger, [ObjectKey("team", "www")], NOW, blocked_reason=found).status
+    status = project_zone(zone(deleting()), None, stored, [ObjectKey("team", "www")], NOW, blocked_reason=found).status
     (programmed,) = (each for each in status.conditions if each.type == "Programmed")
     assert programmed.message == f"Waiting for 1 RecordSets to be deleted: team/www. {found}".rstrip()
 
@@ -251,29 +263,34 @@ def test_status_names_third_party_finalizers_that_block_deletion() -> None:
     status = RecordSetStatus.model_validate({"conditions": good})
     claim = replace(record_set("www", metadata=deleting(**others)), status=status)
     composition = compose(inputs(claim))
-    verdict = composition.record_results[claim.key]
-    assert verdict.message == "Nothing of it is left in the zone; the object is kept by example.com/backup."
-    projected = project_record_set(claim, ObjectKey("team", "example"), verdict, None, None, NOW)
+    acceptance = composition.record_results[claim.key]
+    assert acceptance.message == "Cleanup is complete; deletion is blocked by finalizers: example.com/backup."
+    projected = project_record_set(claim, ObjectKey("team", "example"), acceptance, None, None, NOW)
     assert not projected.provisional
     assert [(each.type, each.status) for each in projected.status.conditions] == [("Accepted", "Unknown")]
-    held = record_set("www", metadata=deleting(finalizers=[CORE_FINALIZER, *others["finalizers"]]))
-    assert held.key not in compose(inputs(held)).record_results, "the core finalizer is still present"
+    with_finalizer = record_set("www", metadata=deleting(finalizers=[CORE_FINALIZER, *others["finalizers"]]))
+    assert with_finalizer.key not in compose(inputs(with_finalizer)).record_results, (
+        "the core finalizer is still present"
+    )
 
     left = zone(deleting(**others))
     late = record_set("late")
     assert compose(inputs(late, zone=left)).record_results[late.key].reason is Reason.ZONE_NOT_ACCEPTED
     assert (
-        deletion_blocked_reason(inputs(zone=left)) == "Nothing of it is left; the object is kept by example.com/backup."
+        deletion_blocked_reason(inputs(zone=left))
+        == "Cleanup is complete; deletion is blocked by finalizers: example.com/backup."
     )
     (unit,) = units(compose(inputs()), metadata=deleting(**others))
-    kept = "Nothing of it is left but ZoneUnit team/example; the object is kept by example.com/backup."
+    kept = "Only ZoneUnit team/example remains; deletion is blocked by finalizers: example.com/backup."
     assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[unit])) == kept
-    (under_way,) = units(compose(inputs()), metadata=deleting())
-    assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[under_way, unit])) == "", "another part is still being cleaned up"
+    (in_progress,) = units(compose(inputs()), metadata=deleting())
+    assert deletion_blocked_reason(inputs(zone=zone(deleting()), units=[in_progress, unit])) == "", (
+        "another part is still being cleaned up"
+    )
 
     # Once cleanup is complete, the provider's earlier error is no longer reported.
     failed = UnitZoneStatus.model_validate({"conditions": [condition("Programmed", "False", "ProviderUnavailable")]})
-    for ledger, reason in ((under_way, Reason.PROVIDER_UNAVAILABLE), (unit, Reason.PROVIDER_CHANGE_PENDING)):
-        told = replace(ledger, status=ledger.status.model_copy(update={"zone": failed}))
-        after = project_zone(zone(deleting()), None, [told], (), NOW, blocked_reason=kept).status
+    for stored, reason in ((in_progress, Reason.PROVIDER_UNAVAILABLE), (unit, Reason.PROVIDER_CHANGE_PENDING)):
+        reported = replace(stored, status=stored.status.model_copy(update={"zone": failed}))
+        after = project_zone(zone(deleting()), None, [reported], (), NOW, blocked_reason=kept).status
         assert [each.reason for each in after.conditions] == [reason]

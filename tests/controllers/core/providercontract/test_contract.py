@@ -38,22 +38,22 @@ def test_reference_resolves_to_the_served_version() -> None:
 
 
 @pytest.mark.parametrize(
-    ("found", "wanted", "field", "words"),
+    ("found", "reference", "field", "expected_text"),
     [
         (None, ref(), "name", "does not exist"),
-        (parsed(), ref("v2"), "version", "no version of it"),
+        (parsed(), ref("v2"), "version", "which does not exist"),
         (parsed({"spec.versions.0.served": False}), ref(), "version", "no longer served"),
     ],
     ids=["no Provider", "no version", "not served"],
 )
 def test_unresolved_reference_reports_the_field_and_cause(
-    found: Provider | None, wanted: ProviderRef, field: str, words: str
+    found: Provider | None, reference: ProviderRef, field: str, expected_text: str
 ) -> None:
-    unresolved = resolve_version(found, wanted)
+    unresolved = resolve_version(found, reference)
 
     assert isinstance(unresolved, UnresolvedVersion)
     assert unresolved.field == field
-    assert words in unresolved.message
+    assert expected_text in unresolved.message
 
 
 def test_storage_version_requires_the_storage_flag() -> None:
@@ -127,11 +127,11 @@ def test_pair_toggle_can_read_both_items_and_the_zone() -> None:
     toggles = [{"name": "forbid-cname-coexistence", "when": when}]
     contract = ContractCache().resolve(parsed({"spec.versions.0.zoneUnit.disableValidations": toggles}), ref())
     assert isinstance(contract, Contract)
-    book = contract.pair_rules
-    assert book is not None
+    rule_group = contract.pair_rules
+    assert rule_group is not None
 
     def off(other: str) -> list[tuple[str, Any]]:
-        values = book.bind(
+        values = rule_group.bind(
             {
                 "self": {"name": "www", "type": "CNAME"},
                 "other": {"name": "www", "type": other},
@@ -140,7 +140,7 @@ def test_pair_toggle_can_read_both_items_and_the_zone() -> None:
                 "toVersion": "v1",
             }
         )
-        return list(book.evaluate_toggles(values))    # type: ignore[arg-type]  # a FieldError would fail the assertion below
+        return list(rule_group.evaluate_toggles(values))  # type: ignore[arg-type]  # a FieldError would fail the assertion below
 
     assert off("MX") == [("forbid-cname-coexistence", True)]
     assert off("A") == [("forbid-cname-coexistence", False)]
@@ -211,7 +211,7 @@ WITH_PROXY: Final[dict[str, Any]] = {
         {
             "rule": OPTIONS + "!has(self.spec.options.tags) || self.spec.options.tags.all(t, !t.startsWith('cf-')"
             " && self.spec.options.tags.exists_one(u, u.lowerAscii() == t.lowerAscii()))",
-            "message": "Tags stand once and do not begin with cf-.",
+            "message": "Tags are unique and do not begin with cf-.",
         },
         {
             "rule": "self.spec.type != 'MX' || !has(self.spec.mx) || !has(self.spec.mx.records)"
@@ -235,7 +235,7 @@ ALIASED: Final = {"spec.options": {"alias": TARGET}, "spec.ttl": ABSENT, "spec.a
 
 
 @pytest.mark.parametrize(
-    ("record_type", "changes", "words"),
+    ("record_type", "changes", "expected_text"),
     [
         ("A", {}, None),
         ("A", ALIASED, None),
@@ -247,15 +247,17 @@ ALIASED: Final = {"spec.options": {"alias": TARGET}, "spec.ttl": ABSENT, "spec.a
         ("A", {"spec.ttl": ABSENT}, "an integer from 1"),
     ],
 )  # fmt: skip
-def test_route53_style_alias_rules_are_enforced(record_type: str, changes: dict[str, Any], words: str | None) -> None:
-    faults = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_ALIASES), None)
+def test_route53_style_alias_rules_are_enforced(
+    record_type: str, changes: dict[str, Any], expected_text: str | None
+) -> None:
+    errors = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_ALIASES), None)
 
-    told = "\n".join(str(fault) for fault in faults)
-    assert (told == "") if words is None else (words in told)
+    reported = "\n".join(str(error) for error in errors)
+    assert (reported == "") if expected_text is None else (expected_text in reported)
 
 
 @pytest.mark.parametrize(
-    ("record_type", "changes", "words"),
+    ("record_type", "changes", "expected_text"),
     [
         ("A", {"spec.options": {"ttl": "Auto", "proxied": True}, "spec.ttl": ABSENT}, None),
         ("CNAME", {"spec.name": "@"}, None),
@@ -263,14 +265,16 @@ def test_route53_style_alias_rules_are_enforced(record_type: str, changes: dict[
         ("A", {"spec.options": {"ttl": "Auto"}}, "One ttl."),
         ("A", {"spec.ttl": 59}, "60 to 86400."),
         ("TXT", {"spec.options": {"ttl": "Auto", "proxied": True}, "spec.ttl": ABSENT}, "are proxied"),
-        ("A", {"spec.options": {"tags": ["a:b", "A:B"]}}, "Tags stand once"),
+        ("A", {"spec.options": {"tags": ["a:b", "A:B"]}}, "Tags are unique"),
         ("A", {"spec.options": {"tags": ["cf-a:b"]}}, "do not begin with cf-"),
-        ("A", {"spec.options": {"tags": ["nocolon"]}}, "a text that matches"),
+        ("A", {"spec.options": {"tags": ["nocolon"]}}, "a string that matches"),
         ("MX", {"spec.mx.records": [{"preference": 0, "exchange": "."}]}, "No Null MX."),
     ],
 )
-def test_cloudflare_style_proxy_rules_are_enforced(record_type: str, changes: dict[str, Any], words: str | None) -> None:
-    faults = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_PROXY), None)
+def test_cloudflare_style_proxy_rules_are_enforced(
+    record_type: str, changes: dict[str, Any], expected_text: str | None
+) -> None:
+    errors = validate_record_set(record_set(record_type, changes), None, contract_with(WITH_PROXY), None)
 
-    told = "\n".join(str(fault) for fault in faults)
-    assert (told == "") if words is None else (words in told)
+    reported = "\n".join(str(error) for error in errors)
+    assert (reported == "") if expected_text is None else (expected_text in reported)

@@ -23,12 +23,12 @@ def described(properties: dict[str, Json], **more: Any) -> Json:
     }
 
 
-def schema_faults(schema: object) -> set[tuple[str, str]]:
+def schema_errors(schema: object) -> set[tuple[str, str]]:
     return {(each.field, each.reason.name) for each in validate_schema(Field("s", schema))}
 
 
 def payload_errors(schema: Json, payload: object) -> list[FieldError]:
-    assert schema_faults(schema) == set()
+    assert schema_errors(schema) == set()
     return list(CompiledSchema(schema).validate(Field("spec.options", payload)))
 
 
@@ -36,16 +36,16 @@ def error_paths(schema: Json, payload: object) -> set[tuple[str, str]]:
     return {(each.field.removeprefix("spec.options"), each.reason.name) for each in payload_errors(schema, payload)}
 
 
-REFUSED_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
-    "no object": ([], {("s", "TYPE_INVALID")}),
-    "not about an object": ({"type": "string"}, {("s.type", "INVALID")}),
+INVALID_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
+    "not an object": ([], {("s", "TYPE_INVALID")}),
+    "root type is not object": ({"type": "string"}, {("s.type", "INVALID")}),
     "without a type": ({}, {("s.type", "INVALID")}),
     "an unknown type": ({"type": "date"}, {("s.type", "NOT_SUPPORTED")}),
     "a list of types": ({"type": ["object"]}, {("s.type", "TYPE_INVALID"), ("s.type", "NOT_SUPPORTED")}),
     "a reference": (described({"a": {"$ref": "#/x"}}), {("s.properties.a.$ref", "FORBIDDEN")}),
     "a keyword of JSON Schema only": (described({"a": {"const": 1}}), {("s.properties.a.const", "FORBIDDEN")}),
     "pattern properties": ({"type": "object", "patternProperties": {}}, {("s.patternProperties", "FORBIDDEN")}),
-    "rules that nobody would run": (
+    "x-kubernetes-validations": (
         {"type": "object", "x-kubernetes-validations": []},
         {("s.x-kubernetes-validations", "FORBIDDEN")},
     ),
@@ -53,8 +53,8 @@ REFUSED_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
     "a pattern that is not RE2": (described({"a": {"type": "string", "pattern": "(?=a)"}}), {("s.properties.a.pattern", "INVALID")}),
     "a negative length": (described({"a": {"type": "string", "maxLength": -1}}), {("s.properties.a.maxLength", "INVALID")}),
     "an exclusive minimum of draft 6": (described({"a": {"exclusiveMinimum": 3}}), {("s.properties.a.exclusiveMinimum", "TYPE_INVALID")}),
-    "multiples of nothing": (described({"a": {"multipleOf": 0}}), {("s.properties.a.multipleOf", "INVALID")}),
-    "no choices": (described({"a": {"enum": []}}), {("s.properties.a.enum", "INVALID")}),
+    "multipleOf zero": (described({"a": {"multipleOf": 0}}), {("s.properties.a.multipleOf", "INVALID")}),
+    "empty enum": (described({"a": {"enum": []}}), {("s.properties.a.enum", "INVALID")}),
     "required twice": ({"type": "object", "required": ["a", "a"]}, {("s.required", "DUPLICATE")}),
     "a property without description": ({"type": "object", "properties": {"a": {}}}, {("s.properties.a.description", "REQUIRED")}),
     "an empty description": (described({"a": {"description": ""}}), {("s.properties.a.description", "REQUIRED")}),
@@ -67,9 +67,9 @@ REFUSED_SCHEMAS: Final[dict[str, tuple[object, set[tuple[str, str]]]]] = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(("schema", "expected"), REFUSED_SCHEMAS.values(), ids=REFUSED_SCHEMAS.keys())
+@pytest.mark.parametrize(("schema", "expected"), INVALID_SCHEMAS.values(), ids=INVALID_SCHEMAS.keys())
 def test_invalid_schema_is_rejected_with_the_keyword_path(schema: object, expected: set[tuple[str, str]]) -> None:
-    assert schema_faults(schema) == expected
+    assert schema_errors(schema) == expected
 
 
 def test_supported_schema_keywords_are_accepted() -> None:
@@ -94,14 +94,14 @@ def test_supported_schema_keywords_are_accepted() -> None:
         "x-kubernetes-preserve-unknown-fields": True,
     }
 
-    assert schema_faults(described({"a": everything})) == set()
+    assert schema_errors(described({"a": everything})) == set()
 
 
 TEXT: Final = {"type": "string"}
-REFUSED_PAYLOADS: Final[dict[str, tuple[Json, object, set[tuple[str, str]]]]] = {
+INVALID_PAYLOADS: Final[dict[str, tuple[Json, object, set[tuple[str, str]]]]] = {
     "type": ({"type": "integer"}, "x", {(".a", "TYPE_INVALID")}),
-    "true is no number": ({"type": "integer"}, True, {(".a", "TYPE_INVALID")}),
-    "a fraction is no integer": ({"type": "integer"}, 1.5, {(".a", "TYPE_INVALID")}),
+    "boolean as integer": ({"type": "integer"}, True, {(".a", "TYPE_INVALID")}),
+    "float as integer": ({"type": "integer"}, 1.5, {(".a", "TYPE_INVALID")}),
     "null": (TEXT, None, {(".a", "TYPE_INVALID")}),
     "enum": ({"enum": ["x", 1]}, True, {(".a", "NOT_SUPPORTED")}),
     "minimum": ({"minimum": 3}, 2, {(".a", "INVALID")}),
@@ -133,24 +133,22 @@ REFUSED_PAYLOADS: Final[dict[str, tuple[Json, object, set[tuple[str, str]]]]] = 
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(("schema", "value", "expected"), REFUSED_PAYLOADS.values(), ids=REFUSED_PAYLOADS.keys())
-def test_keyword_violation_reports_the_field_path(
-    schema: Json, value: object, expected: set[tuple[str, str]]
-) -> None:
+@pytest.mark.parametrize(("schema", "value", "expected"), INVALID_PAYLOADS.values(), ids=INVALID_PAYLOADS.keys())
+def test_keyword_violation_reports_the_field_path(schema: Json, value: object, expected: set[tuple[str, str]]) -> None:
     assert error_paths(described({"a": schema}), {"a": value}) == expected
 
 
 ALLOWED_PAYLOADS: Final[dict[str, tuple[Json, object]]] = {
     "nullable": ({"type": "string", "nullable": True, "enum": ["x"]}, None),
-    "an unknown format is a remark": ({"format": "hostname"}, "???"),
-    "a number may be whole": ({"type": "number"}, 3),
+    "unknown format is ignored": ({"format": "hostname"}, "???"),
+    "integer as number": ({"type": "number"}, 3),
     "multipleOf": ({"multipleOf": 0.1}, 0.3),
-    "pattern finds, it need not match all": ({"pattern": "b"}, "abc"),
-    "an open object": (described({"b": TEXT}, **{"x-kubernetes-preserve-unknown-fields": True}), {"x": 1}),
-    "an object open on purpose": (described({"b": TEXT}, additionalProperties=True), {"x": 1}),
-    "an object that names nothing": ({"type": "object"}, {"x": 1}),
+    "pattern is unanchored": ({"pattern": "b"}, "abc"),
+    "preserve unknown fields": (described({"b": TEXT}, **{"x-kubernetes-preserve-unknown-fields": True}), {"x": 1}),
+    "additionalProperties true": (described({"b": TEXT}, additionalProperties=True), {"x": 1}),
+    "object without properties": ({"type": "object"}, {"x": 1}),
     "uniqueItems": ({"uniqueItems": True}, [1, True, "1"]),
-    "alternatives do not close an object": ({"type": "object", "anyOf": [{"properties": {"x": TEXT}}]}, {"y": 1}),
+    "anyOf allows unknown fields": ({"type": "object", "anyOf": [{"properties": {"x": TEXT}}]}, {"y": 1}),
 }
 
 
@@ -160,16 +158,16 @@ def test_valid_payload_is_accepted(schema: Json, value: object) -> None:
 
 
 def test_unknown_field_error_suggests_a_similar_name() -> None:
-    (fault,) = payload_errors(described({"proxied": {"type": "boolean"}}), {"proxed": True})
+    (error,) = payload_errors(described({"proxied": {"type": "boolean"}}), {"proxed": True})
 
-    assert fault.field == "spec.options.proxed"
-    assert "proxied" in fault.allowed
+    assert error.field == "spec.options.proxed"
+    assert "proxied" in error.allowed
 
 
 def test_missing_field_error_includes_its_description() -> None:
-    (fault,) = payload_errors(described({"zoneID": TEXT}, required=["zoneID"]), {})
+    (error,) = payload_errors(described({"zoneID": TEXT}, required=["zoneID"]), {})
 
-    assert (fault.field, fault.found, fault.allowed) == ("spec.options.zoneID", "nothing", "a text: The zoneID.")
+    assert (error.field, error.found, error.allowed) == ("spec.options.zoneID", "nothing", "a string (The zoneID.)")
 
 
 def test_all_payload_errors_are_reported_in_stable_order() -> None:
@@ -197,9 +195,9 @@ def test_payload_over_the_work_limit_is_rejected(payload: Json) -> None:
         {"l": {"type": "array", "items": {}}, "p": {"type": "string", "pattern": "(a?){40}b"}}, additionalProperties={}
     )
 
-    (fault,) = payload_errors(schema, payload)
+    (error,) = payload_errors(schema, payload)
 
-    assert (fault.field, fault.reason.name) == ("spec.options", "TOO_LONG")
+    assert (error.field, error.reason.name) == ("spec.options", "TOO_LONG")
 
 
 json_values = st.recursive(
@@ -227,7 +225,7 @@ keywords = st.sampled_from(
 @settings(deadline=None)
 @given(schema=st.dictionaries(keywords, json_values, max_size=5), payload=json_values)
 def test_arbitrary_schema_and_payload_do_not_raise(schema: Json, payload: object) -> None:
-    if schema_faults(schema) == set():
-        for fault in CompiledSchema(schema).validate(Field("p", payload)):
-            assert fault.field.startswith("p")
-            assert len(str(fault)) < 2_000
+    if schema_errors(schema) == set():
+        for error in CompiledSchema(schema).validate(Field("p", payload)):
+            assert error.field.startswith("p")
+            assert len(str(error)) < 2_000

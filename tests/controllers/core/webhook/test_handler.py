@@ -237,9 +237,11 @@ async def test_status_is_validated_against_the_storage_version() -> None:
 @pytest.mark.parametrize(
     ("in_zone", "allowed"),
     [({}, False), ({"metadata.deletionTimestamp": "2026-01-01T00:00:00Z"}, True), (None, True)],
-    ids=["lives", "is being deleted", "is missing"],
+    ids=["zone active", "zone terminating", "zone missing"],
 )
-async def test_zone_unit_deletion_is_denied_while_its_zone_is_active(in_zone: dict[str, Any] | None, allowed: bool) -> None:
+async def test_zone_unit_deletion_is_denied_while_its_zone_is_active(
+    in_zone: dict[str, Any] | None, allowed: bool
+) -> None:
     cluster = FakeReader()
     if in_zone is not None:
         cluster.add_zone(zone(in_zone))

@@ -70,48 +70,48 @@ LABELS = {f"l{i}": "v" for i in range(100_000)}
 PATTERNS = [{"name": {"pattern": "(\\pL{20}){9}" + str(i)}, "types": ["A"]} for i in range(20_000)]
 SCHEMA = "spec.versions.0.zone.schemas.adoption.openAPIV3Schema"
 RULES = "spec.versions.0.zone.validationRules"
-Judge = Callable[[Manifest], list[FieldError]]
+Validator = Callable[[Manifest], list[FieldError]]
 
 
-def judge_record_set(manifest: Manifest) -> list[FieldError]:
+def check_record_set(manifest: Manifest) -> list[FieldError]:
     return validate_record_set(manifest, None, RESOLUTION, "example.com")
 
 
-def judge_zone(manifest: Manifest) -> list[FieldError]:
+def check_zone(manifest: Manifest) -> list[FieldError]:
     return validate_zone(manifest, None, RESOLUTION)
 
 
-def judge_zone_class(manifest: Manifest) -> list[FieldError]:
+def check_zone_class(manifest: Manifest) -> list[FieldError]:
     return validate_zone_class(manifest, None, RESOLUTION)
 
 
-def judge_zone_status(manifest: Manifest) -> list[FieldError]:
+def check_zone_status(manifest: Manifest) -> list[FieldError]:
     return validate_zone_status(manifest, zone(), STORAGE)
 
 
-def judge_record_set_status(manifest: Manifest) -> list[FieldError]:
+def check_record_set_status(manifest: Manifest) -> list[FieldError]:
     return validate_record_set_status(manifest, record_set(), STORAGE)
 
 
-HUGE: dict[str, tuple[Judge, Manifest, str, Any]] = {
-    "half a million wrong addresses": (judge_record_set, record_set(), "spec.a.addresses", ["x"] * 500_000),
-    "as many wrong addresses as may be": (judge_record_set, record_set(), "spec.a.addresses", ["x"] * 4_096),
-    "as many equal texts as may be": (judge_record_set, record_set("TXT"), "spec.txt.values", ["x"] * 4_096),
-    "one text of a megabyte": (judge_record_set, record_set("TXT"), "spec.txt.values", ["é" * 500_000]),
-    "a name of a megabyte": (judge_record_set, record_set(), "spec.name", "a." * 500_000),
-    "half a million mail exchanges": (judge_record_set, record_set("MX"), "spec.mx.records", [{}] * 500_000),
-    "a hundred thousand options": (judge_record_set, record_set(), "spec.options", LABELS),
-    "deep options": (judge_record_set, record_set(), "spec.options", nest(900)),
-    "a hundred thousand tags": (judge_record_set, record_set(), "spec.options", {"tags": ["x"] * 100_000}),
-    "a hundred thousand labels": (judge_record_set, record_set(), "metadata.labels", LABELS),
-    "twenty thousand patterns": (judge_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS),
-    "a hundred heavy patterns": (judge_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS[:100]),
-    "a hundred thousand grants": (judge_zone, zone(), "spec.allowedRecordSets", [{}] * 100_000),
-    "selected labels": (judge_zone, zone(), "spec.allowedRecordSets.0.namespaces.selector.matchLabels", LABELS),
-    "a parameter of a megabyte": (judge_zone_class, zone_class(), "spec.parameters.policy", "x" * 1_000_000),
-    "a hundred thousand conditions": (judge_zone_status, zone(), "status.conditions", [{}] * 100_000),
-    "a hundred thousand name servers": (judge_zone_status, zone(), "status.nameServers", ["A."] * 100_000),
-    "deep provider data": (judge_record_set_status, record_set(), "status.provider.data", nest(900)),
+HUGE: dict[str, tuple[Validator, Manifest, str, Any]] = {
+    "half a million wrong addresses": (check_record_set, record_set(), "spec.a.addresses", ["x"] * 500_000),
+    "maximum number of invalid addresses": (check_record_set, record_set(), "spec.a.addresses", ["x"] * 4_096),
+    "maximum number of duplicate TXT values": (check_record_set, record_set("TXT"), "spec.txt.values", ["x"] * 4_096),
+    "one text of a megabyte": (check_record_set, record_set("TXT"), "spec.txt.values", ["é" * 500_000]),
+    "a name of a megabyte": (check_record_set, record_set(), "spec.name", "a." * 500_000),
+    "half a million mail exchanges": (check_record_set, record_set("MX"), "spec.mx.records", [{}] * 500_000),
+    "a hundred thousand options": (check_record_set, record_set(), "spec.options", LABELS),
+    "deep options": (check_record_set, record_set(), "spec.options", nest(900)),
+    "a hundred thousand tags": (check_record_set, record_set(), "spec.options", {"tags": ["x"] * 100_000}),
+    "a hundred thousand labels": (check_record_set, record_set(), "metadata.labels", LABELS),
+    "twenty thousand patterns": (check_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS),
+    "a hundred heavy patterns": (check_zone, zone(), "spec.allowedRecordSets.0.records", PATTERNS[:100]),
+    "a hundred thousand grants": (check_zone, zone(), "spec.allowedRecordSets", [{}] * 100_000),
+    "selected labels": (check_zone, zone(), "spec.allowedRecordSets.0.namespaces.selector.matchLabels", LABELS),
+    "a parameter of a megabyte": (check_zone_class, zone_class(), "spec.parameters.policy", "x" * 1_000_000),
+    "a hundred thousand conditions": (check_zone_status, zone(), "status.conditions", [{}] * 100_000),
+    "a hundred thousand name servers": (check_zone_status, zone(), "status.nameServers", ["A."] * 100_000),
+    "deep provider data": (check_record_set_status, record_set(), "status.provider.data", nest(900)),
     "a hundred thousand versions": (validate_provider, provider(), "spec.versions", [{}] * 100_000),
     "a hundred thousand properties": (validate_provider, provider(), f"{SCHEMA}.properties", LABELS),
     "a deep schema": (validate_provider, provider(), SCHEMA, nest(900)),
@@ -128,25 +128,27 @@ def put(manifest: Manifest, path: str, value: Any) -> None:
     place[last] = value
 
 
-@pytest.mark.parametrize(("judge", "manifest", "path", "value"), HUGE.values(), ids=HUGE.keys())
-def test_huge_manifest_causes_bounded_work_and_response_size(judge: Judge, manifest: Manifest, path: str, value: Any) -> None:
+@pytest.mark.parametrize(("validate", "manifest", "path", "value"), HUGE.values(), ids=HUGE.keys())
+def test_huge_manifest_causes_bounded_work_and_response_size(
+    validate: Validator, manifest: Manifest, path: str, value: Any
+) -> None:
     put(manifest, path, value)
 
     with counted() as calls:
-        faults = judge(manifest)
+        errors = validate(manifest)
 
     assert calls.count < CALL_LIMIT
-    answer = deny(parse_request(review("recordsets", "CREATE", record_set())), faults)
+    answer = deny(parse_request(review("recordsets", "CREATE", record_set())), errors)
     assert len(json.dumps(answer)) < ANSWER_LIMIT_OCTETS
 
 
 def test_denial_truncates_the_error_list_and_reports_the_total() -> None:
-    faults = judge_record_set(record_set("MX", {"spec.mx.records": [{}] * 500}))
+    errors = check_record_set(record_set("MX", {"spec.mx.records": [{}] * 500}))
 
-    status = deny(parse_request(review("recordsets", "CREATE", record_set())), faults)["response"]["status"]
+    status = deny(parse_request(review("recordsets", "CREATE", record_set())), errors)["response"]["status"]
 
     assert len(status["details"]["causes"]) == 200
-    assert "1000 faults" in status["message"]
+    assert "1000 errors" in status["message"]
     assert "and 800 more" in status["message"]
 
 
@@ -158,9 +160,9 @@ def test_zone_unit_update_validates_only_changed_items(size: int) -> None:
     new = zone_unit({"spec.recordSets": [*items, {**item, "recordSetName": "new", "name": "new"}]})
 
     with counted() as calls:
-        faults = validate_zone_unit(new, old, STORAGE)
+        errors = validate_zone_unit(new, old, STORAGE)
 
-    assert faults == []
+    assert errors == []
     assert calls.count < 30 * size + 2_000
 
 
@@ -184,8 +186,8 @@ def test_arbitrary_record_set_values_do_not_raise(place: tuple[str, str], value:
     kind, path = place
     manifest = record_set(kind, {path: value})
 
-    for fault in validate_record_set(manifest, record_set(kind), RESOLUTION, "example.com"):
-        assert len(str(fault)) < 2_000
+    for error in validate_record_set(manifest, record_set(kind), RESOLUTION, "example.com"):
+        assert len(str(error)) < 2_000
 
 
 @settings(deadline=None)

@@ -22,9 +22,7 @@ NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])
 @pytest.mark.parametrize(
     ("hook", "webhook"), list(zip(HOOKS, WEBHOOKS, strict=True)), ids=[hook.path for hook in HOOKS]
 )
-def test_each_webhook_matches_only_its_own_resource(
-    hook: AdmissionHook, webhook: dict[str, Any]
-) -> None:
+def test_each_webhook_matches_only_its_own_resource(hook: AdmissionHook, webhook: dict[str, Any]) -> None:
     ref = hook.resource
     (rule,) = webhook["rules"]
 

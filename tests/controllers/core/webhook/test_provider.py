@@ -37,7 +37,7 @@ WEBHOOK = {
 }
 
 
-def judge(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def validate(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_provider(provider(changes)))
 
 
@@ -64,7 +64,7 @@ def toggle(name: str, when: str) -> dict[str, Any]:
 TO_STORAGE = "spec.versions[1].recordSet.conversion.toStorage"
 RULE = "validationRules[0].rule"
 REASONS = "additionalConditionReasons"
-REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.display.name", {"spec.display": {}}, {("spec.display.name", "REQUIRED")}),
     ("require spec.versions", {"spec.versions": ABSENT}, {("spec.versions", "REQUIRED")}),
     ("versions not empty", {"spec.versions": []}, {("spec.versions", "REQUIRED")}),
@@ -77,7 +77,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {("spec.versions", "INVALID")},
     ),
     ("names are different", {"spec.versions": second({"name": "v1"})}, {("spec.versions[1]", "DUPLICATE")}),
-    ("served is said", {f"{V}.served": ABSENT}, {(f"{P}.served", "REQUIRED")}),
+    ("require served", {f"{V}.served": ABSENT}, {(f"{P}.served", "REQUIRED")}),
     (
         "require supportedTypes",
         {f"{V}.recordSet.supportedTypes": ABSENT},
@@ -89,7 +89,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.recordSet.supportedTypes", "REQUIRED")},
     ),
     (
-        "supportedTypes are of the seven",
+        "supportedTypes are known types",
         {f"{V}.recordSet.supportedTypes": ["A", "SRV"]},
         {(f"{P}.recordSet.supportedTypes[1]", "NOT_SUPPORTED")},
     ),
@@ -129,12 +129,12 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.recordSet.{REASONS}[0].reason", "REQUIRED")},
     ),
     (
-        "no core combination: zone",
+        "duplicates a core reason: zone",
         {f"{V}.zone.{REASONS}": [reason("Accepted", "False", "InvalidAdoption")]},
         {(f"{P}.zone.{REASONS}[0].reason", "DUPLICATE")},
     ),
     (
-        "no core combination: record set",
+        "duplicates a core reason: record set",
         {f"{V}.recordSet.{REASONS}": [reason("Accepted", "False", "RecordSetConflict")]},
         {(f"{P}.recordSet.{REASONS}[0].reason", "DUPLICATE")},
     ),
@@ -154,7 +154,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.zone.schemas.adoption.openAPIV3Schema", "TYPE_INVALID")},
     ),
     (
-        "schemas: an object's",
+        "schemas: root type",
         {f"{V}.zoneClass.schemas.parameters.openAPIV3Schema": {"type": "string"}},
         {(f"{P}.zoneClass.schemas.parameters.openAPIV3Schema.type", "INVALID")},
     ),
@@ -204,7 +204,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.recordSet.{RULE}", "INVALID")},
     ),
     (
-        "a rule is there",
+        "require rule",
         {f"{V}.recordSet.validationRules": [{"message": "x"}]},
         {(f"{P}.recordSet.{RULE}", "REQUIRED")},
     ),
@@ -214,7 +214,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.recordSet.disableValidations[0].when", "INVALID")},
     ),
     (
-        "disableValidations when: there",
+        "disableValidations when: required",
         {f"{V}.recordSet.disableValidations": [{"name": "require-ttl"}]},
         {(f"{P}.recordSet.disableValidations[0].when", "REQUIRED")},
     ),
@@ -234,14 +234,18 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.zoneUnit.disableValidations[0].name", "NOT_SUPPORTED")},
     ),
     ("conversion: object", converted("self.options.mode"), {(f"{TO_STORAGE}.cel", "INVALID")}),
-    ("conversion: its own payload", converted("{'options': self.options.raw}"), {(f"{TO_STORAGE}.cel", "INVALID")}),
     (
-        "conversion: one of two, not none",
+        "conversion: field of another version",
+        converted("{'options': self.options.raw}"),
+        {(f"{TO_STORAGE}.cel", "INVALID")},
+    ),
+    (
+        "conversion: neither cel nor webhook",
         {"spec.versions": second({"recordSet.conversion.toStorage": {}})},
         {(TO_STORAGE, "REQUIRED")},
     ),
     (
-        "conversion: one of two, not both",
+        "conversion: both cel and webhook",
         {"spec.versions": second({"recordSet.conversion.toStorage.webhook": WEBHOOK})},
         {(TO_STORAGE, "FORBIDDEN")},
     ),
@@ -251,7 +255,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{P}.recordSet.conversion", "FORBIDDEN")},
     ),
     (
-        "conversion: wherever there is a payload",
+        "conversion: required for payloads",
         {"spec.versions": second({"recordSet.conversion": ABSENT})},
         {("spec.versions[1].recordSet.conversion", "REQUIRED")},
     ),
@@ -261,7 +265,7 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{TO_STORAGE}.webhook.clientConfig.caBundle", "INVALID")},
     ),
     (
-        "webhook: CA bundle there",
+        "webhook: CA bundle required",
         webhook({"clientConfig.caBundle": ABSENT}),
         {(f"{TO_STORAGE}.webhook.clientConfig.caBundle", "REQUIRED")},
     ),
@@ -280,12 +284,14 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 ]
 
 
-@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("changes", "expected"), [row[1:] for row in INVALID_CASES], ids=[row[0] for row in INVALID_CASES]
+)
 def test_invalid_provider_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert judge(changes) == expected
+    assert validate(changes) == expected
 
 
-ALLOWED: list[tuple[str, dict[str, Any]]] = [
+VALID_CASES: list[tuple[str, dict[str, Any]]] = [
     ("several versions", {"spec.versions": second({})}),
     ("a conversion by webhook", {"spec.versions": second({"recordSet.conversion.toStorage": {"webhook": WEBHOOK}})}),
     (
@@ -320,16 +326,16 @@ ALLOWED: list[tuple[str, dict[str, Any]]] = [
 ]
 
 
-@pytest.mark.parametrize("changes", [row[1] for row in ALLOWED], ids=[row[0] for row in ALLOWED])
+@pytest.mark.parametrize("changes", [row[1] for row in VALID_CASES], ids=[row[0] for row in VALID_CASES])
 def test_valid_provider_variant_is_allowed(changes: dict[str, Any]) -> None:
-    assert judge(changes) == set()
+    assert validate(changes) == set()
 
 
 def test_non_boolean_rule_error_includes_its_path_and_type() -> None:
-    (fault,) = validate_provider(provider(rule("recordSet", "self.spec.type")))
+    (error,) = validate_provider(provider(rule("recordSet", "self.spec.type")))
 
-    assert str(fault).startswith("spec.versions[0].recordSet.validationRules[0].rule: ")
-    assert "STRING" in fault.allowed
+    assert str(error).startswith("spec.versions[0].recordSet.validationRules[0].rule: ")
+    assert "STRING" in error.allowed
 
 
 def test_all_provider_errors_are_reported_together() -> None:
@@ -341,7 +347,7 @@ def test_all_provider_errors_are_reported_together() -> None:
         f"{V}.recordSet.disableValidations": [{"name": "x", "when": "1"}],
     }
 
-    assert {field for field, _ in judge(changes)} == {
+    assert {field for field, _ in validate(changes)} == {
         "spec.display.name",
         f"{P}.recordSet.supportedTypes[1]",
         f"{P}.zone.schemas.adoption.openAPIV3Schema.type",
@@ -375,15 +381,17 @@ HOSTILE = {
 
 @pytest.mark.parametrize("expression", HOSTILE.values(), ids=HOSTILE.keys())
 def test_provider_with_an_expensive_expression_is_rejected(expression: str) -> None:
-    assert judge(rule("recordSet", expression)) == {(f"{P}.recordSet.{RULE}", "INVALID")}
+    assert validate(rule("recordSet", expression)) == {(f"{P}.recordSet.{RULE}", "INVALID")}
 
 
 def test_combined_cost_and_number_of_expressions_are_limited() -> None:
     heavy = {"rule": "self.spec.txt.values.map(v, v + v).size() > 1"}
 
-    assert judge({f"{V}.recordSet.validationRules": [heavy]}) == set()
-    assert judge({f"{V}.recordSet.validationRules": [heavy] * 10}) == {(f"{P}.recordSet", "TOO_MANY")}
-    assert judge({f"{V}.recordSet.validationRules": [heavy] * 65}) == {(f"{P}.recordSet.validationRules", "TOO_MANY")}
+    assert validate({f"{V}.recordSet.validationRules": [heavy]}) == set()
+    assert validate({f"{V}.recordSet.validationRules": [heavy] * 10}) == {(f"{P}.recordSet", "TOO_MANY")}
+    assert validate({f"{V}.recordSet.validationRules": [heavy] * 65}) == {
+        (f"{P}.recordSet.validationRules", "TOO_MANY")
+    }
 
 
 @pytest.mark.parametrize(

@@ -13,12 +13,12 @@ from zonemodel.field import FieldError
 from zonemodel.rrset import MAX_ANSWER_OCTETS
 
 
-def judge(record_type: str, changes: dict[str, Any], domain: str | None = "example.com") -> list[FieldError]:
+def validate(record_type: str, changes: dict[str, Any], domain: str | None = "example.com") -> list[FieldError]:
     return validate_record_set(record_set(record_type, changes), None, RESOLUTION, domain)
 
 
 def test_record_set_must_fit_in_one_dns_message() -> None:
-    assert judge("TXT", {"spec.txt.values": MOST_TEXT[:-1]}) == []
+    assert validate("TXT", {"spec.txt.values": MOST_TEXT[:-1]}) == []
     ruleless = contract({f"spec.versions.0.recordSet.{name}": [] for name in ("disableValidations", "validationRules")})
     for count, expected in ((len(MOST_ADDRESSES) - 1, set()), (len(MOST_ADDRESSES), {("spec.a", "TOO_LONG")})):
         manifest = record_set("A", {"spec.a.addresses": MOST_ADDRESSES[:count]})
@@ -28,19 +28,19 @@ def test_record_set_must_fit_in_one_dns_message() -> None:
 
 
 def test_oversized_record_set_error_states_the_limit() -> None:
-    (fault,) = judge("TXT", {"spec.txt.values": MOST_TEXT})
-    assert str(MAX_ANSWER_OCTETS) in fault.allowed
+    (error,) = validate("TXT", {"spec.txt.values": MOST_TEXT})
+    assert str(MAX_ANSWER_OCTETS) in error.allowed
 
 
 @pytest.mark.parametrize("record_type", TYPES)
 def test_valid_record_set_of_each_type_is_allowed(record_type: str) -> None:
-    assert judge(record_type, {}) == []
+    assert validate(record_type, {}) == []
 
 
 MOST_ADDRESSES = [f"10.0.{number // 256}.{number % 256}" for number in range(MAX_ANSWER_OCTETS // 16 + 1)]
 MOST_TEXT = [f"{number:05}" + "x" * 3995 for number in range(17)]
 
-REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
+INVALID_CASES: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.zoneRef", "A", {"spec.zoneRef": ABSENT}, {("spec.zoneRef", "REQUIRED")}),
     ("zoneRef is an object", "A", {"spec.zoneRef": "example"}, {("spec.zoneRef", "TYPE_INVALID")}),
     ("zoneRef has a name", "A", {"spec.zoneRef": {}}, {("spec.zoneRef.name", "REQUIRED")}),
@@ -50,7 +50,7 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.provider.name", "A", {"spec.provider.name": ""}, {("spec.provider.name", "REQUIRED")}),
     ("require spec.provider.version", "A", {"spec.provider.version": ABSENT}, {("spec.provider.version", "REQUIRED")}),
     ("require spec.type", "A", {"spec.type": ABSENT}, {("spec.type", "REQUIRED")}),
-    ("a type that has a body", "A", {"spec.type": "SRV"}, {("spec.type", "NOT_SUPPORTED")}),
+    ("unknown type", "A", {"spec.type": "SRV"}, {("spec.type", "NOT_SUPPORTED")}),
     ("require spec.name", "A", {"spec.name": ABSENT}, {("spec.name", "REQUIRED")}),
     ("spec.name is not empty", "A", {"spec.name": ""}, {("spec.name", "REQUIRED")}),
     ("spec.options by schema: type", "A", {"spec.options": {"raw": "yes"}}, {("spec.options.raw", "TYPE_INVALID")}),
@@ -155,7 +155,7 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
     ("NS: no address", "NS", {"spec.ns.nameServers": ["192.0.2.1"]}, {("spec.ns.nameServers[0]", "INVALID")}),
     ("NS: no URL", "NS", {"spec.ns.nameServers": ["dns://a"]}, {("spec.ns.nameServers[0]", "INVALID")}),
     ("NS: duplicate", "NS", {"spec.ns.nameServers": ["a.example"] * 2}, {("spec.ns.nameServers[1]", "DUPLICATE")}),
-    ("TXT: no message holds it", "TXT", {"spec.txt.values": MOST_TEXT}, {("spec.txt", "TOO_LONG")}),
+    ("TXT: exceeds DNS message size", "TXT", {"spec.txt.values": MOST_TEXT}, {("spec.txt", "TOO_LONG")}),
     ("A: a null item", "A", {"spec.a.addresses": [None]}, {("spec.a.addresses[0]", "INVALID")}),
     ("A: no list", "A", {"spec.a.addresses": "192.0.2.1"}, {("spec.a.addresses", "TYPE_INVALID")}),
     ("AAAA: not empty", "AAAA", {"spec.aaaa.addresses": []}, {("spec.aaaa.addresses", "REQUIRED")}),
@@ -167,7 +167,7 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
         {("spec.txt.values[0]", "TOO_LONG")},
     ),
     (
-        "MX: preference below",
+        "MX: negative preference",
         "MX",
         {"spec.mx.records.0.preference": -1},
         {("spec.mx.records[0].preference", "INVALID")},
@@ -179,7 +179,7 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
         {("spec.mx.records[0].exchange", "INVALID")},
     ),
     ("MX: no dot", "MX", {"spec.mx.records.0.exchange": "a.example."}, {("spec.mx.records[0].exchange", "INVALID")}),
-    ("CAA: flags below", "CAA", {"spec.caa.records.0.flags": -1}, {("spec.caa.records[0].flags", "INVALID")}),
+    ("CAA: negative flags", "CAA", {"spec.caa.records.0.flags": -1}, {("spec.caa.records[0].flags", "INVALID")}),
     ("CAA: no tag", "CAA", {"spec.caa.records.0.tag": ABSENT}, {("spec.caa.records[0].tag", "REQUIRED")}),
     ("CAA: no value", "CAA", {"spec.caa.records.0.value": ABSENT}, {("spec.caa.records[0].value", "REQUIRED")}),
     ("NS: no dot", "NS", {"spec.ns.nameServers": ["a.example."]}, {("spec.ns.nameServers[0]", "INVALID")}),
@@ -193,12 +193,12 @@ REFUSED: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(
-    ("record_type", "changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED]
+    ("record_type", "changes", "expected"), [row[1:] for row in INVALID_CASES], ids=[row[0] for row in INVALID_CASES]
 )
 def test_invalid_record_set_reports_field_and_reason(
     record_type: str, changes: dict[str, Any], expected: set[tuple[str, str]]
 ) -> None:
-    assert error_summary(judge(record_type, changes)) == expected
+    assert error_summary(validate(record_type, changes)) == expected
 
 
 @pytest.mark.parametrize("record_type", TYPES)
@@ -206,10 +206,12 @@ def test_invalid_record_set_reports_field_and_reason(
 def test_body_of_another_record_type_is_forbidden(record_type: str, other: str) -> None:
     expected = set() if record_type == other else {(f"spec.{other.lower()}", "FORBIDDEN")}
 
-    assert error_summary(judge(record_type, {f"spec.{key}": body for key, body in BODIES[other].items()})) == expected
+    assert (
+        error_summary(validate(record_type, {f"spec.{key}": body for key, body in BODIES[other].items()})) == expected
+    )
 
 
-ALLOWED: list[tuple[str, str, dict[str, Any]]] = [
+VALID_CASES: list[tuple[str, str, dict[str, Any]]] = [
     ("the apex", "A", {"spec.name": "@"}),
     ("a wildcard", "A", {"spec.name": "*"}),
     ("a wildcard below a name", "A", {"spec.name": "*.app"}),
@@ -226,13 +228,15 @@ ALLOWED: list[tuple[str, str, dict[str, Any]]] = [
 ]
 
 
-@pytest.mark.parametrize(("record_type", "changes"), [row[1:] for row in ALLOWED], ids=[row[0] for row in ALLOWED])
+@pytest.mark.parametrize(
+    ("record_type", "changes"), [row[1:] for row in VALID_CASES], ids=[row[0] for row in VALID_CASES]
+)
 def test_valid_record_set_variant_is_allowed(record_type: str, changes: dict[str, Any]) -> None:
-    assert judge(record_type, changes) == []
+    assert validate(record_type, changes) == []
 
 
 ALIAS = {"spec.options": {"alias": True}, "spec.ttl": ABSENT}
-SWITCHED_OFF: list[tuple[str, str, dict[str, Any]]] = [
+TOGGLE_CASES: list[tuple[str, str, dict[str, Any]]] = [
     ("require-ttl", "A", ALIAS),
     ("require-a-addresses", "A", {**ALIAS, "spec.a": ABSENT}),
     ("require-aaaa-addresses", "AAAA", {**ALIAS, "spec.aaaa": ABSENT}),
@@ -243,52 +247,48 @@ SWITCHED_OFF: list[tuple[str, str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(
-    ("record_type", "changes"), [row[1:] for row in SWITCHED_OFF], ids=[row[0] for row in SWITCHED_OFF]
+    ("record_type", "changes"), [row[1:] for row in TOGGLE_CASES], ids=[row[0] for row in TOGGLE_CASES]
 )
-def test_toggle_disables_its_validation_when_true(
-    record_type: str, changes: dict[str, Any]
-) -> None:
-    assert judge(record_type, changes) == []
-    assert judge(record_type, {**changes, "spec.options": ABSENT}) != []
+def test_toggle_disables_its_validation_when_true(record_type: str, changes: dict[str, Any]) -> None:
+    assert validate(record_type, changes) == []
+    assert validate(record_type, {**changes, "spec.options": ABSENT}) != []
 
 
 @pytest.mark.parametrize(
-    ("record_type", "changes"), [row[1:] for row in SWITCHED_OFF], ids=[row[0] for row in SWITCHED_OFF]
+    ("record_type", "changes"), [row[1:] for row in TOGGLE_CASES], ids=[row[0] for row in TOGGLE_CASES]
 )
-def test_all_validations_apply_when_the_provider_has_no_toggles(
-    record_type: str, changes: dict[str, Any]
-) -> None:
+def test_all_validations_apply_when_the_provider_has_no_toggles(record_type: str, changes: dict[str, Any]) -> None:
     record_contract = "spec.versions.0.recordSet"
     plain = contract({f"{record_contract}.disableValidations": ABSENT, f"{record_contract}.validationRules": ABSENT})
     manifest = record_set(record_type, {**changes, "spec.options": ABSENT})
 
     assert error_summary(validate_record_set(manifest, None, plain, None)) == error_summary(
-        judge(record_type, {**changes, "spec.options": ABSENT})
+        validate(record_type, {**changes, "spec.options": ABSENT})
     )
 
 
 def test_optional_ttl_is_validated_when_present() -> None:
-    fault = error_summary(validate_record_set(record_set("A", {"spec.ttl": 0}), None, None, None))
+    error = error_summary(validate_record_set(record_set("A", {"spec.ttl": 0}), None, None, None))
 
-    assert fault == {("spec.ttl", "INVALID")}
+    assert error == {("spec.ttl", "INVALID")}
 
 
 def test_unsupported_type_error_lists_supported_types() -> None:
     few = contract({"spec.versions.0.recordSet.supportedTypes": ["A", "TXT"]})
 
-    (fault,) = validate_record_set(record_set("MX"), None, few, None)
+    (error,) = validate_record_set(record_set("MX"), None, few, None)
 
-    assert (fault.field, fault.found) == ("spec.type", '"MX"')
-    assert fault.allowed.endswith("A, TXT")
+    assert (error.field, error.found) == ("spec.type", '"MX"')
+    assert error.allowed.endswith("(A, TXT)")
 
 
 def test_missing_provider_is_reported_and_optional_validations_are_skipped() -> None:
     manifest = record_set("A", {"spec.ttl": ABSENT, "spec.a.addresses": ["x"]})
 
-    faults = validate_record_set(manifest, None, provider_not_found("edge.example.com"), None)
+    errors = validate_record_set(manifest, None, provider_not_found("edge.example.com"), None)
 
-    assert error_summary(faults) == {("spec.provider.name", "INVALID_PROVIDER"), ("spec.a.addresses[0]", "INVALID")}
-    assert "InvalidProvider" in faults[0].message
+    assert error_summary(errors) == {("spec.provider.name", "INVALID_PROVIDER"), ("spec.a.addresses[0]", "INVALID")}
+    assert "InvalidProvider" in errors[0].message
 
 
 def test_payload_without_schema_reports_invalid_provider() -> None:
@@ -300,20 +300,20 @@ def test_payload_without_schema_reports_invalid_provider() -> None:
         }
     )
 
-    faults = validate_record_set(record_set("A", {"spec.options": {"x": 1}}), None, bare, None)
+    errors = validate_record_set(record_set("A", {"spec.options": {"x": 1}}), None, bare, None)
 
-    assert error_summary(faults) == {("spec.options", "INVALID_PROVIDER")}
+    assert error_summary(errors) == {("spec.options", "INVALID_PROVIDER")}
 
 
 def test_rule_evaluation_error_names_the_rule() -> None:
     rule = {"rule": "self.spec.options.alias", "message": "unused"}
     careless = contract({"spec.versions.0.recordSet.validationRules": [rule]})
 
-    (fault,) = validate_record_set(record_set(), None, careless, None)
+    (error,) = validate_record_set(record_set(), None, careless, None)
 
-    assert fault.field == "spec"
-    assert "recordSet.validationRules[0]" in fault.found
-    assert "self.spec.options.alias" in fault.found
+    assert error.field == "spec"
+    assert "recordSet.validationRules[0]" in error.found
+    assert "self.spec.options.alias" in error.found
 
 
 def test_rule_evaluation_error_is_suppressed_when_other_errors_exist() -> None:
@@ -339,9 +339,9 @@ def test_all_errors_are_reported_in_validation_order() -> None:
         },
     )
 
-    faults = validate_record_set(manifest, None, RESOLUTION, None)
+    errors = validate_record_set(manifest, None, RESOLUTION, None)
 
-    assert [fault.field for fault in faults] == [
+    assert [error.field for error in errors] == [
         "spec.zoneRef",
         "spec.options.raw",
         "spec.name",
@@ -362,9 +362,9 @@ def test_zone_ref_provider_type_and_name_are_immutable(name: str) -> None:
     }
     old = record_set("A", {f"spec.{name}": other[name]})
 
-    faults = validate_record_set(record_set(), old, RESOLUTION, None)
+    errors = validate_record_set(record_set(), old, RESOLUTION, None)
 
-    assert error_summary(faults) == {(f"spec.{name}", "FORBIDDEN")}
+    assert error_summary(errors) == {(f"spec.{name}", "FORBIDDEN")}
 
 
 def test_ttl_and_body_are_mutable() -> None:
@@ -378,6 +378,6 @@ def test_ttl_and_body_are_mutable() -> None:
 
 @pytest.mark.parametrize("spec", [None, [], "x", 7, {"type": [], "name": {}, "zoneRef": 1, "provider": "x"}])
 def test_malformed_spec_is_rejected_without_raising(spec: object) -> None:
-    faults = validate_record_set({"metadata": {}, "spec": spec}, None, None, None)
+    errors = validate_record_set({"metadata": {}, "spec": spec}, None, None, None)
 
-    assert {"spec.zoneRef", "spec.provider", "spec.type", "spec.name"} <= {fault.field for fault in faults}
+    assert {"spec.zoneRef", "spec.provider", "spec.type", "spec.name"} <= {error.field for error in errors}

@@ -78,7 +78,7 @@ async def test_every_hook_is_routed(pair: KeyPairFiles, client: aiohttp.ClientSe
             answer = await client.post(url(listening, each.path), json=review("zones", "CREATE", None))
             assert (answer.status, await answer.text()) == (
                 400,
-                "request.object: found NoneType, allowed: an object",
+                "request.object: must be an object, got NoneType",
             )
         assert (await client.post(url(listening, "/validate/other"), json={})).status == 404
         assert (await client.get(url(listening))).status == 405
@@ -87,9 +87,7 @@ async def test_every_hook_is_routed(pair: KeyPairFiles, client: aiohttp.ClientSe
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b"{", b"null", b"[" * 5000], ids=["nothing", "a list", "half", "null", "deep"]
 )
-async def test_malformed_body_returns_400(
-    pair: KeyPairFiles, client: aiohttp.ClientSession, body: bytes
-) -> None:
+async def test_malformed_body_returns_400(pair: KeyPairFiles, client: aiohttp.ClientSession, body: bytes) -> None:
     async with server(pair) as listening:
         answer = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
 
@@ -104,18 +102,14 @@ async def test_non_json_content_type_returns_415(pair: KeyPairFiles, client: aio
         assert answer.status == 415
 
 
-async def test_oversized_body_returns_413(
-    pair: KeyPairFiles, client: aiohttp.ClientSession
-) -> None:
+async def test_oversized_body_returns_413(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     async with server(pair, limits=ServerLimits(max_body_bytes=1000)) as listening:
         answer = await client.post(url(listening), json=review("zones", "CREATE", zone({"metadata.x": "a" * 2000})))
 
         assert answer.status == 413
 
 
-async def test_body_with_too_many_json_values_returns_413(
-    pair: KeyPairFiles, client: aiohttp.ClientSession
-) -> None:
+async def test_body_with_too_many_json_values_returns_413(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     body = io.BytesIO(b"[" + b"{}," * 400_000 + b"{}]")
     async with server(pair) as listening:
         answer = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
@@ -126,7 +120,7 @@ async def test_body_with_too_many_json_values_returns_413(
 async def test_slow_handler_is_cancelled_with_504(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     cancelled = asyncio.Event()
 
-    async def never(question: Mapping[str, Any]) -> Manifest:
+    async def never(admission_review: Mapping[str, Any]) -> Manifest:
         try:
             await asyncio.Event().wait()
         finally:
@@ -140,9 +134,7 @@ async def test_slow_handler_is_cancelled_with_504(pair: KeyPairFiles, client: ai
         assert cancelled.is_set()
 
 
-async def test_stalled_upload_returns_504(
-    pair: KeyPairFiles, authority: CertificateAuthority
-) -> None:
+async def test_stalled_upload_returns_504(pair: KeyPairFiles, authority: CertificateAuthority) -> None:
     async with server(pair, limits=ServerLimits(request_timeout_s=0.05)) as listening:
         reader, writer = await asyncio.open_connection(
             "localhost", listening.port, ssl=authority.client_context(), family=2
@@ -161,8 +153,8 @@ async def test_handler_exception_returns_500_and_server_continues(
 ) -> None:
     calls: list[Mapping[str, Any]] = []
 
-    async def breaks_once(question: Mapping[str, Any]) -> Manifest:
-        calls.append(question)
+    async def breaks_once(admission_review: Mapping[str, Any]) -> Manifest:
+        calls.append(admission_review)
         if len(calls) == 1:
             raise RuntimeError("secret detail")
         return allow("1")
@@ -178,7 +170,7 @@ async def test_concurrent_requests_are_limited(pair: KeyPairFiles, authority: Ce
     running, peak, release = 0, 0, asyncio.Event()
     full = asyncio.Event()
 
-    async def counts(question: Mapping[str, Any]) -> Manifest:
+    async def counts(admission_review: Mapping[str, Any]) -> Manifest:
         nonlocal running, peak
         running += 1
         peak = max(peak, running)
@@ -239,9 +231,7 @@ async def test_mismatched_key_pair_keeps_the_previous_certificate(
     assert (between, after) == (1001, 3003)
 
 
-async def test_watcher_reloads_a_changed_certificate(
-    pair: KeyPairFiles, authority: CertificateAuthority
-) -> None:
+async def test_watcher_reloads_a_changed_certificate(pair: KeyPairFiles, authority: CertificateAuthority) -> None:
     certificate = ServingCertificate(pair.certificate, pair.key)
     async with WebhookServer((), certificate, host="127.0.0.1", port=0) as listening, asyncio.timeout(20):
         watcher = asyncio.create_task(certificate.watch(interval_s=0.01))

@@ -40,23 +40,23 @@ RECORD_STATUS = {
 }
 
 
-def judge_zone(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def check_zone(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_status(zone({"status": ZONE_STATUS, **changes}), zone(), STORAGE))
 
 
-def judge_record_set(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def check_record_set(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(
         validate_record_set_status(record_set("A", {"status": RECORD_STATUS, **changes}), record_set(), STORAGE)
     )
 
 
-def judge_zone_class(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def check_zone_class(changes: dict[str, Any]) -> set[tuple[str, str]]:
     status = {"observedGeneration": 3, "conditions": [ACCEPTED]}
     return error_summary(validate_zone_class_status(zone_class({"status": status, **changes})))
 
 
 def test_valid_status_is_allowed() -> None:
-    assert judge_zone({}) == judge_record_set({}) == judge_zone_class({}) == set()
+    assert check_zone({}) == check_record_set({}) == check_zone_class({}) == set()
 
 
 CONDITIONS: list[tuple[str, Any, set[tuple[str, str]]]] = [
@@ -76,25 +76,27 @@ CONDITIONS: list[tuple[str, Any, set[tuple[str, str]]]] = [
         [condition("Accepted", "True", "Accepted", message="x" * 32769)],
         {("status.conditions[0].message", "TOO_LONG")},
     ),
-    ("each type once", [ACCEPTED, ACCEPTED], {("status.conditions[1]", "DUPLICATE")}),
+    ("duplicate type", [ACCEPTED, ACCEPTED], {("status.conditions[1]", "DUPLICATE")}),
 ]
 
 
 @pytest.mark.parametrize(
     ("conditions", "expected"), [row[1:] for row in CONDITIONS], ids=[f"conditions: {row[0]}" for row in CONDITIONS]
 )
-@pytest.mark.parametrize("judge", [judge_zone, judge_record_set, judge_zone_class])
-def test_invalid_condition_reports_field_and_reason(judge: Any, conditions: object, expected: set[tuple[str, str]]) -> None:
-    assert judge({"status.conditions": conditions}) == expected
+@pytest.mark.parametrize("validate", [check_zone, check_record_set, check_zone_class])
+def test_invalid_condition_reports_field_and_reason(
+    validate: Any, conditions: object, expected: set[tuple[str, str]]
+) -> None:
+    assert validate({"status.conditions": conditions}) == expected
 
 
-@pytest.mark.parametrize("judge", [judge_zone, judge_record_set, judge_zone_class])
-def test_future_observed_generation_is_rejected(judge: Any) -> None:
-    assert judge({"status.observedGeneration": 4}) == {("status.observedGeneration", "INVALID")}
-    assert judge({"status.observedGeneration": ABSENT}) == set()
+@pytest.mark.parametrize("validate", [check_zone, check_record_set, check_zone_class])
+def test_future_observed_generation_is_rejected(validate: Any) -> None:
+    assert validate({"status.observedGeneration": 4}) == {("status.observedGeneration", "INVALID")}
+    assert validate({"status.observedGeneration": ABSENT}) == set()
 
 
-ZONE_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+ZONE_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("nameServers: canonical", {"status.nameServers": ["NS.example."]}, {("status.nameServers[0]", "INVALID")}),
     ("nameServers: not empty", {"status.nameServers": [""]}, {("status.nameServers[0]", "REQUIRED")}),
     ("nameServers: once", {"status.nameServers": ["a.example"] * 2}, {("status.nameServers[1]", "DUPLICATE")}),
@@ -104,16 +106,20 @@ ZONE_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 ]
 
 
-@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in ZONE_LINES], ids=[row[0] for row in ZONE_LINES])
+@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in ZONE_CASES], ids=[row[0] for row in ZONE_CASES])
 def test_invalid_zone_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert judge_zone(changes) == expected
+    assert check_zone(changes) == expected
 
 
-RECORD_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+RECORD_SET_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("zone.ref.name", {"status.zone.ref.name": "other"}, {("status.zone.ref.name", "INVALID")}),
     ("zone.ref.namespace", {"status.zone.ref.namespace": "other"}, {("status.zone.ref.namespace", "INVALID")}),
-    ("zone.ref is whole", {"status.zone.ref": {"name": "example"}}, {("status.zone.ref.namespace", "INVALID")}),
-    ("zone.ref holds no more", {"status.zone.ref.uid": "x"}, {("status.zone.ref.uid", "FORBIDDEN")}),
+    (
+        "zone.ref without namespace",
+        {"status.zone.ref": {"name": "example"}},
+        {("status.zone.ref.namespace", "INVALID")},
+    ),
+    ("zone.ref with extra field", {"status.zone.ref.uid": "x"}, {("status.zone.ref.uid", "FORBIDDEN")}),
     ("no controllerName", {"status.zone.controllerName": "a/b"}, {("status.zone.controllerName", "FORBIDDEN")}),
     ("data by schema", {"status.provider.data": {"recordID": 1}}, {("status.provider.data.recordID", "TYPE_INVALID")}),
     ("no state", {"status.provider.state": {}}, {("status.provider.state", "FORBIDDEN")}),
@@ -121,27 +127,29 @@ RECORD_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 
 
 @pytest.mark.parametrize(
-    ("changes", "expected"), [row[1:] for row in RECORD_LINES], ids=[row[0] for row in RECORD_LINES]
+    ("changes", "expected"), [row[1:] for row in RECORD_SET_CASES], ids=[row[0] for row in RECORD_SET_CASES]
 )
-def test_invalid_record_set_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert judge_record_set(changes) == expected
+def test_invalid_record_set_status_reports_field_and_reason(
+    changes: dict[str, Any], expected: set[tuple[str, str]]
+) -> None:
+    assert check_record_set(changes) == expected
 
 
 def test_status_zone_ref_must_match_a_cross_namespace_zone_ref() -> None:
     reference = {"spec.zoneRef.namespace": "dns"}
 
-    assert judge_record_set({**reference, "status.zone.ref.namespace": "dns"}) == set()
-    assert judge_record_set(reference) == {("status.zone.ref.namespace", "INVALID")}
+    assert check_record_set({**reference, "status.zone.ref.namespace": "dns"}) == set()
+    assert check_record_set(reference) == {("status.zone.ref.namespace", "INVALID")}
 
 
 @pytest.mark.parametrize(("kind", "status"), list(ZONE_REASONS))
 def test_every_core_reason_is_allowed(kind: ConditionType, status: ConditionStatus) -> None:
     for name in ZONE_REASONS[kind, status]:
-        assert judge_zone({"status.conditions": [condition(kind, status, name)]}) == set()
+        assert check_zone({"status.conditions": [condition(kind, status, name)]}) == set()
     for name in RECORD_SET_REASONS[kind, status]:
-        assert judge_record_set({"status.conditions": [condition(kind, status, name)]}) == set()
+        assert check_record_set({"status.conditions": [condition(kind, status, name)]}) == set()
     for name in ZONE_CLASS_REASONS.get((kind, status), ()):
-        assert judge_zone_class({"status.conditions": [condition(kind, status, name)]}) == set()
+        assert check_zone_class({"status.conditions": [condition(kind, status, name)]}) == set()
 
 
 def test_provider_reason_is_limited_to_its_declared_kind_and_status() -> None:
@@ -151,13 +159,13 @@ def test_provider_reason_is_limited_to_its_declared_kind_and_status() -> None:
     assert error_summary(validate_record_set_status(record_set("A", status), record_set(), own)) == {
         ("status.conditions[0].reason", "NOT_SUPPORTED")
     }
-    assert judge_zone({"status.conditions": [condition("Programmed", "Unknown", "EdgeQuotaExceeded")]}) == {
+    assert check_zone({"status.conditions": [condition("Programmed", "Unknown", "EdgeQuotaExceeded")]}) == {
         ("status.conditions[0].reason", "NOT_SUPPORTED")
     }
 
 
 def test_zone_class_rejects_a_programmed_condition() -> None:
-    assert judge_zone_class({"status.conditions": [condition("Programmed", "True", "Programmed")]}) == {
+    assert check_zone_class({"status.conditions": [condition("Programmed", "True", "Programmed")]}) == {
         ("status.conditions[0].type", "NOT_SUPPORTED")
     }
 
@@ -177,15 +185,15 @@ def test_missing_provider_allows_core_conditions_but_not_new_data() -> None:
 def test_provider_data_must_be_empty_without_a_schema() -> None:
     bare = contract({"spec.versions.0.zone": {}})
 
-    def judge(data: dict[str, Any]) -> set[tuple[str, str]]:
+    def validate(data: dict[str, Any]) -> set[tuple[str, str]]:
         return error_summary(validate_zone_status(zone({"status": {"provider": {"data": data}}}), zone(), bare))
 
-    assert judge({}) == set()
-    assert judge({"zoneID": "x"}) == {("status.provider.data", "INVALID_PROVIDER")}
+    assert validate({}) == set()
+    assert validate({"zoneID": "x"}) == {("status.provider.data", "INVALID_PROVIDER")}
 
 
 def test_all_status_errors_are_reported_together() -> None:
-    found = judge_record_set(
+    found = check_record_set(
         {
             "status.observedGeneration": 9,
             "status.zone.ref.name": "other",

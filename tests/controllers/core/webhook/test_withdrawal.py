@@ -91,8 +91,8 @@ RESULT: Manifest = {
 }
 
 
-def faulty(faults: list[Any]) -> list[str]:
-    return [fault.field for fault in faults]
+def error_fields(errors: list[Any]) -> list[str]:
+    return [error.field for error in errors]
 
 
 def test_valid_manifests_are_allowed() -> None:
@@ -126,7 +126,7 @@ def test_valid_manifests_are_allowed() -> None:
     ],
 )
 def test_invalid_withdrawal_reports_the_field(path: str, value: Any, field: str) -> None:
-    assert faulty(validate_withdrawal(changed(WITHDRAWAL, path, value), None, STORAGE)) == [field]
+    assert error_fields(validate_withdrawal(changed(WITHDRAWAL, path, value), None, STORAGE)) == [field]
 
 
 @pytest.mark.parametrize("name", ["@", "*", "*.app", "a.b"])
@@ -142,7 +142,7 @@ def test_ipv6_address_label_has_32_hex_digits() -> None:
 
 def test_unresolved_provider_is_rejected_only_on_create() -> None:
     nothing = UnresolvedVersion("name", '"x"', "an installed Provider")
-    assert faulty(validate_withdrawal(WITHDRAWAL, None, nothing)) == ["spec.provider.name"]
+    assert error_fields(validate_withdrawal(WITHDRAWAL, None, nothing)) == ["spec.provider.name"]
     assert validate_withdrawal(WITHDRAWAL, WITHDRAWAL, None) == []
 
 
@@ -156,7 +156,7 @@ def test_unresolved_provider_is_rejected_only_on_create() -> None:
 )
 def test_withdrawal_spec_is_immutable(path: str, value: Any) -> None:
     found = validate_withdrawal(changed(WITHDRAWAL, path, value), WITHDRAWAL, STORAGE)
-    assert faulty(found) == [path.replace("/", ".")]
+    assert error_fields(found) == [path.replace("/", ".")]
 
 
 @pytest.mark.parametrize(
@@ -180,7 +180,7 @@ def test_withdrawal_spec_is_immutable(path: str, value: Any) -> None:
     ],
 )
 def test_invalid_waiver_reports_the_field(path: str, value: Any, field: str) -> None:
-    assert faulty(validate_waiver(changed(WAIVER, path, value), None)) == [field]
+    assert error_fields(validate_waiver(changed(WAIVER, path, value), None)) == [field]
 
 
 def test_reservation_ref_allows_a_namespaced_core_object() -> None:
@@ -192,7 +192,7 @@ def test_reservation_ref_allows_a_namespaced_core_object() -> None:
 def test_waiver_spec_is_immutable(field: str) -> None:
     old = copy.deepcopy(WAIVER)
     old["spec"][field] = "something else"
-    assert faulty(validate_waiver(WAIVER, old)) == [f"spec.{field}"]
+    assert error_fields(validate_waiver(WAIVER, old)) == [f"spec.{field}"]
 
 
 @pytest.mark.parametrize(
@@ -211,26 +211,26 @@ def test_waiver_spec_is_immutable(field: str) -> None:
 )
 def test_invalid_withdrawal_condition_is_rejected(condition: Manifest, field: str) -> None:
     new = {**WITHDRAWAL, "status": {"conditions": [condition]}}
-    assert faulty(validate_withdrawal_status(new, WITHDRAWAL, STORAGE)) == [field]
+    assert error_fields(validate_withdrawal_status(new, WITHDRAWAL, STORAGE)) == [field]
 
 
 def test_withdrawal_status_allows_only_valid_provider_data() -> None:
     good = {**WITHDRAWAL, "status": {"observedGeneration": 1, "provider": {"data": {"serial": 7}}}}
     assert validate_withdrawal_status(good, WITHDRAWAL, STORAGE) == []
-    assert faulty(validate_withdrawal_status(changed(good, "status/observedGeneration", 2), None, STORAGE)) == [
+    assert error_fields(validate_withdrawal_status(changed(good, "status/observedGeneration", 2), None, STORAGE)) == [
         "status.observedGeneration"
     ]
     wrong = changed(good, "status/provider/data/serial", "seven")
-    assert faulty(validate_withdrawal_status(wrong, None, STORAGE)) == ["status.provider.data.serial"]
+    assert error_fields(validate_withdrawal_status(wrong, None, STORAGE)) == ["status.provider.data.serial"]
     private = changed(good, "status/provider/state", {"a": 1})
-    assert faulty(validate_withdrawal_status(private, None, STORAGE)) == ["status.provider.state"]
+    assert error_fields(validate_withdrawal_status(private, None, STORAGE)) == ["status.provider.state"]
 
 
 def test_unknown_waiver_reason_is_rejected() -> None:
     good = {**WAIVER, "status": {"conditions": [build.condition("Accepted", "False", "InvalidWaiver")]}}
     assert validate_waiver_status(good) == []
     bad = {**WAIVER, "status": {"conditions": [build.condition("Accepted", "False", "Accepted")]}}
-    assert faulty(validate_waiver_status(bad)) == ["status.conditions[0].reason"]
+    assert error_fields(validate_waiver_status(bad)) == ["status.conditions[0].reason"]
 
 
 @pytest.mark.parametrize(
@@ -250,12 +250,12 @@ def test_unknown_waiver_reason_is_rejected() -> None:
 )
 def test_invalid_zone_unit_withdrawal_reports_the_field(path: str, value: Any, field: str) -> None:
     found = validate_zone_unit(changed(UNIT, f"spec/withdrawals/0/{path}", value), None, STORAGE)
-    assert faulty(found) == [f"spec.withdrawals[0].{field}"]
+    assert error_fields(found) == [f"spec.withdrawals[0].{field}"]
 
 
 def test_withdrawal_name_can_change_only_with_a_new_uid() -> None:
     other = changed(UNIT, "spec/withdrawals/0/name", "api")
-    assert faulty(validate_zone_unit(other, UNIT, STORAGE)) == ["spec.withdrawals[0].name"]
+    assert error_fields(validate_zone_unit(other, UNIT, STORAGE)) == ["spec.withdrawals[0].name"]
     again = changed(changed(other, "spec/withdrawals/0/claimUID", "u-2"), "spec/withdrawals/0/waiver", None)
     assert validate_zone_unit(again, UNIT, STORAGE) == []
 
@@ -263,11 +263,13 @@ def test_withdrawal_name_can_change_only_with_a_new_uid() -> None:
 def test_withdrawals_are_unique_limited_and_only_in_part_0() -> None:
     (item,) = UNIT["spec"]["withdrawals"]
     twice = changed(UNIT, "spec/withdrawals", [item, item])
-    assert faulty(validate_zone_unit(twice, None, STORAGE)) == ["spec.withdrawals[1]"]
+    assert error_fields(validate_zone_unit(twice, None, STORAGE)) == ["spec.withdrawals[1]"]
     plenty = [{**item, "claimName": f"c{number}"} for number in range(257)]
-    assert faulty(validate_zone_unit(changed(UNIT, "spec/withdrawals", plenty), None, STORAGE)) == ["spec.withdrawals"]
+    assert error_fields(validate_zone_unit(changed(UNIT, "spec/withdrawals", plenty), None, STORAGE)) == [
+        "spec.withdrawals"
+    ]
     part = changed(changed(UNIT, "spec/part", 1), "metadata/name", "example.part-1")
-    assert faulty(validate_zone_unit(part, None, STORAGE)) == ["spec.withdrawals"]
+    assert error_fields(validate_zone_unit(part, None, STORAGE)) == ["spec.withdrawals"]
 
 
 @pytest.mark.parametrize(
@@ -284,4 +286,4 @@ def test_withdrawals_are_unique_limited_and_only_in_part_0() -> None:
 )
 def test_invalid_withdrawal_result_reports_the_field(path: str, value: Any, field: str) -> None:
     status = changed({**UNIT, "status": {"withdrawals": [RESULT]}}, f"status/withdrawals/0/{path}", value)
-    assert faulty(validate_zone_unit_status(status, UNIT, STORAGE)) == [f"status.withdrawals[0].{field}"]
+    assert error_fields(validate_zone_unit_status(status, UNIT, STORAGE)) == [f"status.withdrawals[0].{field}"]

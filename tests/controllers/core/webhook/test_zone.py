@@ -15,15 +15,15 @@ GRANT = "spec.allowedRecordSets.0"
 GRANT_PATH = "spec.allowedRecordSets[0]"
 
 
-def judge(changes: dict[str, Any]) -> list[FieldError]:
+def validate(changes: dict[str, Any]) -> list[FieldError]:
     return validate_zone(zone(changes), None, RESOLUTION)
 
 
 def test_valid_zone_is_allowed() -> None:
-    assert judge({}) == []
+    assert validate({}) == []
 
 
-REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.domainName", {"spec.domainName": ABSENT}, {("spec.domainName", "REQUIRED")}),
     ("require spec.zoneClassRef", {"spec.zoneClassRef": ABSENT}, {("spec.zoneClassRef", "REQUIRED")}),
     ("zoneClassRef has a name", {"spec.zoneClassRef": {}}, {("spec.zoneClassRef.name", "REQUIRED")}),
@@ -128,13 +128,15 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {f"{GRANT}.records": [{"name": {"pattern": "(a?){200}.*b"}, "types": ["A"]}] * 24},
         {("spec.allowedRecordSets", "TOO_MANY")},
     ),
-    ("no name of a ledger's part", {"metadata.name": "example.part-12"}, {("metadata.name", "INVALID")}),
+    ("reserved part suffix", {"metadata.name": "example.part-12"}, {("metadata.name", "INVALID")}),
 ]
 
 
-@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("changes", "expected"), [row[1:] for row in INVALID_CASES], ids=[row[0] for row in INVALID_CASES]
+)
 def test_invalid_zone_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert error_summary(judge(changes)) == expected
+    assert error_summary(validate(changes)) == expected
 
 
 @pytest.mark.parametrize(
@@ -153,19 +155,19 @@ def test_invalid_zone_reports_field_and_reason(changes: dict[str, Any], expected
     ],
 )
 def test_valid_zone_variant_is_allowed(changes: dict[str, Any]) -> None:
-    assert judge(changes) == []
+    assert validate(changes) == []
 
 
 def test_missing_provider_is_rejected() -> None:
-    faults = validate_zone(zone(), None, provider_not_found("edge.example.com"))
+    errors = validate_zone(zone(), None, provider_not_found("edge.example.com"))
 
-    assert error_summary(faults) == {("spec.provider.name", "INVALID_PROVIDER")}
+    assert error_summary(errors) == {("spec.provider.name", "INVALID_PROVIDER")}
 
 
 def test_adoption_without_schema_reports_invalid_provider() -> None:
-    faults = validate_zone(zone({"spec.adoption": {"x": 1}}), None, contract({"spec.versions.0.zone": {}}))
+    errors = validate_zone(zone({"spec.adoption": {"x": 1}}), None, contract({"spec.versions.0.zone": {}}))
 
-    assert error_summary(faults) == {("spec.adoption", "INVALID_PROVIDER")}
+    assert error_summary(errors) == {("spec.adoption", "INVALID_PROVIDER")}
 
 
 @pytest.mark.parametrize(
@@ -199,7 +201,7 @@ def test_all_errors_are_reported_in_validation_order() -> None:
         f"{GRANT}.records.0.name.pattern": "(",
     }
 
-    assert [fault.field for fault in judge(changes)] == [
+    assert [error.field for error in validate(changes)] == [
         "spec.zoneClassRef",
         "spec.adoption.zoneID",
         "spec.domainName",

@@ -13,15 +13,15 @@ from zonemodel.field import FieldError
 NAMESPACES = "spec.allowedZones.namespaces"
 
 
-def judge(changes: dict[str, Any]) -> list[FieldError]:
+def validate(changes: dict[str, Any]) -> list[FieldError]:
     return validate_zone_class(zone_class(changes), None, RESOLUTION)
 
 
 def test_valid_zone_class_is_allowed() -> None:
-    assert judge({}) == []
+    assert validate({}) == []
 
 
-REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.provider.name", {"spec.provider.name": ABSENT}, {("spec.provider.name", "REQUIRED")}),
     ("require spec.provider.version", {"spec.provider.version": ABSENT}, {("spec.provider.version", "REQUIRED")}),
     ("require spec.controllerName", {"spec.controllerName": ABSENT}, {("spec.controllerName", "REQUIRED")}),
@@ -35,9 +35,9 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ),
     ("require spec.identityRef", {"spec.identityRef": ABSENT}, {("spec.identityRef", "REQUIRED")}),
     ("identityRef has a name", {"spec.identityRef": {}}, {("spec.identityRef.name", "REQUIRED")}),
-    ("identityRef names something", {"spec.identityRef.name": ""}, {("spec.identityRef.name", "REQUIRED")}),
+    ("identityRef with empty name", {"spec.identityRef.name": ""}, {("spec.identityRef.name", "REQUIRED")}),
     ("identityRef names an object", {"spec.identityRef.name": "A B"}, {("spec.identityRef.name", "INVALID")}),
-    ("identityRef by its resource", {"spec.identityRef.namespace": "x"}, {("spec.identityRef.namespace", "FORBIDDEN")}),
+    ("identityRef with namespace", {"spec.identityRef.namespace": "x"}, {("spec.identityRef.namespace", "FORBIDDEN")}),
     ("parameters by schema", {"spec.parameters": {"policy": "Keep"}}, {("spec.parameters.policy", "NOT_SUPPORTED")}),
     ("parameters: unknown field", {"spec.parameters": {"polcy": "Retain"}}, {("spec.parameters.polcy", "FORBIDDEN")}),
     ("domains: not empty", {"spec.allowedZones": {"domains": []}}, {("spec.allowedZones.domains", "REQUIRED")}),
@@ -64,9 +64,11 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
 ]
 
 
-@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("changes", "expected"), [row[1:] for row in INVALID_CASES], ids=[row[0] for row in INVALID_CASES]
+)
 def test_invalid_zone_class_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert error_summary(judge(changes)) == expected
+    assert error_summary(validate(changes)) == expected
 
 
 @pytest.mark.parametrize(
@@ -81,7 +83,7 @@ def test_invalid_zone_class_reports_field_and_reason(changes: dict[str, Any], ex
     ],
 )
 def test_valid_zone_class_variant_is_allowed(changes: dict[str, Any]) -> None:
-    assert judge(changes) == []
+    assert validate(changes) == []
 
 
 def test_identity_ref_is_forbidden_when_the_provider_has_no_identity() -> None:
@@ -94,18 +96,18 @@ def test_identity_ref_is_forbidden_when_the_provider_has_no_identity() -> None:
 def test_required_parameter_is_reported_when_parameters_are_omitted() -> None:
     strict = contract({"spec.versions.0.zoneClass.schemas.parameters.openAPIV3Schema.required": ["policy"]})
 
-    faults = validate_zone_class(zone_class({"spec.parameters": ABSENT}), None, strict)
+    errors = validate_zone_class(zone_class({"spec.parameters": ABSENT}), None, strict)
 
-    assert error_summary(faults) == {("spec.parameters.policy", "REQUIRED")}
+    assert error_summary(errors) == {("spec.parameters.policy", "REQUIRED")}
 
 
 @pytest.mark.parametrize(
     ("name", "other"), [("provider", {"name": "a.b", "version": "v1"}), ("controllerName", "a.b/c")]
 )
 def test_provider_and_controller_name_are_immutable(name: str, other: object) -> None:
-    faults = validate_zone_class(zone_class(), zone_class({f"spec.{name}": other}), RESOLUTION)
+    errors = validate_zone_class(zone_class(), zone_class({f"spec.{name}": other}), RESOLUTION)
 
-    assert error_summary(faults) == {(f"spec.{name}", "FORBIDDEN")}
+    assert error_summary(errors) == {(f"spec.{name}", "FORBIDDEN")}
 
 
 def test_parameters_identity_and_allowed_zones_are_mutable() -> None:
@@ -133,4 +135,4 @@ def test_parameters_identity_and_allowed_zones_are_mutable() -> None:
     ],
 )
 def test_change_guard_values_are_range_checked(guard: Any, expected: set[tuple[str, str]]) -> None:
-    assert error_summary(judge({"spec.changeGuard": guard})) == expected
+    assert error_summary(validate({"spec.changeGuard": guard})) == expected

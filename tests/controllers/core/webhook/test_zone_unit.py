@@ -14,15 +14,15 @@ ITEM = "spec.recordSets.0"
 AT = "spec.recordSets[0]"
 
 
-def judge(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def validate(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_unit(zone_unit(changes), None, STORAGE))
 
 
 def test_valid_zone_unit_is_allowed() -> None:
-    assert judge({}) == set()
+    assert validate({}) == set()
 
 
-REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("provider", {"spec.provider": ABSENT}, {("spec.provider", "REQUIRED")}),
     ("zone", {"spec.zone": ABSENT}, {("spec.zone", "REQUIRED")}),
     ("zone.ref", {"spec.zone.ref": ABSENT}, {("spec.zone.ref", "REQUIRED")}),
@@ -46,32 +46,34 @@ REFUSED: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("item: options", {f"{ITEM}.options": {"raw": 1}}, {(f"{AT}.options.raw", "TYPE_INVALID")}),
     ("item: adoption", {f"{ITEM}.adoption": {"x": 1}}, {(f"{AT}.adoption.x", "FORBIDDEN")}),
     (
-        "each claim once",
+        "duplicate RecordSet",
         {"spec.recordSets": [{**zone_unit()["spec"]["recordSets"][0], "name": n} for n in "ab"]},
         {("spec.recordSets[1]", "DUPLICATE")},
     ),
     (
-        "each owner and type once",
+        "duplicate name and type",
         {"spec.recordSets": [{**zone_unit()["spec"]["recordSets"][0], "recordSetName": n} for n in "ab"]},
         {("spec.recordSets[1]", "DUPLICATE")},
     ),
 ]
 
 
-@pytest.mark.parametrize(("changes", "expected"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
+@pytest.mark.parametrize(
+    ("changes", "expected"), [row[1:] for row in INVALID_CASES], ids=[row[0] for row in INVALID_CASES]
+)
 def test_invalid_zone_unit_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert judge(changes) == expected
+    assert validate(changes) == expected
 
 
 def test_additional_part_must_not_list_parts() -> None:
     part = {"spec.part": 2, "metadata.name": "example.part-2"}
 
-    assert judge(part) == set()
-    assert judge({**part, "spec.parts": [3]}) == {("spec.parts", "FORBIDDEN")}
+    assert validate(part) == set()
+    assert validate({**part, "spec.parts": [3]}) == {("spec.parts", "FORBIDDEN")}
 
 
 def test_item_without_ttl_or_body_is_allowed() -> None:
-    assert judge({f"{ITEM}.ttl": ABSENT, f"{ITEM}.a": ABSENT, f"{ITEM}.options": {"alias": True}}) == set()
+    assert validate({f"{ITEM}.ttl": ABSENT, f"{ITEM}.a": ABSENT, f"{ITEM}.options": {"alias": True}}) == set()
 
 
 @pytest.mark.parametrize(
@@ -133,15 +135,15 @@ STATUS = {
 RESULT_AT = "status.recordSets[0]"
 
 
-def judge_status(changes: dict[str, Any]) -> set[tuple[str, str]]:
+def check_status(changes: dict[str, Any]) -> set[tuple[str, str]]:
     return error_summary(validate_zone_unit_status(zone_unit({"status": STATUS, **changes}), zone_unit(), STORAGE))
 
 
 def test_valid_zone_unit_status_is_allowed() -> None:
-    assert judge_status({}) == set()
+    assert check_status({}) == set()
 
 
-STATUS_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
+STATUS_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("generation", {"status.observedGeneration": 4}, {("status.observedGeneration", "INVALID")}),
     (
         "type of the unit's condition",
@@ -172,16 +174,18 @@ STATUS_LINES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {"status.recordSets.0.provider.state": "x"},
         {(f"{RESULT_AT}.provider.state", "TYPE_INVALID")},
     ),
-    ("each item once", {"status.recordSets": [RESULT, RESULT]}, {("status.recordSets[1]", "DUPLICATE")}),
+    ("duplicate result", {"status.recordSets": [RESULT, RESULT]}, {("status.recordSets[1]", "DUPLICATE")}),
     ("state is an object", {"status.provider.state": 1}, {("status.provider.state", "TYPE_INVALID")}),
 ]
 
 
 @pytest.mark.parametrize(
-    ("changes", "expected"), [row[1:] for row in STATUS_LINES], ids=[row[0] for row in STATUS_LINES]
+    ("changes", "expected"), [row[1:] for row in STATUS_CASES], ids=[row[0] for row in STATUS_CASES]
 )
-def test_invalid_zone_unit_status_reports_field_and_reason(changes: dict[str, Any], expected: set[tuple[str, str]]) -> None:
-    assert judge_status(changes) == expected
+def test_invalid_zone_unit_status_reports_field_and_reason(
+    changes: dict[str, Any], expected: set[tuple[str, str]]
+) -> None:
+    assert check_status(changes) == expected
 
 
 def test_unchanged_invalid_result_does_not_block_a_new_result() -> None:
@@ -193,23 +197,23 @@ def test_unchanged_invalid_result_does_not_block_a_new_result() -> None:
 
 
 def test_deletion_is_denied_while_the_zone_is_active() -> None:
-    objection = validate_zone_unit_delete(zone_unit(), zone_active=True)
+    denial = validate_zone_unit_delete(zone_unit(), zone_active=True)
 
-    assert objection is not None
-    assert "app/example" in objection
+    assert denial is not None
+    assert "app/example" in denial
 
 
 @pytest.mark.parametrize(
-    ("unit", "zone_lives"),
+    ("unit", "is_zone_active"),
     [
         (zone_unit(), False),
         (zone_unit({"spec.part": 2, "spec.recordSets": []}), True),
         (zone_unit({"metadata.deletionTimestamp": "2026-01-01T00:00:00Z"}), True),
     ],
-    ids=["its zone has gone or goes", "a further part that is empty", "it is being deleted already"],
+    ids=["zone inactive", "empty additional part", "already terminating"],
 )
-def test_unused_zone_unit_can_be_deleted(unit: dict[str, Any], zone_lives: bool) -> None:
-    assert validate_zone_unit_delete(unit, zone_lives) is None
+def test_unused_zone_unit_can_be_deleted(unit: dict[str, Any], is_zone_active: bool) -> None:
+    assert validate_zone_unit_delete(unit, is_zone_active) is None
 
 
 def test_non_empty_part_cannot_be_deleted_while_the_zone_is_active() -> None:

@@ -84,10 +84,10 @@ def test_new_withdrawal_of_an_unpublished_address_is_unverified() -> None:
 
 
 def test_record_change_updates_the_release_status() -> None:
-    held, free = world(WWW, withdrawals=[withdrawal()]), world(OTHER, withdrawals=[withdrawal()])
-    then = only(held, replace(held, record_sets=free.record_sets))
+    in_use, free = world(WWW, withdrawals=[withdrawal()]), world(OTHER, withdrawals=[withdrawal()])
+    then = only(in_use, replace(in_use, record_sets=free.record_sets))
     assert (then.release_status, then.created, then.changed) == (ReleaseStatus.UNVERIFIED, False, False)
-    again = only(free, replace(free, record_sets=held.record_sets))
+    again = only(free, replace(free, record_sets=in_use.record_sets))
     assert (again.release_status, again.published_by) == (ReleaseStatus.IN_USE, (ObjectKey("team", "www"),))
 
 
@@ -100,9 +100,9 @@ def test_verified_address_is_in_use_when_published_again() -> None:
 
 def test_waiver_releases_an_address_in_use() -> None:
     claim = withdrawal()
-    held = world(WWW, withdrawals=[claim])
+    in_use = world(WWW, withdrawals=[claim])
     release = waiver(claim)
-    found = only(held, replace(held, waivers={release.key: release}))
+    found = only(in_use, replace(in_use, waivers={release.key: release}))
     assert (found.release_status, found.waiver, found.published_by) == (
         ReleaseStatus.RELEASED,
         release.key,
@@ -131,8 +131,8 @@ def test_unaffected_withdrawals_are_omitted() -> None:
 
 def test_withdrawal_blocks_planned_zone_deletion() -> None:
     here = world(withdrawals=[withdrawal()])
-    leaving = build.zone(metadata=build.deleting())
-    found = zone_plan(here, replace(here, zones={leaving.key: leaving}), [OLD])
+    terminating = build.zone(metadata=build.deleting())
+    found = zone_plan(here, replace(here, zones={terminating.key: terminating}), [OLD])
     assert found.action is not PlanAction.DELETE
 
 
@@ -141,7 +141,7 @@ APP = record_set("app", "app")
 
 
 @pytest.mark.parametrize(
-    ("owner", "record_sets", "giving"),
+    ("owner", "record_sets", "publishers"),
     [
         ("www", [CNAME, APP], ["alias", "app"]),
         ("www", [CNAME, record_set("star", "*")], ["alias", "star"]),
@@ -154,11 +154,11 @@ APP = record_set("app", "app")
     ],
 )
 def test_address_lookup_follows_cnames_and_wildcards(
-    owner: str, record_sets: list[RecordSet], giving: list[str]
+    owner: str, record_sets: list[RecordSet], publishers: list[str]
 ) -> None:
     here = world(*record_sets)
     found = only(here, with_claim(here, withdrawal(owner=owner)))
-    assert [key.name for key in found.published_by] == giving
+    assert [key.name for key in found.published_by] == publishers
 
 
 def test_wildcard_withdrawal_matches_only_the_wildcard_record() -> None:
@@ -174,14 +174,14 @@ def test_wildcard_withdrawal_matches_only_the_wildcard_record() -> None:
 def test_record_pending_deletion_does_not_publish_the_address() -> None:
     item, claim = build_item(WWW), compose(inputs(withdrawal())).inventory.items
     assert claim is not None
-    for leaving, giving in ((False, (WWW.key,)), (True, ())):
-        pointing = AddressIndex([item.model_copy(update={"deletion_requested": leaving})], Fqdn("example.com"))
-        assert pointing.find_publishers(claim[0]) == giving
+    for terminating, publishers in ((False, (WWW.key,)), (True, ())):
+        pointing = AddressIndex([item.model_copy(update={"deletion_requested": terminating})], Fqdn("example.com"))
+        assert pointing.find_publishers(claim[0]) == publishers
 
 
 def test_verification_of_an_older_generation_is_ignored() -> None:
     here = world(OTHER)
     ready = build.condition("Ready", "True", "Withdrawn")
-    for generation, outlook in ((1, ReleaseStatus.VERIFIED), (2, ReleaseStatus.UNVERIFIED)):
+    for generation, expected_status in ((1, ReleaseStatus.VERIFIED), (2, ReleaseStatus.UNVERIFIED)):
         claim = withdrawal(metadata={"generation": generation}, status={"conditions": [ready]})
-        assert only(here, with_claim(here, claim)).release_status is outlook
+        assert only(here, with_claim(here, claim)).release_status is expected_status

@@ -110,8 +110,8 @@ def test_unresolved_dependency_sets_accepted_false_not_unknown(more: dict[str, A
 def test_withdrawal_is_rejected_when_the_zone_unit_is_terminating() -> None:
     claim = withdrawal()
     unit = composed_unit(claim)
-    leaving = build.unit(unit.spec, metadata=build.deleting())
-    assert acceptance(inputs(claim, units=[leaving]), claim).reason is WithdrawalReason.INVALID_WITHDRAWAL
+    terminating = build.unit(unit.spec, metadata=build.deleting())
+    assert acceptance(inputs(claim, units=[terminating]), claim).reason is WithdrawalReason.INVALID_WITHDRAWAL
 
 
 def test_withdrawal_is_not_allowed_when_the_class_denies_the_zone() -> None:
@@ -166,8 +166,10 @@ def test_rejected_withdrawal_keeps_its_entry_but_loses_its_waiver() -> None:
     claim = withdrawal()
     before = composed_unit(claim, waivers=[waiver(claim)])
     assert before.spec.withdrawals[0].waiver is not None
-    refused = build.zone_class(accepted=("False", "InvalidParameters"))
-    (item,) = main_spec(compose(inputs(claim, units=[before], waivers=[waiver(claim)], zone_class=refused))).withdrawals
+    rejected_class = build.zone_class(accepted=("False", "InvalidParameters"))
+    (item,) = main_spec(
+        compose(inputs(claim, units=[before], waivers=[waiver(claim)], zone_class=rejected_class))
+    ).withdrawals
     assert (item.claim_name, item.allowed, item.waiver) == ("old-ip", False, None)
 
 
@@ -188,9 +190,9 @@ def test_exceeding_the_limit_rejects_all_withdrawals_but_keeps_entries() -> None
     before = composed_unit(*claims[:256], waivers=[released])
     assert before.spec.withdrawals[3].waiver is not None
     composition = compose(inputs(*claims, units=[before], waivers=[released]))
-    said = composition.inventory.acceptances
-    assert len(said) == 257
-    assert {each.reason for each in said.values()} == {WithdrawalReason.INVALID_WITHDRAWAL}
+    reported = composition.inventory.acceptances
+    assert len(reported) == 257
+    assert {each.reason for each in reported.values()} == {WithdrawalReason.INVALID_WITHDRAWAL}
     kept = main_spec(composition).withdrawals
     assert [item.claim_name for item in kept] == [claim.meta.name for claim in claims[:256]]
     assert {(item.allowed, item.waiver) for item in kept} == {(False, None)}
@@ -265,15 +267,15 @@ def test_spec_digest_hashes_compact_sorted_json() -> None:
 def test_terminating_zone_waits_for_withdrawals_and_applies_waivers() -> None:
     claim = withdrawal()
     before = composed_unit(claim)
-    leaving = build.zone(build.deleting(generation=2))
-    waits = compose(inputs(claim, zone=leaving, units=[before]))
+    terminating = build.zone(build.deleting(generation=2))
+    waits = compose(inputs(claim, zone=terminating, units=[before]))
     assert not waits.delete_units
     assert waits.zone_needs_finalizer
     assert waits.inventory.acceptances[claim.key].accepted
     later = waiver(claim)
-    (item,) = main_spec(compose(inputs(claim, zone=leaving, units=[before], waivers=[later]))).withdrawals
+    (item,) = main_spec(compose(inputs(claim, zone=terminating, units=[before], waivers=[later]))).withdrawals
     assert item.waiver is not None
-    archived = compose(inputs(zone=leaving, units=[before]))
+    archived = compose(inputs(zone=terminating, units=[before]))
     assert archived.delete_units
 
 
@@ -300,24 +302,27 @@ def test_withdrawal_that_becomes_malformed_keeps_its_entry() -> None:
 
 def test_non_canonical_address_is_rejected() -> None:
     claim = withdrawal(address="2001:DB8::1", metadata={"labels": {ADDRESS_LABEL: address_label("2001:db8::1")}})
-    said = acceptance(inputs(claim), claim)
-    assert (said.reason, said.message.partition(":")[0]) == (WithdrawalReason.INVALID_WITHDRAWAL, "spec.address")
+    reported = acceptance(inputs(claim), claim)
+    assert (reported.reason, reported.message.partition(":")[0]) == (
+        WithdrawalReason.INVALID_WITHDRAWAL,
+        "spec.address",
+    )
 
 
 def test_uncached_namespace_is_reported() -> None:
     claim = withdrawal(namespace="shop")
-    said = acceptance(inputs(claim, labels={"team": {}}), claim)
-    assert said.message == "The labels of namespace shop are not known."
+    reported = acceptance(inputs(claim, labels={"team": {}}), claim)
+    assert reported.message == "The labels of namespace shop are not known."
 
 
 def test_withdrawal_is_rejected_when_the_zone_unit_is_stale() -> None:
     claim = withdrawal()
     found = inputs(claim)
-    tomorrow = main_spec(compose(inputs()))
-    assert compose_withdrawals(found, tomorrow).acceptances[claim.key].accepted
-    older = tomorrow.model_copy(update={"zone": tomorrow.zone.model_copy(update={"observed_generation": 0})})
-    said = compose_withdrawals(found, older).acceptances[claim.key]
-    assert said.message == "The ZoneUnit has not been updated to generation 1 of Zone team/example."
+    desired = main_spec(compose(inputs()))
+    assert compose_withdrawals(found, desired).acceptances[claim.key].accepted
+    older = desired.model_copy(update={"zone": desired.zone.model_copy(update={"observed_generation": 0})})
+    reported = compose_withdrawals(found, older).acceptances[claim.key]
+    assert reported.message == "The ZoneUnit has not been updated to generation 1 of Zone team/example."
 
 
 def test_name_too_long_for_the_zone_is_rejected() -> None:

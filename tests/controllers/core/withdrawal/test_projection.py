@@ -46,14 +46,16 @@ def composed(claim: RecordWithdrawal, *, waived: bool = False) -> ZoneUnitSpec:
     return composition.parts[0]
 
 
-def ground(claim: RecordWithdrawal, spec: ZoneUnitSpec, unit: ZoneUnit | None, **more: Any) -> ProjectionInputs:
+def projection_inputs(
+    claim: RecordWithdrawal, spec: ZoneUnitSpec, unit: ZoneUnit | None, **more: Any
+) -> ProjectionInputs:
     return replace(ProjectionInputs(claim, spec.withdrawals[0], unit, build.zone_class()), **more)
 
 
 def test_current_result_is_copied_without_internal_state() -> None:
     claim = withdrawal()
     spec = composed(claim)
-    status = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec)), ACCEPTED, build.NOW)
     assert conditions_by_type(status) == {
         "Accepted": ("True", "Accepted", ""),
         "Withdrawn": ("True", "Verified", "Seen."),
@@ -67,7 +69,7 @@ def test_current_result_is_copied_without_internal_state() -> None:
 def test_override_is_copied_when_the_waiver_matches() -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
-    status = project_withdrawal(ground(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
     assert conditions_by_type(status)["Ready"] == ("True", "OperatorAuthorizedRelease", "Seen.")
     assert conditions_by_type(status)["OverrideAccepted"] == ("True", "OperatorAuthorizedRelease", "Seen.")
 
@@ -89,9 +91,9 @@ def _old_condition(kind: str) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
 
 def _without(kind: str) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
     def make(spec: ZoneUnitSpec) -> dict[str, Any]:
-        told = {"Withdrawn": ("Withdrawn", "True", "Verified"), "Ready": ("Ready", "True", "Withdrawn")}
-        del told[kind]
-        return {"unit": observed(spec, *told.values())}
+        reported = {"Withdrawn": ("Withdrawn", "True", "Verified"), "Ready": ("Ready", "True", "Withdrawn")}
+        del reported[kind]
+        return {"unit": observed(spec, *reported.values())}
 
     return make
 
@@ -103,7 +105,7 @@ def _changed_item(**change: Any) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
 
 FENCES: dict[str, Callable[[ZoneUnitSpec], dict[str, Any]]] = {
     "no result": lambda spec: {"unit": build.unit(spec)},
-    "no ledger": lambda spec: {"unit": None},
+    "no ZoneUnit": lambda spec: {"unit": None},
     "claim UID": lambda spec: {"unit": observed(spec, claimUID="uid-of-the-former-one")},
     "claim generation": lambda spec: {"unit": observed(spec, claimGeneration=2)},
     "claim name": lambda spec: {"unit": observed(spec, claimName="another")},
@@ -122,7 +124,7 @@ FENCES: dict[str, Callable[[ZoneUnitSpec], dict[str, Any]]] = {
     "item name": _changed_item(name="api"),
     "item authorization": _changed_item(allowed=False),
     "item uid": _changed_item(claim_uid="uid-of-a-later-one"),
-    "a waiver nobody composed": lambda spec: {"unit": observed(spec, waiver=_waiver_dump())},
+    "unexpected waiver": lambda spec: {"unit": observed(spec, waiver=_waiver_dump())},
 }
 
 
@@ -137,7 +139,7 @@ def test_stale_or_mismatched_result_is_ignored(fence: str) -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(
-        ground(claim, spec, **{"unit": observed(spec), **FENCES[fence](spec)}), ACCEPTED, build.NOW
+        projection_inputs(claim, spec, **{"unit": observed(spec), **FENCES[fence](spec)}), ACCEPTED, build.NOW
     )
     assert conditions_by_type(status) == BLOCKED
     assert status.provider is None
@@ -158,7 +160,7 @@ def test_override_from_another_waiver_is_ignored(difference: dict[str, Any]) -> 
     claim = withdrawal()
     spec = composed(claim, waived=True)
     unit = observed(spec, *OVERRIDE, waiver={**_waiver_dump(), **difference})
-    assert conditions_by_type(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(projection_inputs(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
 @pytest.mark.parametrize(
@@ -168,31 +170,33 @@ def test_override_from_another_waiver_is_ignored(difference: dict[str, Any]) -> 
         build.condition("OverrideAccepted", "False", "WaiverMismatch"),
         build.condition("OverrideAccepted", "True", "OperatorAuthorizedRelease", generation=0),
     ],
-    ids=["none", "refused", "stale"],
+    ids=["none", "rejected", "stale"],
 )
 def test_override_requires_a_current_override_accepted_condition(override: dict[str, Any] | None) -> None:
     claim = withdrawal()
     spec = composed(claim, waived=True)
     conditions = [build.condition(*each) for each in OVERRIDE[:2]] + ([override] if override else [])
     unit = observed(spec, conditions=conditions)
-    assert conditions_by_type(project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(projection_inputs(claim, spec, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
 def test_override_is_ignored_after_its_waiver_is_deleted() -> None:
     claim = withdrawal()
     waived, plain = composed(claim, waived=True), composed(claim)
     unit = observed(waived, *OVERRIDE)
-    assert conditions_by_type(project_withdrawal(ground(claim, plain, unit), ACCEPTED, build.NOW)) == BLOCKED
+    assert conditions_by_type(project_withdrawal(projection_inputs(claim, plain, unit), ACCEPTED, build.NOW)) == BLOCKED
 
 
 def test_recreated_withdrawal_does_not_inherit_the_result() -> None:
-    former = withdrawal()
-    spec = composed(former)
+    previous = withdrawal()
+    spec = composed(previous)
     later = withdrawal(metadata={"uid": "uid-of-a-later-one"})
     unit = observed(spec)
     item = composed(later).withdrawals[0]
     assert (
-        conditions_by_type(project_withdrawal(ProjectionInputs(later, item, unit, build.zone_class()), ACCEPTED, build.NOW))
+        conditions_by_type(
+            project_withdrawal(ProjectionInputs(later, item, unit, build.zone_class()), ACCEPTED, build.NOW)
+        )
         == BLOCKED
     )
 
@@ -200,9 +204,9 @@ def test_recreated_withdrawal_does_not_inherit_the_result() -> None:
 def test_ready_is_cleared_when_the_result_becomes_stale() -> None:
     claim = withdrawal()
     spec = composed(claim)
-    good = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
+    good = project_withdrawal(projection_inputs(claim, spec, observed(spec)), ACCEPTED, build.NOW)
     later = replace(claim, status=good)
-    status = project_withdrawal(ground(later, spec, observed(spec, generation=0)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(later, spec, observed(spec, generation=0)), ACCEPTED, build.NOW)
     assert conditions_by_type(status) == BLOCKED
     ready = find_condition(status.conditions, "Ready")
     assert ready is not None
@@ -212,14 +216,14 @@ def test_ready_is_cleared_when_the_result_becomes_stale() -> None:
 def test_override_without_a_waiver_is_ignored() -> None:
     claim = withdrawal()
     spec = composed(claim)
-    status = project_withdrawal(ground(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec, *OVERRIDE)), ACCEPTED, build.NOW)
     assert conditions_by_type(status) == BLOCKED
 
 
 def test_result_without_provider_data_is_copied() -> None:
     claim = withdrawal()
     spec = composed(claim)
-    status = project_withdrawal(ground(claim, spec, observed(spec, provider=None)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec, provider=None)), ACCEPTED, build.NOW)
     assert conditions_by_type(status)["Ready"] == ("True", "Withdrawn", "Seen.")
     assert status.provider is None
 
@@ -238,7 +242,7 @@ def test_transition_times_are_kept_and_obsolete_conditions_removed() -> None:
     ]
     claim = withdrawal(status={"conditions": before})
     spec = composed(claim)
-    status = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec)), ACCEPTED, build.NOW)
     assert {each.type: each.last_transition_time for each in status.conditions} == dict.fromkeys(
         ("Accepted", "Withdrawn", "Ready"), "2020-01-01T00:00:00Z"
     )
@@ -253,9 +257,9 @@ def test_stale_override_accepted_condition_is_dropped() -> None:
         each.model_copy(update={"observed_generation": 0}) if each.type == "OverrideAccepted" else each
         for each in result.conditions
     ]
-    told = result.model_copy(update={"conditions": tuple(old)})
-    unit = replace(unit, status=unit.status.model_copy(update={"withdrawals": (told,)}))
-    status = project_withdrawal(ground(claim, spec, unit), ACCEPTED, build.NOW)
+    reported = result.model_copy(update={"conditions": tuple(old)})
+    unit = replace(unit, status=unit.status.model_copy(update={"withdrawals": (reported,)}))
+    status = project_withdrawal(projection_inputs(claim, spec, unit), ACCEPTED, build.NOW)
     assert conditions_by_type(status).keys() == {"Accepted", "Withdrawn", "Ready"}
 
 
@@ -264,7 +268,7 @@ def test_result_is_copied_when_the_zone_has_several_withdrawals() -> None:
     composition = compose(inputs(claim, other))
     assert composition.parts is not None
     spec = composition.parts[0]
-    status = project_withdrawal(ground(claim, spec, observed(spec)), ACCEPTED, build.NOW)
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec)), ACCEPTED, build.NOW)
     assert conditions_by_type(status)["Ready"] == ("True", "Withdrawn", "Seen.")
 
 
@@ -291,13 +295,13 @@ def test_status_write_is_delayed_only_when_unknown_and_not_ready() -> None:
     assert changed(claim) == [("old-ip", True)]
     proven = observed(spec)
     assert changed(claim, proven) == [("old-ip", False)]
-    free = with_status(claim, project_withdrawal(ground(claim, spec, proven), ACCEPTED, build.NOW))
+    free = with_status(claim, project_withdrawal(projection_inputs(claim, spec, proven), ACCEPTED, build.NOW))
     assert changed(free, proven) == []
     assert changed(
         free, observed(spec, ("Withdrawn", "Unknown", "DNSProbeFailed"), ("Ready", "False", "DNSProbeFailed"))
     ) == [("old-ip", False)], "a stale Ready=True must be cleared at once"
-    told = observed(spec, ("Withdrawn", "False", "StillPublished"), ("Ready", "False", "NotWithdrawn"))
-    assert changed(claim, told) == [("old-ip", False)]
+    reported = observed(spec, ("Withdrawn", "False", "StillPublished"), ("Ready", "False", "NotWithdrawn"))
+    assert changed(claim, reported) == [("old-ip", False)]
 
 
 def test_withdrawal_missing_from_the_inventory_is_skipped() -> None:

@@ -34,8 +34,8 @@ GOOD = RecordWithdrawalStatus(observed_generation=1, provider=ProviderData(data=
 async def test_status_patch_replaces_status_and_rejects_a_recreated_object(tmp_path: Path) -> None:
     async with InsecureApiServer(tmp_path) as api, Client(ClientConfig(api.url), field_manager="test") as client:
         await install(client)
-        former = parse_record_withdrawal(await client.create(RECORD_WITHDRAWALS, CLAIM))
-        await send_patch(client, status_patch(RECORD_WITHDRAWALS, former.meta, GOOD))
+        previous = parse_record_withdrawal(await client.create(RECORD_WITHDRAWALS, CLAIM))
+        await send_patch(client, status_patch(RECORD_WITHDRAWALS, previous.meta, GOOD))
         seen = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, namespace="default", name="old"))
         assert seen.status == GOOD
         await send_patch(

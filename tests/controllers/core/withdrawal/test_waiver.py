@@ -60,13 +60,15 @@ def test_mismatched_waiver_reports_the_field(difference: dict[str, Any], field: 
 def test_waiver_does_not_match_another_namespace_or_name(others: RecordWithdrawal) -> None:
     claim = withdrawal()
     ref = {"name": claim.meta.name, "uid": others.meta.uid}
-    told = waiver_mismatch(waiver(claim, claimRef=ref, specDigest=spec_digest(others)), others)
-    assert told == "RecordWithdrawal team/old-ip does not exist."
+    reported = waiver_mismatch(waiver(claim, claimRef=ref, specDigest=spec_digest(others)), others)
+    assert reported == "RecordWithdrawal team/old-ip does not exist."
 
 
 def test_waiver_with_non_canonical_address_does_not_match() -> None:
     claim = withdrawal(address="2001:DB8::1")
-    assert (waiver_mismatch(waiver(claim), claim) or "").startswith("spec.address: must be in canonical form, got 2001:DB8::1")
+    assert (waiver_mismatch(waiver(claim), claim) or "").startswith(
+        "spec.address: must be in canonical form, got 2001:DB8::1"
+    )
 
 
 def test_waiver_reports_a_missing_withdrawal() -> None:
@@ -97,26 +99,28 @@ async def test_waiver_status_tracks_its_withdrawal_without_redundant_writes(tmp_
         work = (informers.claims.run(), informers.waivers.run(), reconciler.controller.run())
         running = [tasks.create_task(each) for each in work]
 
-        def told() -> list[str]:
+        def reported() -> list[str]:
             return [each.message for _, found in informers.waivers.items() for each in found.status.conditions]
 
         made = await client.create(RECORD_WITHDRAWALS, claim)
         release = waiver(parse_record_withdrawal(made)).spec.dump()
         await client.create(RECORD_WITHDRAWAL_WAIVERS, _manifest(RECORD_WITHDRAWAL_WAIVERS, "release", release))
-        await eventually(lambda: told() == [""])
+        await eventually(lambda: reported() == [""])
         far = withdrawal(namespace="default")  # waivers are looked up in the withdrawal's namespace, not the Zone's
         assert [each.meta.name for each in informers.waivers_for([far])["default"]] == ["release"]
         await client.delete(RECORD_WITHDRAWALS, namespace="default", name="old-ip")
-        await eventually(lambda: told() == ["RecordWithdrawal default/old-ip does not exist."])
+        await eventually(lambda: reported() == ["RecordWithdrawal default/old-ip does not exist."])
         await client.create(RECORD_WITHDRAWALS, claim)
-        await eventually(lambda: told() and "spec.claimRef.uid: must be" in told()[0])
+        await eventually(lambda: reported() and "spec.claimRef.uid: must be" in reported()[0])
         before = Counter(REQUEST_COUNTS)
         (key,) = (each for each, _ in informers.waivers.items())
         await reconciler.reconcile(key)
         assert not Counter(REQUEST_COUNTS) - before
         (found,) = (each for _, each in informers.claims.items())
         another = replace(found, meta=replace(found.meta, uid="another"))
-        assert list(reconciler._keys_for_claim(Change(found.key, found, another))) == [key], "a relist reports a recreated object as an update"
+        assert list(reconciler._keys_for_claim(Change(found.key, found, another))) == [key], (
+            "a relist reports a recreated object as an update"
+        )
         assert list(reconciler._keys_for_claim(Change(found.key, found, found))) == []
         for each in running:
             each.cancel()

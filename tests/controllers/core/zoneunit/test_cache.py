@@ -75,9 +75,9 @@ class Scene:
             units=units,
             labels={"app": {"dns": "yes"}} if self.labelled else {},
         )
-        asked = conversion_requests(given, CompositionCache()) or []
+        requested = conversion_requests(given, CompositionCache()) or []
         known: dict[ConversionKey, ConversionOutcome] = {}
-        for each in asked:
+        for each in requested:
             answer = self.answers.get(each.key.object_id.split("-")[1])
             if answer is not None:
                 known[each.key] = answer
@@ -114,17 +114,17 @@ steps = st.lists(
 @settings(max_examples=effort(15, full=60), deadline=None)
 @given(steps)
 def test_cached_composition_equals_uncached_composition(sequence: list[Step]) -> None:
-    scene, memory, parser, units = Scene(), CompositionCache(), ZoneUnitParser(), list[ZoneUnit]()
+    scene, cache, parser, units = Scene(), CompositionCache(), ZoneUnitParser(), list[ZoneUnit]()
     for number, step in enumerate(sequence):
         apply_step(scene, step, number)
         given = scene.inputs(units)
         for _ in range(2):
-            cached, uncached = compose(given, memory), compose(given)
+            cached, uncached = compose(given, cache), compose(given)
             assert cached.parts == uncached.parts
             assert cached.zone_result == uncached.zone_result
             assert cached.record_results == uncached.record_results
             assert cached.needs_finalizer == uncached.needs_finalizer
-        memory.retain({claim.key for claim in given.record_sets})
+        cache.retain({claim.key for claim in given.record_sets})
         if uncached.parts is not None:
             specs = uncached.parts.items()
             units = [
@@ -137,16 +137,16 @@ def apply_step(scene: Scene, step: Step, number: int) -> None:
     match step:
         case ("claim", index, kind, owner, ttl, mode):
             name = f"r{index}"
-            former = scene.built.get(name)
-            generation = former.meta.generation + 1 if former is not None else 1
-            if former is not None:
-                kind, owner = former.spec.type.value, former.spec.name
+            previous = scene.built.get(name)
+            generation = previous.meta.generation + 1 if previous is not None else 1
+            if previous is not None:
+                kind, owner = previous.spec.type.value, previous.spec.name
             options = {"options": {"mode": mode}} if mode is not None else {}
             scene.built[name] = record_set(
                 name,
                 owner,
                 namespace="app" if index % 2 else "team",
-                metadata={"generation": generation, "uid": former.meta.uid if former else f"uid-{name}-{number}"},
+                metadata={"generation": generation, "uid": previous.meta.uid if previous else f"uid-{name}-{number}"},
                 type=kind,
                 ttl=ttl,
                 **BODIES[kind],
@@ -154,9 +154,9 @@ def apply_step(scene: Scene, step: Step, number: int) -> None:
             )
         case ("leave", index):
             if (claim := scene.built.get(f"r{index}")) is not None:
-                leaving = deleting()
+                terminating = deleting()
                 scene.built[f"r{index}"] = replace(
-                    claim, meta=replace(claim.meta, deletion_timestamp=leaving["deletionTimestamp"])
+                    claim, meta=replace(claim.meta, deletion_timestamp=terminating["deletionTimestamp"])
                 )
         case ("gone", index):
             scene.built.pop(f"r{index}", None)

@@ -43,7 +43,7 @@ def key(name: str, namespace: str = "team") -> ObjectKey:
     return ObjectKey(namespace, name)
 
 
-def verdict(composition: Composition, claim: RecordSet) -> tuple[ConditionStatus, Reason]:
+def acceptance(composition: Composition, claim: RecordSet) -> tuple[ConditionStatus, Reason]:
     found = composition.record_results[claim.key]
     return found.status, found.reason
 
@@ -124,39 +124,41 @@ def test_zone_unit_is_unchanged_when_the_zone_is_missing() -> None:
     before = compose(inputs(www))
     after = compose(inputs(www, late, zone=None, units=units(before)))
     assert after.parts is None
-    assert verdict(after, late) == (UNKNOWN, Reason.ZONE_NOT_RESOLVED)
-    assert verdict(after, www) == (UNKNOWN, Reason.ZONE_NOT_RESOLVED)
+    assert acceptance(after, late) == (UNKNOWN, Reason.ZONE_NOT_RESOLVED)
+    assert acceptance(after, www) == (UNKNOWN, Reason.ZONE_NOT_RESOLVED)
 
 
 def test_record_set_deletion_proceeds_when_the_zone_is_missing() -> None:
     www = record_set("www")
     before = compose(inputs(www))
-    leaving = record_set("www", metadata=deleting())
-    asked = compose(inputs(leaving, zone=None, units=units(before)))
-    assert items(asked)[www.key].deletion_requested
-    assert asked.parts is not None
-    done = compose(inputs(leaving, zone=None, units=[unit(asked.parts[0], gone=[www.key])]))
+    terminating = record_set("www", metadata=deleting())
+    requested = compose(inputs(terminating, zone=None, units=units(before)))
+    assert items(requested)[www.key].deletion_requested
+    assert requested.parts is not None
+    done = compose(inputs(terminating, zone=None, units=[unit(requested.parts[0], gone=[www.key])]))
     assert items(done) == {}
     assert done.needs_finalizer == frozenset()
 
 
 def test_item_is_removed_only_after_the_provider_deletes_it() -> None:
     www = record_set("www")
-    leaving = record_set("www", metadata=deleting())
+    terminating = record_set("www", metadata=deleting())
     before = compose(inputs(www))
-    asked = compose(inputs(leaving, units=units(before)))
-    assert items(asked)[www.key].deletion_requested
-    assert asked.needs_finalizer == {www.key}
-    assert asked.parts is not None
+    requested = compose(inputs(terminating, units=units(before)))
+    assert items(requested)[www.key].deletion_requested
+    assert requested.needs_finalizer == {www.key}
+    assert requested.parts is not None
 
-    not_seen = compose(inputs(leaving, units=[unit(asked.parts[0], reported=False)]))
-    still_there = compose(inputs(leaving, units=[unit(asked.parts[0])]))
-    newer_spec = compose(inputs(leaving, units=[unit(asked.parts[0], gone=[www.key], metadata={"generation": 2})]))
+    not_seen = compose(inputs(terminating, units=[unit(requested.parts[0], reported=False)]))
+    still_there = compose(inputs(terminating, units=[unit(requested.parts[0])]))
+    newer_spec = compose(
+        inputs(terminating, units=[unit(requested.parts[0], gone=[www.key], metadata={"generation": 2})])
+    )
     for composed in (not_seen, still_there, newer_spec):
         assert items(composed)[www.key].deletion_requested
         assert composed.needs_finalizer == {www.key}
 
-    done = compose(inputs(leaving, units=[unit(asked.parts[0], gone=[www.key])]))
+    done = compose(inputs(terminating, units=[unit(requested.parts[0], gone=[www.key])]))
     assert items(done) == {}
     assert done.needs_finalizer == frozenset()
 
@@ -169,10 +171,10 @@ def test_item_is_kept_when_its_record_set_is_missing() -> None:
 
 def test_new_record_set_waits_when_the_current_owner_is_missing() -> None:
     before = compose(inputs(record_set("lost")))
-    newcomer = record_set("newcomer")
-    after = compose(inputs(newcomer, units=units(before)))
-    assert verdict(after, newcomer) == (UNKNOWN, Reason.OWNER_STATE_NOT_RESOLVED)
-    assert "team/lost" in after.record_results[newcomer.key].message
+    new_claim = record_set("newcomer")
+    after = compose(inputs(new_claim, units=units(before)))
+    assert acceptance(after, new_claim) == (UNKNOWN, Reason.OWNER_STATE_NOT_RESOLVED)
+    assert "team/lost" in after.record_results[new_claim.key].message
     assert items(after).keys() == {key("lost")}
 
 
@@ -183,13 +185,13 @@ def test_older_record_set_cannot_displace_a_disallowed_or_terminating_owner(
     www = record_set("www")
     (before,) = units(compose(inputs(www)))
     kept = tuple(item.model_copy(update=decided) for item in before.spec.record_sets)
-    ledger = replace(before, spec=before.spec.model_copy(update={"record_sets": kept}))
+    stored = replace(before, spec=before.spec.model_copy(update={"record_sets": kept}))
     older = record_set("older", metadata={"creationTimestamp": "2020-01-01T00:00:00Z"})
     claims = [older, record_set("www", metadata=deleting())] if "deletion_requested" in decided else [older, www]
     for owners in (claims, [older]):
-        after = compose(inputs(*owners, units=[ledger]))
+        after = compose(inputs(*owners, units=[stored]))
         assert items(after).keys() == {www.key}
-        assert verdict(after, older)[0] is (FALSE if len(owners) == 2 else UNKNOWN)
+        assert acceptance(after, older)[0] is (FALSE if len(owners) == 2 else UNKNOWN)
 
 
 def test_creation_time_tie_is_broken_by_namespace_before_name() -> None:
@@ -202,18 +204,18 @@ def test_creation_time_tie_is_broken_by_namespace_before_name() -> None:
     first, second = record_set("zzz", namespace="aaa"), record_set("aaa", namespace="zzz")
     composed = compose(inputs(second, first, zone=zone(allowedRecordSets=grant)))
     assert items(composed).keys() == {first.key}
-    assert verdict(composed, second) == (FALSE, Reason.RECORD_SET_CONFLICT)
+    assert acceptance(composed, second) == (FALSE, Reason.RECORD_SET_CONFLICT)
 
 
 def test_record_set_recreated_with_a_new_name_waits_for_old_record_deletion() -> None:
     before = compose(inputs(record_set("www", "www")))
     other = record_set("www", "web")
-    asked = compose(inputs(other, units=units(before)))
-    assert items(asked)[other.key].deletion_requested
-    assert items(asked)[other.key].name == "www"
-    assert verdict(asked, other) == (UNKNOWN, Reason.RECONCILING)
-    assert asked.parts is not None
-    done = compose(inputs(other, units=[unit(asked.parts[0], gone=[other.key])]))
+    requested = compose(inputs(other, units=units(before)))
+    assert items(requested)[other.key].deletion_requested
+    assert items(requested)[other.key].name == "www"
+    assert acceptance(requested, other) == (UNKNOWN, Reason.RECONCILING)
+    assert requested.parts is not None
+    done = compose(inputs(other, units=[unit(requested.parts[0], gone=[other.key])]))
     assert items(done)[other.key].name == "web"
 
 
@@ -230,7 +232,7 @@ def test_revoked_grant_freezes_existing_records() -> None:
     assert items(before)[www.key].allowed
     edited = record_set("www", namespace="app", metadata={"generation": 2}, ttl=60)
     after = compose(inputs(edited, zone=zone(), units=units(before), labels=labels))
-    assert verdict(after, www) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
+    assert acceptance(after, www) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
     kept = items(after)[www.key]
     assert (kept.allowed, kept.ttl, kept.observed_generation) == (False, 300, 1)
     assert not kept.deletion_requested
@@ -266,7 +268,7 @@ def test_empty_selector_grants_nothing() -> None:
     grant = [{"namespaces": {"selector": {}}, "records": [{"name": {"pattern": ".*"}, "types": ["A"]}]}]
     claim = record_set("a", namespace="other")
     composed = compose(inputs(claim, zone=zone(allowedRecordSets=grant)))
-    assert verdict(composed, claim) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
+    assert acceptance(composed, claim) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
 
 
 def test_invalid_re2_pattern_grants_nothing() -> None:
@@ -278,14 +280,14 @@ def test_invalid_re2_pattern_grants_nothing() -> None:
     ]
     claim = record_set("a", namespace="other")
     composed = compose(inputs(claim, zone=zone(allowedRecordSets=grant)))
-    assert verdict(composed, claim) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
+    assert acceptance(composed, claim) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
 
 
 @pytest.mark.parametrize("other", [{"version": "v2"}, {"name": "other.example"}])
 def test_record_set_provider_and_version_must_match_the_zone(other: dict[str, str]) -> None:
     claim = record_set("www", provider={**PROVIDER, **other})
     composed = compose(inputs(claim, provider=two_versions()))
-    assert verdict(composed, claim) == (FALSE, Reason.PROVIDER_MISMATCH)
+    assert acceptance(composed, claim) == (FALSE, Reason.PROVIDER_MISMATCH)
     assert items(composed) == {}
 
 
@@ -298,29 +300,29 @@ def test_changed_zone_ref_enqueues_both_zones() -> None:
 def test_name_too_long_for_the_zone_is_rejected() -> None:
     claim = record_set("long", ".".join(["a" * 60] * 4))
     composed = compose(inputs(claim))
-    assert verdict(composed, claim) == (FALSE, Reason.INVALID_ZONE_REF)
+    assert acceptance(composed, claim) == (FALSE, Reason.INVALID_ZONE_REF)
 
 
 def test_invalid_address_that_bypassed_admission_is_rejected() -> None:
     claim = record_set("bad", type="A", a={"addresses": ["300.0.0.1"]})
     composed = compose(inputs(claim))
-    assert verdict(composed, claim) == (FALSE, Reason.INVALID_PROVIDER_PAYLOAD)
+    assert acceptance(composed, claim) == (FALSE, Reason.INVALID_PROVIDER_PAYLOAD)
     assert "spec.a" in composed.record_results[claim.key].message
 
 
 def test_terminating_zone_waits_only_for_record_sets_that_own_records() -> None:
     www, stranger = record_set("www"), record_set("stranger", namespace="other")
     before = compose(inputs(www))
-    leaving = zone(deleting())
-    waiting = compose(inputs(www, stranger, zone=leaving, units=units(before)))
+    terminating = zone(deleting())
+    waiting = compose(inputs(www, stranger, zone=terminating, units=units(before)))
     assert not waiting.delete_units
     assert waiting.zone_needs_finalizer
-    assert verdict(waiting, stranger) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
-    alone = compose(inputs(stranger, zone=leaving, units=units(before)))
+    assert acceptance(waiting, stranger) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
+    alone = compose(inputs(stranger, zone=terminating, units=units(before)))
     assert alone.delete_units
     assert alone.zone_needs_finalizer
-    assert verdict(alone, stranger) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
-    assert not compose(inputs(stranger, zone=leaving)).zone_needs_finalizer
+    assert acceptance(alone, stranger) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
+    assert not compose(inputs(stranger, zone=terminating)).zone_needs_finalizer
 
 
 def test_terminating_zone_rejects_record_set_updates() -> None:
@@ -330,11 +332,13 @@ def test_terminating_zone_rejects_record_set_updates() -> None:
     again = record_set("again", "again", metadata={"uid": "another"}, ttl=77)
     going = record_set("going", "going", metadata=deleting(generation=2))
     after = compose(inputs(claims[0], edited, again, going, zone=zone(deleting()), units=units(before)))
-    assert {claim.key for claim in (edited, again) if verdict(after, claim) == (FALSE, Reason.ZONE_NOT_ACCEPTED)} == {
+    assert {
+        claim.key for claim in (edited, again) if acceptance(after, claim) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
+    } == {
         edited.key,
         again.key,
     }
-    assert verdict(after, claims[0])[0] is verdict(after, going)[0] is ConditionStatus.TRUE
+    assert acceptance(after, claims[0])[0] is acceptance(after, going)[0] is ConditionStatus.TRUE
     assert items(after)[edited.key] == items(before)[edited.key]
 
 
@@ -421,6 +425,6 @@ def test_conflict_message_names_the_owner() -> None:
     )
     composed = compose(inputs(new, alias, old))
     for loser in (new, alias):
-        assert verdict(composed, loser) == (FALSE, Reason.RECORD_SET_CONFLICT)
+        assert acceptance(composed, loser) == (FALSE, Reason.RECORD_SET_CONFLICT)
         assert "team/old" in composed.record_results[loser.key].message
     assert "CNAME" in composed.record_results[alias.key].message

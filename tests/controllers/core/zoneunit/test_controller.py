@@ -52,17 +52,17 @@ class CountingRecorder(EventRecorder):
 
     def __init__(self, client: Client) -> None:
         super().__init__(client, "test")
-        self.told: list[str] = []
+        self.reported: list[str] = []
 
     def event(
         self,
         regarding: ObjectReference,
-        type: EventType | str,    # noqa: A002 - the Kubernetes field name
+        type: EventType | str,  # noqa: A002 - the Kubernetes field name
         reason: str,
         message: str,
         related: ObjectReference | None = None,
     ) -> None:
-        self.told.append(f"{regarding.kind} {reason}")
+        self.reported.append(f"{regarding.kind} {reason}")
 
 
 class Harness:
@@ -195,7 +195,9 @@ async def test_provisional_status_is_delayed_per_object(harness: Harness) -> Non
 @pytest.mark.parametrize("how", ["gone", "edited"])
 async def test_finalizer_conflict_requeues_without_blocking_other_record_sets(harness: Harness, how: str) -> None:
     await harness.create_accepted_class("hosted")
-    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(
+        ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
+    )
     await harness.create(RECORD_SETS, CLAIM, WWW)
     other = ObjectKey(CLAIM.namespace, "other")
     await harness.create(RECORD_SETS, other, {**WWW, "name": "other"})
@@ -234,17 +236,19 @@ async def test_status_rejection_without_causes_is_not_treated_as_a_conflict(
     await harness.create(RECORD_SETS, CLAIM, WWW)
     await harness.reconcile_at(0)
 
-    async def refuse(*_: Any, **__: Any) -> dict[str, Any]:
+    async def reject(*_: Any, **__: Any) -> dict[str, Any]:
         raise Invalid("no", code=422, reason="Invalid")
 
-    monkeypatch.setattr(harness.client, "patch_json", refuse)
+    monkeypatch.setattr(harness.client, "patch_json", reject)
     with pytest.raises(Invalid):
         await harness.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
 
 
 async def test_missing_zone_unit_finalizer_is_restored(harness: Harness) -> None:
     await harness.create_accepted_class("hosted")
-    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(
+        ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
+    )
     await harness.reconcile_at(0)
     await until(lambda: harness.core.zone_units.get(ZONE) is not None)
     await harness.client.patch_merge(
@@ -263,9 +267,9 @@ async def test_event_is_emitted_only_when_status_or_reason_changes(harness: Harn
     await harness.create(RECORD_SETS, CLAIM, WWW)
     await harness.reconcile_at(0)
     await harness.reconcile_at(1)
-    told = ["Zone ZoneClassNotResolved", "RecordSet ZoneClassNotResolved"]
-    assert harness.recorder.told == told
-    await until(lambda: bool((told := harness.core.record_sets.get(CLAIM)) and told.status.conditions))
+    reported = ["Zone ZoneClassNotResolved", "RecordSet ZoneClassNotResolved"]
+    assert harness.recorder.reported == reported
+    await until(lambda: bool((reported := harness.core.record_sets.get(CLAIM)) and reported.status.conditions))
 
     edited = {"spec": {"ttl": 61}}
     await harness.client.patch_merge(RECORD_SETS, edited, namespace=CLAIM.namespace, name=CLAIM.name)
@@ -273,8 +277,10 @@ async def test_event_is_emitted_only_when_status_or_reason_changes(harness: Harn
     await harness.reconcile_at(2)
     await harness.reconcile_at(3)
 
-    await until(lambda: bool((told := harness.core.record_sets.get(CLAIM)) and told.status.observed_generation == 2))
-    assert harness.recorder.told == told
+    await until(
+        lambda: bool((reported := harness.core.record_sets.get(CLAIM)) and reported.status.observed_generation == 2)
+    )
+    assert harness.recorder.reported == reported
 
 
 @pytest.mark.parametrize("foreign", [False, True])
@@ -282,7 +288,9 @@ async def test_fallback_for_a_rejected_status_is_written_once(
     harness: Harness, monkeypatch: pytest.MonkeyPatch, foreign: bool
 ) -> None:
     await harness.create_accepted_class("hosted")
-    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(
+        ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
+    )
     await harness.create(RECORD_SETS, CLAIM, WWW)
     if foreign:
         await _patch_status(harness, RECORD_SETS, CLAIM, {"conditions": [condition("Foreign", "True", "Found")]})
@@ -294,7 +302,7 @@ async def test_fallback_for_a_rejected_status_is_written_once(
     given = {"observedGeneration": 1, "recordSets": [{**result, "conditions": results}]}
     await _patch_status(harness, ZONE_UNITS, ZONE, given)
     await until(lambda: bool((unit := harness.core.zone_units.get(ZONE)) and unit.status.record_sets))
-    refusals = _reject_statuses(monkeypatch, harness.client, "QuotaIsUsedUp", "Foreign")
+    rejections = _reject_statuses(monkeypatch, harness.client, "QuotaIsUsedUp", "Foreign")
 
     versions = set()
     for after_s in range(1, 5):
@@ -309,9 +317,9 @@ async def test_fallback_for_a_rejected_status_is_written_once(
 
     assert len(versions) == 1
     # The rejection is cached, so the same status is not sent again until the entry expires.
-    assert len(refusals) == 1 + foreign
+    assert len(rejections) == 1 + foreign
     await harness.reconcile_at(5 + REJECTION_TTL_S)
-    assert len(refusals) == 2 + foreign
+    assert len(rejections) == 2 + foreign
 
 
 async def _patch_status(harness: Harness, ref: ResourceRef, key: ObjectKey, status: dict[str, Any]) -> None:
@@ -320,26 +328,28 @@ async def _patch_status(harness: Harness, ref: ResourceRef, key: ObjectKey, stat
     )
 
 
-def _reject_statuses(monkeypatch: pytest.MonkeyPatch, client: Client, *words: str) -> list[str]:
+def _reject_statuses(monkeypatch: pytest.MonkeyPatch, client: Client, *expected_text: str) -> list[str]:
     """Reject RecordSet status patches that contain one of these strings. Return the live list of rejections."""
     write = client.patch_json
-    refusals: list[str] = []
+    rejections: list[str] = []
 
     async def reject_matching(ref: ResourceRef, operations: list[dict[str, Any]], **where: Any) -> dict[str, Any]:
-        if ref is RECORD_SETS and (found := [each for each in words if f"'{each}'" in str(operations)]):
+        if ref is RECORD_SETS and (found := [each for each in expected_text if f"'{each}'" in str(operations)]):
             message = f"found {found[0]}"
-            refusals.append(message)
+            rejections.append(message)
             cause = StatusCause("status.conditions", "FieldValueNotSupported", message)
             raise Invalid(message, code=422, reason="Invalid", causes=(cause,))
         return await write(ref, operations, **where)
 
     monkeypatch.setattr(client, "patch_json", reject_matching)
-    return refusals
+    return rejections
 
 
 async def test_reconcile_waits_until_the_cache_shows_its_last_write(harness: Harness) -> None:
     await harness.create_accepted_class("hosted")
-    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(
+        ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
+    )
     harness.stop_informers()
     await harness.reconcile_at(0)
     unit = await harness.client.get(ZONE_UNITS, namespace=ZONE.namespace, name=ZONE.name)
@@ -351,7 +361,9 @@ async def test_reconcile_waits_until_the_cache_shows_its_last_write(harness: Har
 
 async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> None:
     await harness.create_accepted_class("hosted")
-    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER})
+    await harness.create(
+        ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "hosted"}, "provider": PROVIDER}
+    )
     away = ObjectKey("away", CLAIM.name)
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": away.namespace}}
     await harness.client.create(NAMESPACES, namespace)
@@ -359,11 +371,11 @@ async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> N
     await harness.reconcile_at(0)
     await until(lambda: harness.core.zone_units.get(ZONE) is not None)
     await until(lambda: bool((cached := harness.core.zones.get(ZONE)) and cached.meta.finalizers))
-    await until(lambda: bool((told := harness.core.record_sets.get(away)) and told.status.conditions))
-    refused = {"status": {"conditions": [condition("Accepted", "False", "DeniedByPolicy")]}}
+    await until(lambda: bool((reported := harness.core.record_sets.get(away)) and reported.status.conditions))
+    rejected = {"status": {"conditions": [condition("Accepted", "False", "DeniedByPolicy")]}}
     labelled = {"metadata": {"labels": {"dns": "yes"}}}
     for ref, key, patch, subresource in (
-        (ZONE_CLASSES, ObjectKey(ZONE.namespace, "hosted"), refused, "status"),
+        (ZONE_CLASSES, ObjectKey(ZONE.namespace, "hosted"), rejected, "status"),
         (ZONE_UNITS, ZONE, {"status": {"observedGeneration": 1}}, "status"),
         (PROVIDERS, ObjectKey("", PROVIDER["name"]), {"spec": {"display": {"name": "Another"}}}, None),
         (NAMESPACES, ObjectKey("", ZONE.namespace), labelled, None),
@@ -380,14 +392,14 @@ async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> N
 
 async def until(predicate: Callable[[], bool]) -> None:
     async with asyncio.timeout(WAIT_S):
-        while not predicate():    # noqa: ASYNC110 - the predicate may depend on several caches
+        while not predicate():  # noqa: ASYNC110 - the predicate may depend on several caches
             await asyncio.sleep(0.005)
 
 
 async def _until_served(client: Client) -> None:
     async with asyncio.timeout(WAIT_S):
         for ref in (PROVIDERS, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS):
-            while not await _is_served(client, ref):    # noqa: ASYNC110 - there is no event to wait for
+            while not await _is_served(client, ref):  # noqa: ASYNC110 - there is no event to wait for
                 await asyncio.sleep(0.02)
 
 

@@ -101,7 +101,7 @@ class World:
 
     async def until_item(self, name: str, predicate: Callable[[Object], bool], zone: str = "example") -> Object:
         async with asyncio.timeout(LIMIT_S):
-            while (found := await self.item(name, zone)) is None or not predicate(found):    # noqa: ASYNC110 - polls the API
+            while (found := await self.item(name, zone)) is None or not predicate(found):  # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(0.02)
         return found
 
@@ -219,7 +219,7 @@ async def test_webhook_outage_keeps_existing_items_until_it_recovers(world: Worl
     await world.claim("plain", None)
     message = await world.until_accepted_is("www", ("Unknown", "ProviderConversionUnavailable"))
     assert message == (
-        "The conversion from v1alpha1 to v2 is not available: Service dns-system/convert answered with HTTP status 503."
+        "The conversion from v1alpha1 to v2 is not available: Service dns-system/convert returned HTTP status 503."
     )
     await world.until_accepted_is("new", ("Unknown", "ProviderConversionUnavailable"))
     await world.until_item("plain", lambda _: True)
@@ -232,13 +232,13 @@ async def test_webhook_outage_keeps_existing_items_until_it_recovers(world: Worl
 
 
 async def test_permanent_webhook_failure_rejects_the_record_set(world: World) -> None:
-    async def refuse(request: web.Request) -> web.StreamResponse:
+    async def reject(request: web.Request) -> web.StreamResponse:
         return web.json_response(failure(await uid_of(request), retryable=False, message="raw is gone"))
 
-    world.webhook.handler = refuse
+    world.webhook.handler = reject
     await world.claim("www", "raw")
     message = await world.until_accepted_is("www", ("False", "ProviderConversionFailed"))
-    assert message == "The conversion from v1alpha1 to v2 failed: the webhook says Unsupported: raw is gone."
+    assert message == "The conversion from v1alpha1 to v2 failed: the webhook returned Unsupported: raw is gone."
     assert await world.item("www") is None
 
 
@@ -246,7 +246,7 @@ async def test_webhook_output_invalid_for_the_storage_version_is_rejected(world:
     world.webhook.convert_payload = lambda request: request["payload"]
     await world.claim("www", "raw")
     message = await world.until_accepted_is("www", ("False", "ProviderConversionFailed"))
-    assert "v2 refuses what it gave: options.mode" in message
+    assert "invalid for hosted.dns.appthrust.io/v2: options.mode" in message
 
 
 async def test_invalid_payload_is_not_sent_to_the_webhook(world: World) -> None:
@@ -262,7 +262,7 @@ async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
     for name in stuck:
         await world.zone(name)
         await world.claim(f"{name}-www", "raw", zone=name)
-    while not world.webhook.requests:    # noqa: ASYNC110 - there is no event to wait for
+    while not world.webhook.requests:  # noqa: ASYNC110 - there is no event to wait for
         await asyncio.sleep(0.01)
     await world.zone("free")
     await world.claim("free-www", None, zone="free")
@@ -278,9 +278,9 @@ async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: 
     await world.client.patch_merge(PROVIDERS, {"spec": spec}, name=PROVIDER["name"])
     await world.claim("www", "raw")
     message = await world.until_accepted_is("www", ("Unknown", "ProviderConversionUnavailable"))
-    assert "cannot be trusted" in message
-    mended = provider_spec(world.webhook.declaration())
-    await world.client.patch_merge(PROVIDERS, {"spec": mended}, name=PROVIDER["name"])
+    assert "failed TLS verification" in message
+    fixed = provider_spec(world.webhook.declaration())
+    await world.client.patch_merge(PROVIDERS, {"spec": fixed}, name=PROVIDER["name"])
     await asyncio.wait_for(world.until_item("www", lambda _: True), 5)
 
 
@@ -291,7 +291,7 @@ async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World)
     await world.until_item("second", lambda _: True)
     await world.edit("first", txt={"values": texts(300)})
     message = await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
-    assert message.startswith("The ledger has no room for it in part 0: ")
+    assert message.startswith("ZoneUnit part 0 is too large: ")
     assert await world.item("first") == before
     await world.edit("first", txt={"values": texts(2)})
     await world.until_item("first", lambda item: len(item["txt"]["values"]) == 2)
@@ -300,15 +300,15 @@ async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World)
 async def test_oversized_update_does_not_block_other_record_sets(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
-    for name in ("edited", "leaving"):
+    for name in ("edited", "deleted"):
         await world.claim(name, "raw")
         await world.until_item(name, lambda _: True)
     await world.edit("first", txt={"values": texts(300)})
     await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
     await world.edit("edited", ttl=77)
     await world.until_item("edited", lambda item: item["ttl"] == 77)
-    await world.client.delete(RECORD_SETS, name="leaving", namespace="default")
-    await world.until_item("leaving", lambda item: item["deletionRequested"])
+    await world.client.delete(RECORD_SETS, name="deleted", namespace="default")
+    await world.until_item("deleted", lambda item: item["deletionRequested"])
     await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
 
 
@@ -320,7 +320,7 @@ def texts(count: int) -> list[str]:
 async def until_served(client: Client) -> None:
     async with asyncio.timeout(LIMIT_S):
         for ref in (PROVIDERS, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS):
-            while not await is_served(client, ref):    # noqa: ASYNC110 - polls the API
+            while not await is_served(client, ref):  # noqa: ASYNC110 - polls the API
                 await asyncio.sleep(0.02)
 
 

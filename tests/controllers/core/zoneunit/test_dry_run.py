@@ -118,10 +118,10 @@ def test_new_zone_is_reported_with_its_record_sets() -> None:
 
 
 def test_existing_unreconciled_class_is_not_assumed_accepted() -> None:
-    unjudged = zone_class(None)
-    before = world(zones=(), zone_classes=[unjudged])
+    unreconciled = zone_class(None)
+    before = world(zones=(), zone_classes=[unreconciled])
 
-    plan = make_plan(before, world(record_set("www"), zone_classes=[unjudged]))
+    plan = make_plan(before, world(record_set("www"), zone_classes=[unreconciled]))
 
     assert plan.assumed == ()
     found = only(plan)
@@ -132,11 +132,11 @@ def test_existing_unreconciled_class_is_not_assumed_accepted() -> None:
 
 def test_changed_class_is_assumed_accepted() -> None:
     broken = zone_class(("False", "InvalidParameters"), parameters={"a": 1})
-    mended = zone_class(("False", "InvalidParameters"), parameters={"a": 2})
+    fixed = zone_class(("False", "InvalidParameters"), parameters={"a": 2})
 
-    plan = make_plan(world(record_set("www"), zone_classes=[broken]), world(record_set("www"), zone_classes=[mended]))
+    plan = make_plan(world(record_set("www"), zone_classes=[broken]), world(record_set("www"), zone_classes=[fixed]))
 
-    assert plan.assumed == (Assumption(mended.key),)
+    assert plan.assumed == (Assumption(fixed.key),)
     assert effects(only(plan)) == {"www": PlanAction.CREATE}
 
 
@@ -148,8 +148,8 @@ def test_assumption_names_the_pending_webhook_conversion() -> None:
 
     plan = make_plan(world(zone_classes=(), providers=providers), world(zone_classes=[new], providers=providers))
 
-    asked = "the conversion webhook, Service dns-system/convert, to give spec.parameters of v1alpha1 in v2"
-    assert plan.assumed == (Assumption(new.key, asked),)
+    requested = "conversion webhook dns-system/convert to convert spec.parameters from v1alpha1 to v2"
+    assert plan.assumed == (Assumption(new.key, requested),)
 
 
 def test_update_is_reported_per_field() -> None:
@@ -189,14 +189,14 @@ def test_label_change_is_reported_as_a_metadata_change() -> None:
 
 def test_conflict_is_reported_with_the_current_owner() -> None:
     before = reconciled(record_set("www"))
-    rival = record_set("rival", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
+    duplicate = record_set("duplicate", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
 
-    found = only(make_plan(before, world(record_set("www"), rival, zone_units=before.zone_units.values())))
+    found = only(make_plan(before, world(record_set("www"), duplicate, zone_units=before.zone_units.values())))
 
-    assert effects(found) == {"rival": PlanAction.NONE}
-    verdict = of(found, "rival").result
-    assert verdict is not None
-    assert (verdict.reason, "team/www" in verdict.message) == ("RecordSetConflict", True)
+    assert effects(found) == {"duplicate": PlanAction.NONE}
+    acceptance = of(found, "duplicate").result
+    assert acceptance is not None
+    assert (acceptance.reason, "team/www" in acceptance.message) == ("RecordSetConflict", True)
     assert found.unchanged == 1
 
 
@@ -252,20 +252,20 @@ def test_record_set_without_a_zone_is_reported_as_unresolved() -> None:
 
     assert found.domain_name == ""
     assert found.result is None
-    verdict = of(found, "www").result
-    assert verdict is not None
-    assert (verdict.status, verdict.reason) == ("Unknown", "ZoneNotResolved")
+    acceptance = of(found, "www").result
+    assert acceptance is not None
+    assert (acceptance.status, acceptance.reason) == ("Unknown", "ZoneNotResolved")
 
 
 def test_existing_record_set_rejection_is_reported_only_on_request() -> None:
-    rival = record_set("rival", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
-    before = reconciled(record_set("www"), rival)
-    after = world(record_set("www"), rival, record_set("api", "api"), zone_units=before.zone_units.values())
+    duplicate = record_set("duplicate", "www", metadata={"creationTimestamp": "2026-12-01T00:00:00Z"})
+    before = reconciled(record_set("www"), duplicate)
+    after = world(record_set("www"), duplicate, record_set("api", "api"), zone_units=before.zone_units.values())
 
     assert effects(only(make_plan(before, after))) == {"api": PlanAction.CREATE}
-    assert effects(only(make_plan(before, after, named=[rival.key]))) == {
+    assert effects(only(make_plan(before, after, named=[duplicate.key]))) == {
         "api": PlanAction.CREATE,
-        "rival": PlanAction.NONE,
+        "duplicate": PlanAction.NONE,
     }
 
 
@@ -275,9 +275,9 @@ def test_existing_zone_rejection_is_reported_only_on_request() -> None:
     after = world(record_set("www"), zone_classes=[rejected_class], labels={"team": {"a": "b"}})
 
     assert make_plan(before, after).zones == ()
-    told = only(make_plan(before, after, named_zones=[ZONE]))
-    assert told.result is not None
-    assert told.result.reason == "ZoneClassNotAccepted"
+    reported = only(make_plan(before, after, named_zones=[ZONE]))
+    assert reported.result is not None
+    assert reported.result.reason == "ZoneClassNotAccepted"
 
 
 json_values = st.recursive(
@@ -349,13 +349,13 @@ def test_plan_matches_actual_composition(first: list[RecordSet], second: list[Re
     assert then.parts is not None
     old = {item.key: item for unit in before.zone_units.values() for item in unit.spec.record_sets}
     new = {item.key: item for spec in then.parts.values() for item in spec.record_sets}
-    told = {each.key: each for zone_plan in plan.zones for each in zone_plan.record_sets}
+    reported = {each.key: each for zone_plan in plan.zones for each in zone_plan.record_sets}
     for key in old.keys() | new.keys():
-        assert (key in told and told[key].action is not PlanAction.NONE) == _differs(old.get(key), new.get(key))
-    for key, verdict in then.record_results.items():
-        if not verdict.accepted:
-            assert told[key].result == verdict
-    assert sum(zone_plan.unchanged for zone_plan in plan.zones) + len(told) == len(
+        assert (key in reported and reported[key].action is not PlanAction.NONE) == _differs(old.get(key), new.get(key))
+    for key, acceptance in then.record_results.items():
+        if not acceptance.accepted:
+            assert reported[key].result == acceptance
+    assert sum(zone_plan.unchanged for zone_plan in plan.zones) + len(reported) == len(
         old.keys() | {c.key for c in after_claims}
     )
 

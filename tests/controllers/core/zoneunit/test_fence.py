@@ -18,8 +18,8 @@ PROGRAMMED = replace(
 
 def at(spec: ZoneUnitSpec, generation: int, seen: int) -> ZoneUnit:
     """Build part 0 at `generation`, with provider results for generation `seen`."""
-    told = unit(spec)
-    status = {**told.status.dump(), "observedGeneration": seen}
+    reported = unit(spec)
+    status = {**reported.status.dump(), "observedGeneration": seen}
     metadata = meta("team", "example", generation=generation)
     return parse_zone_unit({"metadata": metadata, "spec": spec.dump(), "status": status})
 
@@ -34,38 +34,40 @@ BEFORE, AFTER = spec_of(ORIGINAL), spec_of(RECREATED)
 
 
 def test_result_is_hidden_until_the_provider_observes_the_recreated_item() -> None:
-    memory = CompositionCache()
-    compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), memory)
-    for ledger, fenced in (
+    cache = CompositionCache()
+    compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache)
+    for stored, fenced in (
         (at(BEFORE, 1, 1), True),  # before the write
         (at(AFTER, 2, 1), True),  # written but not observed
         (at(AFTER, 3, 1), True),  # after an unrelated write
         (at(AFTER, 3, 2), False),
         (at(AFTER, 3, 3), False),
     ):
-        composed = compose(inputs(RECREATED, units=[ledger]), memory)
-        assert (RECREATED.key in composed.fenced) is fenced, ledger.meta
+        composed = compose(inputs(RECREATED, units=[stored]), cache)
+        assert (RECREATED.key in composed.fenced) is fenced, stored.meta
 
 
 def test_normal_update_needs_no_fence() -> None:
     edited = record_set("www", metadata={"generation": 2}, ttl=77)
-    memory = CompositionCache()
-    compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), memory)
-    assert compose(inputs(edited, units=[at(BEFORE, 1, 1)]), memory).fenced == frozenset()
+    cache = CompositionCache()
+    compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache)
+    assert compose(inputs(edited, units=[at(BEFORE, 1, 1)]), cache).fenced == frozenset()
 
 
 def test_fence_is_dropped_when_the_item_was_not_written() -> None:
-    memory = CompositionCache()
-    compose(inputs(RECREATED, units=[at(BEFORE, 1, 1)]), memory)
-    assert compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), memory).fenced == frozenset()
+    cache = CompositionCache()
+    compose(inputs(RECREATED, units=[at(BEFORE, 1, 1)]), cache)
+    assert compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache).fenced == frozenset()
 
 
 def test_restart_fences_record_sets_without_a_result() -> None:
-    memory = CompositionCache()
-    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 2, 1)]), memory).fenced
-    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 3, 1)]), memory).fenced
-    assert compose(inputs(RECREATED, units=[at(AFTER, 3, 2)]), memory).fenced == frozenset()
-    assert compose(inputs(RECREATED, units=[at(AFTER, 4, 3)]), memory).fenced == frozenset(), "fences are rebuilt only once"
+    cache = CompositionCache()
+    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 2, 1)]), cache).fenced
+    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 3, 1)]), cache).fenced
+    assert compose(inputs(RECREATED, units=[at(AFTER, 3, 2)]), cache).fenced == frozenset()
+    assert compose(inputs(RECREATED, units=[at(AFTER, 4, 3)]), cache).fenced == frozenset(), (
+        "fences are rebuilt only once"
+    )
 
 
 def test_restart_does_not_fence_current_results() -> None:

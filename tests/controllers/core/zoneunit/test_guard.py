@@ -93,7 +93,7 @@ def zone_with_changes(count: int, of: int, change: Any = deleted, **more: Any) -
 
 @pytest.mark.parametrize("change", [deleted, edited])
 @pytest.mark.parametrize(
-    ("count", "of", "guard", "held"),
+    ("count", "of", "guard", "is_blocked"),
     [
         (3, 10, {}, False),
         (4, 10, {}, True),
@@ -109,15 +109,15 @@ def zone_with_changes(count: int, of: int, change: Any = deleted, **more: Any) -
     ],
 )
 def test_changes_over_the_threshold_are_blocked(
-    change: Any, count: int, of: int, guard: dict[str, int], held: bool
+    change: Any, count: int, of: int, guard: dict[str, int], is_blocked: bool
 ) -> None:
     existing, given = zone_with_changes(count, of, change, zone_class=zone_class(changeGuard=guard))
     composed = compose(given)
-    assert composed.blocked == (frozenset(each.key for each in existing[:count]) if held else frozenset())
+    assert composed.blocked == (frozenset(each.key for each in existing[:count]) if is_blocked else frozenset())
     before = {item.key: item for unit in given.units for item in unit.spec.record_sets}
-    assert (items(composed) == before) is held
+    assert (items(composed) == before) is is_blocked
     assert composed.needs_finalizer == before.keys(), "every claim keeps its finalizer"
-    assert (blocked_result_of(composed) is not None) is held
+    assert (blocked_result_of(composed) is not None) is is_blocked
 
 
 def test_nothing_is_blocked_without_a_guard() -> None:
@@ -127,8 +127,8 @@ def test_nothing_is_blocked_without_a_guard() -> None:
     assert all(item.deletion_requested for item in items(composed).values())
 
 
-@pytest.mark.parametrize(("count", "held"), [(60, False), (61, True)])
-def test_threshold_applies_across_all_parts(count: int, held: bool) -> None:
+@pytest.mark.parametrize(("count", "is_blocked"), [(60, False), (61, True)])
+def test_threshold_applies_across_all_parts(count: int, is_blocked: bool) -> None:
     def text(number: int, **more: Any) -> RecordSet:
         return record_set(f"r{number:04}", f"w{number}", type="TXT", txt={"values": [f"{number}" + "x" * 3900]}, **more)
 
@@ -138,9 +138,9 @@ def test_threshold_applies_across_all_parts(count: int, held: bool) -> None:
     chosen = list(range(0, 200, step))[:count]
     after = [text(number, metadata=deleting(generation=2) if number in chosen else {}) for number in range(200)]
     composed = compose(inputs(*after, units=stored, zone_class=GUARDED))
-    assert len(composed.blocked) == (count if held else 0)
+    assert len(composed.blocked) == (count if is_blocked else 0)
     before = {item.key: item for unit in stored for item in unit.spec.record_sets}
-    assert (items(composed) == before) is held
+    assert (items(composed) == before) is is_blocked
 
 
 def test_message_contains_counts_and_confirmation_annotation() -> None:
@@ -174,9 +174,9 @@ def test_creations_are_not_counted() -> None:
 
 def test_new_record_set_conflicts_with_one_whose_deletion_is_blocked() -> None:
     _, given = zone_with_changes(10, 10)
-    rival = record_set("rival", "w0")
-    composed = compose(replace(given, record_sets=(*given.record_sets, rival)))
-    assert composed.record_results[rival.key].reason is Reason.RECORD_SET_CONFLICT
+    duplicate = record_set("duplicate", "w0")
+    composed = compose(replace(given, record_sets=(*given.record_sets, duplicate)))
+    assert composed.record_results[duplicate.key].reason is Reason.RECORD_SET_CONFLICT
 
 
 def test_unprogrammed_record_sets_are_not_counted() -> None:
@@ -295,33 +295,31 @@ def test_recreated_record_sets_need_a_new_confirmation() -> None:
 
 def test_confirmation_survives_a_partial_write() -> None:
     existing, given = zone_with_changes(20, 20)
-    memory = CompositionCache()
-    agreed = confirmed(hash_of(compose(given, memory)))
-    compose(replace(given, zone=agreed), memory)
+    cache = CompositionCache()
+    agreed = confirmed(hash_of(compose(given, cache)))
+    compose(replace(given, zone=agreed), cache)
     half = programmed_units([*map(deleted, existing[:5]), *existing[5:]], units=given.units)
     rest = replace(given, zone=agreed, units=tuple(half))
-    assert compose(rest, memory).blocked == frozenset()
+    assert compose(rest, cache).blocked == frozenset()
     assert len(compose(rest).blocked) == 15, "a restart requires a new confirmation"
 
 
 @pytest.mark.parametrize(
-    ("surroundings", "held"),
+    ("selected_class", "is_blocked"),
     [
         (zone_class(("False", "InvalidParameters"), changeGuard={}), 20),
         (zone_class(None, changeGuard={}), 20),
         (zone_class(("False", "InvalidParameters")), 0),
         (None, 0),
     ],
-    ids=["class not accepted", "class not judged", "guard switched off", "class gone"],
+    ids=["class not accepted", "class not reconciled", "guard switched off", "class gone"],
 )
-def test_guard_applies_to_deletions_in_an_unaccepted_zone(
-    surroundings: Any, held: int
-) -> None:
-    _, given = zone_with_changes(20, 20, zone_class=surroundings)
+def test_guard_applies_to_deletions_in_an_unaccepted_zone(selected_class: Any, is_blocked: int) -> None:
+    _, given = zone_with_changes(20, 20, zone_class=selected_class)
     composed = compose(given)
-    assert len(composed.blocked) == held
+    assert len(composed.blocked) == is_blocked
     assert composed.needs_finalizer == {each.key for each in given.record_sets}
-    if held:
+    if is_blocked:
         assert composed.parts is None
         agreed = compose(replace(given, zone=confirmed(hash_of(composed))))
         assert all(item.deletion_requested for item in items(agreed).values())
@@ -367,26 +365,26 @@ def test_change_set_is_applied_or_blocked_atomically(
     guarded = zone_class(changeGuard={"maxPercent": percent, "minRecords": least})
     stored = programmed_units(existing)
     scene = replace(inputs(*after, units=stored, zone_class=guarded), batch_window_open=collecting)
-    composed, memory = compose(scene), CompositionCache()
-    assert composed == compose(scene, memory) == compose(scene, memory)
+    composed, cache = compose(scene), CompositionCache()
+    assert composed == compose(scene, cache) == compose(scene, cache)
     before = {item.key: item for unit in stored for item in unit.spec.record_sets}
-    tomorrow = items(composed)
-    assert tomorrow.keys() == {claim.key for claim in after}
-    asked = {claim.key for claim, change in named if callable(change)}
-    altered = {key for key, item in before.items() if tomorrow[key] != item}
-    assert altered in (set(), asked)
-    assert composed.blocked == asked - altered
-    over = len(asked) * 100 > percent * len(existing) and len(existing) >= least
+    desired = items(composed)
+    assert desired.keys() == {claim.key for claim in after}
+    requested = {claim.key for claim, change in named if callable(change)}
+    altered = {key for key, item in before.items() if desired[key] != item}
+    assert altered in (set(), requested)
+    assert composed.blocked == requested - altered
+    over = len(requested) * 100 > percent * len(existing) and len(existing) >= least
     assert (blocked_result_of(composed) is not None) is over
     assert not (altered and over)
 
 
 def test_single_change_reads_only_one_result() -> None:
     class Counting(dict[ObjectKey, Any]):
-        asked = 0
+        requested = 0
 
         def get(self, key: ObjectKey, default: Any = None) -> Any:
-            self.asked += 1
+            self.requested += 1
             return super().get(key, default)
 
     _, given = zone_with_changes(1, 1000, edited)
@@ -395,7 +393,7 @@ def test_single_change_reads_only_one_result() -> None:
     watched = replace(composed.current, results=counting)
     changes = find_changes(watched, items(composed), {each.key: each for each in given.record_sets})
     assert len(changes) == 1
-    assert counting.asked == 1
+    assert counting.requested == 1
 
 
 def test_hash_ignores_order_and_covers_every_field() -> None:
@@ -416,8 +414,8 @@ def test_blocked_record_set_reports_the_guard_and_its_programmed_generation(chan
     composed = compose(given)
     key = existing[0].key
     claim = next(each for each in given.record_sets if each.key == key)
-    verdict, item, result = composed.record_results[key], composed.current.items[key], composed.current.results[key]
-    status = project_record_set(claim, ZONE, verdict, item, result, NOW, blocked=True).status
+    acceptance, item, result = composed.record_results[key], composed.current.items[key], composed.current.results[key]
+    status = project_record_set(claim, ZONE, acceptance, item, result, NOW, blocked=True).status
     accepted = find_condition(status.conditions, ConditionType.ACCEPTED)
     programmed = find_condition(status.conditions, ConditionType.PROGRAMMED)
     assert accepted is not None
@@ -431,19 +429,21 @@ def test_blocked_record_set_keeps_programmed_without_a_provider_result() -> None
     _, given = zone_with_changes(20, 20, edited)
     composed = compose(given)
     claim = given.record_sets[0]
-    said = claim.status.model_validate({"conditions": [condition("Programmed", "True", "Programmed")]})
+    actual = claim.status.model_validate({"conditions": [condition("Programmed", "True", "Programmed")]})
     item = composed.current.items[claim.key]
     status = project_record_set(
-        replace(claim, status=said), ZONE, BLOCKED_BY_GUARD, item, None, NOW, blocked=True
+        replace(claim, status=actual), ZONE, BLOCKED_BY_GUARD, item, None, NOW, blocked=True
     ).status
-    assert find_condition(status.conditions, ConditionType.PROGRAMMED) == said.conditions[0]
+    assert find_condition(status.conditions, ConditionType.PROGRAMMED) == actual.conditions[0]
 
 
 def test_zone_is_not_programmed_while_a_change_is_blocked() -> None:
     _, given = zone_with_changes(20, 20)
     composed = compose(given)
     assert given.zone is not None
-    found = project_zone(given.zone, composed.zone_result, given.units, (), NOW, guard_result=blocked_result_of(composed)).status
+    found = project_zone(
+        given.zone, composed.zone_result, given.units, (), NOW, guard_result=blocked_result_of(composed)
+    ).status
     accepted = find_condition(found.conditions, ConditionType.ACCEPTED)
     programmed = find_condition(found.conditions, ConditionType.PROGRAMMED)
     assert accepted is not None

@@ -34,10 +34,10 @@ def test_existing_items_do_not_move_and_new_items_fill_gaps() -> None:
     items = [large(number, 300) for number in range(5)]
     before = position(assign_parts(items, {}))
     kept = [item for item in items if item.key != items[0].key]
-    newcomer = large(9, 300)
-    after = position(assign_parts([*kept, newcomer], before))
+    new_claim = large(9, 300)
+    after = position(assign_parts([*kept, new_claim], before))
     assert {key: after[key] for key in before if key in after} == {item.key: before[item.key] for item in kept}
-    assert after[newcomer.key] == before[items[0].key]
+    assert after[new_claim.key] == before[items[0].key]
 
 
 def test_empty_part_is_dropped_and_its_number_reused() -> None:

@@ -47,8 +47,8 @@ def condition_of(status: RecordSetStatus | ZoneStatus, kind: str) -> tuple[Condi
     return None if found is None else (found.status, found.reason, found.message)
 
 
-def project(claim: Any, verdict: ConditionResult, item: Any, of: Any) -> RecordSetStatus:
-    status = project_record_set(claim, ZONE, verdict, item, of, NOW).status
+def project(claim: Any, acceptance: ConditionResult, item: Any, of: Any) -> RecordSetStatus:
+    status = project_record_set(claim, ZONE, acceptance, item, of, NOW).status
     assert isinstance(status, RecordSetStatus)
     return status
 
@@ -59,12 +59,12 @@ def test_provider_conditions_and_data_are_copied_unchanged() -> None:
     of = result(
         item,
         condition("Accepted", "True", "Accepted", ""),
-        condition("Programmed", "False", "ProviderConflict", "Somebody else's."),
+        condition("Programmed", "False", "ProviderConflict", "Owned by another cluster."),
         provider={"data": {"id": 1}, "state": {"secret": 2}},
     )
     status = project(claim, ACCEPTED, item, of)
     assert condition_of(status, "Accepted") == (TRUE, "Accepted", "")
-    assert condition_of(status, "Programmed") == (FALSE, "ProviderConflict", "Somebody else's.")
+    assert condition_of(status, "Programmed") == (FALSE, "ProviderConflict", "Owned by another cluster.")
     assert status.provider is not None
     assert status.provider.dump() == {"data": {"id": 1}}
     assert status.zone is not None
@@ -110,8 +110,8 @@ def test_transition_time_is_kept_when_only_the_reason_changes() -> None:
     first = project(claim, ACCEPTED, item, result(item, condition("Programmed", "False", "ProviderUnavailable")))
     before = find_condition(first.conditions, "Programmed")
     assert before is not None
-    held = parse_with(first)
-    again = project(held, ACCEPTED, item, result(item, condition("Programmed", "False", "ProviderConflict")))
+    guarded = parse_with(first)
+    again = project(guarded, ACCEPTED, item, result(item, condition("Programmed", "False", "ProviderConflict")))
     after = find_condition(again.conditions, "Programmed")
     assert after is not None
     assert after.last_transition_time == before.last_transition_time
@@ -139,8 +139,8 @@ def test_result_for_an_older_zone_generation_is_ignored() -> None:
         unit,
         spec=unit.spec.model_copy(update={"zone": unit.spec.zone.model_copy(update={"observed_generation": 2})}),
     )
-    for ledger in (unit, newer):
-        status = project_zone(zone({"generation": 2}), ACCEPTED, [ledger], (), NOW).status
+    for stored in (unit, newer):
+        status = project_zone(zone({"generation": 2}), ACCEPTED, [stored], (), NOW).status
         assert isinstance(status, ZoneStatus)
         assert condition_of(status, "Accepted") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
         assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
@@ -150,7 +150,7 @@ def test_result_for_an_older_zone_generation_is_ignored() -> None:
 def test_rejected_zone_update_reports_the_stored_generation() -> None:
     composed = compose(inputs())
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE_CLASS, "No.")
-    for generation, told in (
+    for generation, reported in (
         (1, (TRUE, "Programmed", "")),
         (
             2,
@@ -163,7 +163,7 @@ def test_rejected_zone_update_reports_the_stored_generation() -> None:
     ):
         status = project_zone(zone({"generation": generation}), denied, units(composed), (), NOW).status
         assert isinstance(status, ZoneStatus)
-        assert condition_of(status, "Programmed") == told
+        assert condition_of(status, "Programmed") == reported
 
 
 def test_stale_result_does_not_overwrite_provider_data() -> None:
@@ -188,7 +188,7 @@ def test_terminating_zone_lists_remaining_record_sets() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ledger", "reason"),
+    ("stored", "reason"),
     [
         ({"generation": 1, **deleting()}, "ProviderConflict"),
         ({"generation": 2, **deleting()}, "ProviderChangePending"),
@@ -196,77 +196,79 @@ def test_terminating_zone_lists_remaining_record_sets() -> None:
     ],
     ids=["deletion observed", "deletion not observed", "ZoneUnit not terminating"],
 )
-def test_terminating_zone_reports_only_current_cleanup_errors(ledger: dict[str, Any], reason: str) -> None:
+def test_terminating_zone_reports_only_current_cleanup_errors(stored: dict[str, Any], reason: str) -> None:
     composed = compose(inputs())
-    (before,) = units(composed, metadata=ledger)
+    (before,) = units(composed, metadata=stored)
     conflict = Condition.model_validate(
         condition("Programmed", "False", "ProviderConflict", "Others have records there.")
     )
     assert before.status.zone is not None
-    told = before.status.zone.model_copy(update={"conditions": (conflict,)})
-    unit = replace(before, status=before.status.model_copy(update={"zone": told}))
+    reported = before.status.zone.model_copy(update={"conditions": (conflict,)})
+    unit = replace(before, status=before.status.model_copy(update={"zone": reported}))
     status = project_zone(zone({"generation": 2, **deleting()}), None, [unit], (), NOW).status
     found = find_condition(status.conditions, "Programmed")
     assert found is not None
     assert (found.reason, found.observed_generation) == (reason, 2)
 
 
-@pytest.mark.parametrize("held", [False, True])
-def test_unaccepted_recreated_record_set_does_not_inherit_programmed(held: bool) -> None:
-    former = build_item(record_set("www"))
-    of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
+@pytest.mark.parametrize("guarded", [False, True])
+def test_unaccepted_recreated_record_set_does_not_inherit_programmed(guarded: bool) -> None:
+    previous = build_item(record_set("www"))
+    of = result(previous, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     again = record_set("www", metadata={"uid": "another"}, ttl=77)
-    verdict = BLOCKED_BY_GUARD if held else condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
-    status = project_record_set(again, ZONE, verdict, former, of, NOW, blocked=held).status
-    words = "The ZoneUnit still has the records of a previous RecordSet with this name; see the Accepted condition."
+    acceptance = BLOCKED_BY_GUARD if guarded else condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
+    status = project_record_set(again, ZONE, acceptance, previous, of, NOW, blocked=guarded).status
+    expected_text = (
+        "The ZoneUnit still has the records of a previous RecordSet with this name; see the Accepted condition."
+    )
     found = find_condition(status.conditions, "Programmed")
     assert found is not None
-    assert (found.status, found.reason, found.message) == (UNKNOWN, "Reconciling", words)
+    assert (found.status, found.reason, found.message) == (UNKNOWN, "Reconciling", expected_text)
 
 
-@pytest.mark.parametrize("has_been_told", [False, True])
+@pytest.mark.parametrize("was_programmed", [False, True])
 @pytest.mark.parametrize("payload", ["options", "adoption"])
 def test_rejected_record_set_with_payloads_is_programmed_only_if_it_already_was(
-    payload: str, has_been_told: bool
+    payload: str, was_programmed: bool
 ) -> None:
     """It may have been recreated with other payloads, which cannot be compared across versions."""
-    former = build_item(record_set("www"), {payload: {"proxied": False}})
+    previous = build_item(record_set("www"), {payload: {"proxied": False}})
     programmed = condition("Programmed", "True", "Programmed")
-    of = result(former, condition("Accepted", "True", "Accepted"), programmed)
+    of = result(previous, condition("Accepted", "True", "Accepted"), programmed)
     again = record_set("www")
     again = replace(again, spec=again.spec.model_copy(update={payload: {"proxied": True}}))
-    if has_been_told:
+    if was_programmed:
         again = replace(again, status=RecordSetStatus.model_validate({"conditions": [programmed]}))
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
-    told = condition_of(project(again, denied, former, of), "Programmed")
-    assert told == (
-        (TRUE, "Programmed", "") if has_been_told else (UNKNOWN, "Reconciling", "Waiting for the provider.")
+    reported = condition_of(project(again, denied, previous, of), "Programmed")
+    assert reported == (
+        (TRUE, "Programmed", "") if was_programmed else (UNKNOWN, "Reconciling", "Waiting for the provider.")
     )
-    assert condition_of(project(again, ACCEPTED, former, of), "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(project(again, ACCEPTED, previous, of), "Programmed") == (TRUE, "Programmed", "")
 
 
 def test_recreated_record_set_does_not_inherit_programmed_on_a_later_reconcile() -> None:
-    former = build_item(record_set("www"), {"options": {"proxied": False}})
-    of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
+    previous = build_item(record_set("www"), {"options": {"proxied": False}})
+    of = result(previous, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     again = record_set("www")
     again = replace(again, spec=again.spec.model_copy(update={"options": {"proxied": True}}))
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
     for _ in range(2):
-        again = replace(again, status=project(again, denied, former, of))
+        again = replace(again, status=project(again, denied, previous, of))
         assert condition_of(again.status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
 
 
 def test_rejected_record_set_update_reports_the_stored_generation() -> None:
-    former = build_item(record_set("www"))
+    previous = build_item(record_set("www"))
     edited = record_set("www", metadata={"generation": 2})
-    of = result(former, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
+    of = result(previous, condition("Accepted", "True", "Accepted"), condition("Programmed", "True", "Programmed"))
     denied = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No.")
-    status = project(edited, denied, former, of)
-    words = "The ZoneUnit still has generation 1 of the RecordSet; see the Accepted condition."
-    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", words)
-    assert condition_of(project(edited, ACCEPTED, former, of), "Programmed") == (
+    status = project(edited, denied, previous, of)
+    expected_text = "The ZoneUnit still has generation 1 of the RecordSet; see the Accepted condition."
+    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", expected_text)
+    assert condition_of(project(edited, ACCEPTED, previous, of), "Programmed") == (
         UNKNOWN,
         "Reconciling",
         "Waiting for the provider.",
     )
-    assert condition_of(project(record_set("www"), denied, former, of), "Programmed") == (TRUE, "Programmed", "")
+    assert condition_of(project(record_set("www"), denied, previous, of), "Programmed") == (TRUE, "Programmed", "")

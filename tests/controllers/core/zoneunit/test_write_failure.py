@@ -77,11 +77,11 @@ def test_fallback_keeps_changes_to_the_allowed_flag() -> None:
 
 def test_only_unwritten_record_sets_report_the_failure() -> None:
     first = [record_set(name, name) for name in ("a", "b", "c")]
-    ledger = units(compose(inputs(*first)))
+    stored_units = units(compose(inputs(*first)))
     edited = [record_set(name, name, metadata={"generation": 2}, ttl=77) for name in ("a", "b")]
-    composed = compose(inputs(*edited, first[2], units=ledger))
+    composed = compose(inputs(*edited, first[2], units=stored_units))
     assert composed.parts is not None
-    before = {item.key: item for item in ledger[0].spec.record_sets}
+    before = {item.key: item for item in stored_units[0].spec.record_sets}
     stored = composed.parts[0].model_copy(
         update={
             "record_sets": tuple(
@@ -90,11 +90,11 @@ def test_only_unwritten_record_sets_report_the_failure() -> None:
         }
     )
     failed = apply_write_failures(composed, {0: WriteFailure(0, TooLarge("2 MB", code=413, reason=""), stored)})
-    told = {key.name: (each.status, each.reason, each.message) for key, each in failed.record_results.items()}
+    reported = {key.name: (each.status, each.reason, each.message) for key, each in failed.record_results.items()}
     accepted = (ConditionStatus.TRUE, Reason.ACCEPTED, "")
-    assert told["b"] == told["c"] == accepted
-    message = "The ledger has no room for it in part 0: 2 MB"
-    assert told["a"] == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR, message)
+    assert reported["b"] == reported["c"] == accepted
+    message = "ZoneUnit part 0 is too large: 2 MB"
+    assert reported["a"] == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR, message)
     assert failed.zone_result == composed.zone_result
 
 
@@ -104,7 +104,7 @@ def test_zone_reports_the_error_when_its_zone_unit_cannot_be_created() -> None:
     failed = apply_write_failures(composed, {0: WriteFailure(0, error, None)})
     assert failed.zone_result is not None
     assert (failed.zone_result.status, failed.zone_result.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
-    assert failed.zone_result.message == "The ledger does not take it in part 0: spec.zone: no"
+    assert failed.zone_result.message == "ZoneUnit part 0 was rejected: spec.zone: no"
     assert {each.reason for each in failed.record_results.values()} == {Reason.RECONCILE_ERROR}
 
 
@@ -116,9 +116,11 @@ def test_record_set_does_not_see_errors_of_other_record_sets() -> None:
     causes = tuple(StatusCause(field, "FieldValueInvalid", message) for field, message in fields)
     error = Invalid("all of it", code=422, reason="Invalid", causes=causes)
     failed = WriteFailure(0, error, None, errors_by_claim(error, composed.parts[0]))
-    told = {key.name: each.message for key, each in apply_write_failures(composed, {0: failed}).record_results.items()}
-    beginning = "The ledger does not take it in part 0: "
-    assert told == {
+    reported = {
+        key.name: each.message for key, each in apply_write_failures(composed, {0: failed}).record_results.items()
+    }
+    beginning = "ZoneUnit part 0 was rejected: "
+    assert reported == {
         "a": f"{beginning}ttl: found 1; a: found 2",
         "b": f"{beginning}odd",
         "c": f"{beginning}another change in the same write is invalid.",

@@ -28,7 +28,7 @@ class Recorder(Client):
 
     def __init__(self) -> None:
         super().__init__(ClientConfig("http://127.0.0.1:1"))
-        self.asked: list[str] = []
+        self.requested: list[str] = []
         self.failure: Exception | None = None
 
     async def patch_merge(
@@ -43,7 +43,7 @@ class Recorder(Client):
         field_validation: str | None = None,
         subresource: str | None = None,
     ) -> dict[str, Any]:
-        self.asked.append(name)
+        self.requested.append(name)
         failure, self.failure = self.failure, None
         if failure is not None:
             raise failure
@@ -61,7 +61,7 @@ class Recorder(Client):
         field_validation: str | None = None,
         subresource: str | None = None,
     ) -> dict[str, Any]:
-        self.asked.append(f"change {name}")
+        self.requested.append(f"change {name}")
         return {}
 
     async def create(
@@ -77,7 +77,7 @@ class Recorder(Client):
     ) -> dict[str, Any]:
         """Reject a ZoneUnit that contains the RecordSet named "bad"."""
         names = [item["recordSetName"] for item in obj["spec"].get("recordSets", ())]
-        self.asked.append(f"create {obj['metadata']['name']} {','.join(names)}".strip())
+        self.requested.append(f"create {obj['metadata']['name']} {','.join(names)}".strip())
         if "bad" in names:
             cause = StatusCause(f"spec.recordSets[{names.index('bad')}].ttl", "FieldValueInvalid", "no")
             raise Invalid("no", code=422, reason="Invalid", causes=(cause,))
@@ -94,7 +94,7 @@ class Recorder(Client):
         propagation: PropagationPolicy | str | None = None,
         dry_run: bool = False,
     ) -> dict[str, Any]:
-        self.asked.append(f"delete {name}")
+        self.requested.append(f"delete {name}")
         return {}
 
 
@@ -104,21 +104,21 @@ async def test_part_is_emptied_before_it_is_deleted() -> None:
     assert composed.parts is not None
     main, further = composed.parts[0], composed.parts[0].model_copy(update={"part": 1})
     with_finalizer = {"finalizers": [CORE_FINALIZER]}
-    for spec, asked in ((further, "change"), (further.model_copy(update={"record_sets": ()}), "delete")):
+    for spec, requested in ((further, "change"), (further.model_copy(update={"record_sets": ()}), "delete")):
         client = Recorder()
         parts = [unit(main, metadata=with_finalizer), unit(spec, metadata=with_finalizer)]
         await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=parts), composed)
-        assert client.asked == [f"{asked} example.part-1"]
+        assert client.requested == [f"{requested} example.part-1"]
 
 
 async def test_invalid_item_does_not_block_zone_unit_creation() -> None:
     client = Recorder()
     large = record_set("large", type="TXT", txt={"values": ["x" * 3000]})
     composed = compose(inputs(record_set("bad", "bad"), large))
-    shortfalls = await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), composed)
-    assert client.asked == ["create example bad,large", "create example large"]
-    told = apply_write_failures(composed, shortfalls).record_results
-    assert {key.name: each.reason for key, each in told.items()} == {
+    write_failures = await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), composed)
+    assert client.requested == ["create example bad,large", "create example large"]
+    reported = apply_write_failures(composed, write_failures).record_results
+    assert {key.name: each.reason for key, each in reported.items()} == {
         "bad": Reason.RECONCILE_ERROR,
         "large": Reason.ACCEPTED,
     }
@@ -129,18 +129,18 @@ async def test_only_part_0_is_created_empty(part: int, made: list[str]) -> None:
     client, composed = Recorder(), compose(inputs(record_set("bad", "bad")))
     assert composed.parts is not None
     spec = composed.parts[0].model_copy(update={"part": part})
-    shortfalls = await ZoneUnitWriter(client, Expectations()).write_zone_units(
+    write_failures = await ZoneUnitWriter(client, Expectations()).write_zone_units(
         inputs(), replace(composed, parts={part: spec})
     )
-    assert client.asked[1:] == made
-    assert (shortfalls[part].stored is None) is bool(part)
+    assert client.requested[1:] == made
+    assert (write_failures[part].stored is None) is bool(part)
 
 
 @pytest.mark.parametrize(
     "error", [Forbidden("no", code=403, reason="Forbidden"), Invalid("no", code=422, reason="Invalid")]
 )
 async def test_rejected_finalizer_is_reported_and_does_not_block_others(error: Exception) -> None:
-    client, claims = Recorder(), [record_set("refused"), record_set("held", "held")]
+    client, claims = Recorder(), [record_set("rejected"), record_set("held", "held")]
     composed = compose(inputs(*claims))
     client.failure = error
     zone_inputs = inputs(*claims, zone=zone({"finalizers": [CORE_FINALIZER]}))
@@ -149,9 +149,9 @@ async def test_rejected_finalizer_is_reported_and_does_not_block_others(error: E
     left = apply_finalizer_failures(composed, failures)
     assert left.parts is not None
     assert [item.key for item in left.parts[0].record_sets] == [claims[1].key]
-    told = left.record_results[claims[0].key]
-    assert (told.status, told.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
-    assert told.message == "The finalizer that holds it cannot be put on: no"
+    reported = left.record_results[claims[0].key]
+    assert (reported.status, reported.reason) == (ConditionStatus.UNKNOWN, Reason.RECONCILE_ERROR)
+    assert reported.message == "Failed to add the finalizer: no"
     assert left.record_results[claims[1].key].accepted
 
 
@@ -165,28 +165,30 @@ async def test_oversized_reconcile_request_does_not_fail_the_write() -> None:
         inputs(zone=asking, units=[part]), EMPTY_COMPOSITION
     )
     assert written == {}
-    assert client.asked == ["example"]
+    assert client.requested == ["example"]
 
 
 async def test_finalizer_is_kept_while_the_record_set_has_an_item() -> None:
-    client, claim = Recorder(), leaving("7")
+    client, claim = Recorder(), terminating("7")
     with_finalizer = Composition(
         EMPTY_COMPOSITION.current, None, {}, zone_needs_finalizer=True, needs_finalizer=frozenset({claim.key})
     )
     await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(claim), with_finalizer)
-    assert client.asked == []
+    assert client.requested == []
 
 
-@pytest.mark.parametrize(("providers", "asked"), [([PROVIDER_FINALIZER], []), ([], ["example"])])
-async def test_core_finalizer_is_removed_after_the_provider_finalizer(providers: list[str], asked: list[str]) -> None:
+@pytest.mark.parametrize(("providers", "requested"), [([PROVIDER_FINALIZER], []), ([], ["example"])])
+async def test_core_finalizer_is_removed_after_the_provider_finalizer(
+    providers: list[str], requested: list[str]
+) -> None:
     client, composed = Recorder(), compose(inputs(record_set("www")))
     assert composed.parts is not None
     part = unit(composed.parts[0], metadata=deleting(finalizers=[CORE_FINALIZER, *providers]))
     await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(units=[part]), EMPTY_COMPOSITION)
-    assert client.asked == asked
+    assert client.requested == requested
 
 
-def leaving(version: str) -> RecordSet:
+def terminating(version: str) -> RecordSet:
     return record_set("www", metadata={**deleting(), "finalizers": [CORE_FINALIZER], "resourceVersion": version})
 
 
@@ -194,17 +196,17 @@ async def test_finalizer_removal_is_not_repeated_while_the_cache_is_stale() -> N
     client = Recorder()
     writer = ZoneUnitWriter(client, Expectations())
     for version in ("7", "7", "8"):
-        await writer.remove_finalizers(inputs(leaving(version)), EMPTY_COMPOSITION)
-    assert len(client.asked) == 2
+        await writer.remove_finalizers(inputs(terminating(version)), EMPTY_COMPOSITION)
+    assert len(client.requested) == 2
     await writer.remove_finalizers(inputs(), EMPTY_COMPOSITION)
-    await writer.remove_finalizers(inputs(leaving("8")), EMPTY_COMPOSITION)
-    assert len(client.asked) == 3, "state for deleted objects must be dropped"
+    await writer.remove_finalizers(inputs(terminating("8")), EMPTY_COMPOSITION)
+    assert len(client.requested) == 3, "state for deleted objects must be dropped"
 
 
 async def test_finalizer_removal_is_retried_after_a_conflict() -> None:
     client = Recorder()
     writer = ZoneUnitWriter(client, Expectations())
     client.failure = Conflict("modified", code=409, reason="Conflict")
-    assert await writer.remove_finalizers(inputs(leaving("7")), EMPTY_COMPOSITION) == {leaving("7").key: ""}
-    assert await writer.remove_finalizers(inputs(leaving("7")), EMPTY_COMPOSITION) == {}
-    assert len(client.asked) == 2
+    assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {terminating("7").key: ""}
+    assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {}
+    assert len(client.requested) == 2

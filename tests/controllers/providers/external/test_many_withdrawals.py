@@ -64,7 +64,10 @@ async def test_one_too_many_refuses_the_inventory_and_loses_none(
         assert not any(each["allowed"] for each in kept)
         await world.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
         message = (await world.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
-        assert message == f"The Zone has {limit + 1} RecordWithdrawals, allowed are {limit}; none of them is observed."
+        assert (
+            message
+            == f"The Zone has {limit + 1} RecordWithdrawals, but the limit is {limit}. Delete some to resume verification."
+        )
 
         await world.delete(RECORD_WITHDRAWALS, "c003")
         await until({"Accepted": limit})

@@ -157,9 +157,7 @@ async def test_a_waiver_releases_and_its_end_takes_the_release_back(tmp_path: Pa
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
         await world.delete(ZONES, "shop")
         message = await world.wait_for_condition(ZONES, "shop", "False", "ProviderChangePending")
-        assert message == (
-            f"Waiting for 1 RecordWithdrawals to be archived, which is to be deleted by a person: {NAMESPACE}/old."
-        )
+        assert message == (f"Waiting for 1 RecordWithdrawals to be archived and deleted manually: {NAMESPACE}/old.")
         await one.edit(DOMAIN, zone_text(DOMAIN, FREE, 2), 2)
         await world.request_reconcile()
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")

@@ -100,7 +100,7 @@ async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Pat
         )
         found = accepted(world)
         assert found is not None
-        assert "is not available: Service dns-system/convert answered with HTTP status 503." in found.message
+        assert "is not available: Service dns-system/convert returned HTTP status 503." in found.message
         assert webhook.requests[0]["request"]["target"] == "ZoneClass"
         assert webhook.requests[0]["request"]["context"] == {}
 
@@ -123,4 +123,4 @@ async def test_a_refusal_of_the_webhook_makes_parameters_invalid(world: Harness,
         await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
         found = accepted(world)
         assert found is not None
-        assert "failed: the webhook says Unsupported: too old." in found.message
+        assert "failed: the webhook returned Unsupported: too old." in found.message

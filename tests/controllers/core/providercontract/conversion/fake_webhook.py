@@ -38,8 +38,7 @@ class LocalResolver(AbstractResolver):
             )
         ]
 
-    async def close(self) -> None:
-        ...
+    async def close(self) -> None: ...
 
 
 class ConversionServer:

@@ -60,7 +60,9 @@ def make_request(declaration: dict[str, Any]) -> ConversionRequest:
     )
 
 
-async def test_request_contains_versions_payload_and_context(client: ConversionClient, webhook: ConversionServer) -> None:
+async def test_request_contains_versions_payload_and_context(
+    client: ConversionClient, webhook: ConversionServer
+) -> None:
     webhook.convert_payload = lambda request: {"options": {"raw": True}}
 
     outcome = await client.convert(make_request(webhook.declaration()))
@@ -95,7 +97,7 @@ async def test_request_uses_the_configured_path(client: ConversionClient, webhoo
 
 
 @pytest.mark.parametrize(
-    ("answer", "expected", "words"),
+    ("answer", "expected", "expected_text"),
     [
         (lambda uid: success(uid, {}), Converted({}), ""),
         (lambda uid: success(uid, {"options": None}, retryable=True), Converted({"options": None}), ""),
@@ -113,39 +115,43 @@ async def test_request_uses_the_configured_path(client: ConversionClient, webhoo
         (lambda uid: {**KIND, "response": {"uid": uid}}, ConversionFailed, "response.result.status"),
         (lambda uid: {**KIND, "request": {"uid": uid}}, ConversionFailed, "response.uid"),
         (lambda uid: [], ConversionFailed, "apiVersion"),
-        (lambda uid: failure(uid, retryable=False), ConversionFailed, "the webhook says Unsupported: not this one"),
-        (lambda uid: failure(uid, retryable=True), ConversionUnavailable, "the webhook says Unsupported: not this one"),
+        (lambda uid: failure(uid, retryable=False), ConversionFailed, "the webhook returned Unsupported: not this one"),
+        (
+            lambda uid: failure(uid, retryable=True),
+            ConversionUnavailable,
+            "the webhook returned Unsupported: not this one",
+        ),
         (
             lambda uid: {**KIND, "response": {"uid": uid, "result": {"status": "Failure"}}},
             ConversionFailed,
-            "says Failure",
+            "returned Failure",
         ),
     ],
 )
 async def test_review_response_is_parsed_strictly(
-    client: ConversionClient, webhook: ConversionServer, answer: Answer, expected: Any, words: str
+    client: ConversionClient, webhook: ConversionServer, answer: Answer, expected: Any, expected_text: str
 ) -> None:
     async def handle(request: web.Request) -> web.StreamResponse:
         return web.json_response(answer(await uid_of(request)))
 
     webhook.handler = handle
     outcome = await client.convert(make_request(webhook.declaration()))
-    check(outcome, expected, words)
+    check(outcome, expected, expected_text)
     if isinstance(outcome, ConversionUnavailable):
         assert outcome.reachable
 
 
 @pytest.mark.parametrize(
-    ("response", "expected", "words"),
+    ("response", "expected", "expected_text"),
     [
-        (lambda: web.Response(body=b"{"), ConversionFailed, "no JSON"),
-        (lambda: web.Response(body=b""), ConversionFailed, "no JSON"),
-        (lambda: web.Response(body=b'{"a":' * 10_000), ConversionFailed, "no JSON"),
-        (lambda: web.Response(body=b"\xff\xfe"), ConversionFailed, "no JSON"),
+        (lambda: web.Response(body=b"{"), ConversionFailed, "not valid JSON"),
+        (lambda: web.Response(body=b""), ConversionFailed, "not valid JSON"),
+        (lambda: web.Response(body=b'{"a":' * 10_000), ConversionFailed, "not valid JSON"),
+        (lambda: web.Response(body=b"\xff\xfe"), ConversionFailed, "not valid JSON"),
         (
             lambda: web.Response(body=gzip.compress(b"{}"), headers={"Content-Encoding": "gzip"}),
             ConversionFailed,
-            "no JSON",
+            "not valid JSON",
         ),
         (
             lambda: web.Response(body=b" " * (MAX_RESPONSE_BYTES + 1)),
@@ -165,24 +171,22 @@ async def test_http_and_body_errors_are_classified_as_permanent_or_retryable(
     webhook: ConversionServer,
     response: Callable[[], web.Response],
     expected: type[ConversionOutcome],
-    words: str,
+    expected_text: str,
 ) -> None:
     async def handle(request: web.Request) -> web.StreamResponse:
         return response()
 
     webhook.handler = handle
     outcome = await client.convert(make_request(webhook.declaration()))
-    check(outcome, expected, words)
+    check(outcome, expected, expected_text)
     assert "secret" not in str(outcome)
     assert webhook.paths == ["POST /convert"]
 
 
-async def test_timeout_is_retryable(
-    client: ConversionClient, webhook: ConversionServer
-) -> None:
+async def test_timeout_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
     webhook.handler = hang
     outcome = await client.convert(make_request(webhook.declaration(timeoutSeconds=1)))
-    check(outcome, ConversionUnavailable, "Service dns-system/convert did not answer within 1 s")
+    check(outcome, ConversionUnavailable, "Service dns-system/convert did not respond within 1 s")
 
 
 async def test_slowly_streamed_response_times_out(client: ConversionClient, webhook: ConversionServer) -> None:
@@ -196,7 +200,7 @@ async def test_slowly_streamed_response_times_out(client: ConversionClient, webh
 
     webhook.handler = drip
     outcome = await client.convert(make_request(webhook.declaration(timeoutSeconds=1)))
-    check(outcome, ConversionUnavailable, "did not answer within 1 s")
+    check(outcome, ConversionUnavailable, "did not respond within 1 s")
 
 
 async def test_truncated_response_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
@@ -221,14 +225,12 @@ async def test_connection_refused_is_retryable(client: ConversionClient, webhook
 async def test_dns_lookup_failure_is_retryable(client: ConversionClient, webhook: ConversionServer) -> None:
     declaration = webhook.declaration(service={"name": "elsewhere"})
     outcome = await client.convert(make_request(declaration))
-    check(outcome, ConversionUnavailable, "Service dns-system/elsewhere cannot be reached: its name cannot be resolved")
+    check(outcome, ConversionUnavailable, "Service dns-system/elsewhere cannot be reached: DNS lookup failed")
 
 
-async def test_certificate_from_another_ca_is_rejected(
-    client: ConversionClient, webhook: ConversionServer
-) -> None:
+async def test_certificate_from_another_ca_is_rejected(client: ConversionClient, webhook: ConversionServer) -> None:
     webhook.authority = CertificateAuthority()
-    check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
+    check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "failed TLS verification")
     assert webhook.paths == []
 
 
@@ -236,7 +238,9 @@ async def test_certificate_for_another_hostname_is_rejected(
     client: ConversionClient, authority: CertificateAuthority, tmp_path: Path
 ) -> None:
     async with ConversionServer(authority, tmp_path, host="other.dns-system.svc") as webhook:
-        check(await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "cannot be trusted")
+        check(
+            await client.convert(make_request(webhook.declaration())), ConversionUnavailable, "failed TLS verification"
+        )
         assert webhook.paths == []
 
 
@@ -261,9 +265,7 @@ async def test_invalid_ca_bundle_is_reported_unavailable(
     check(await client.convert(make_request(declaration)), ConversionUnavailable, "caBundle")
 
 
-async def test_webhook_message_is_sanitized_and_truncated(
-    client: ConversionClient, webhook: ConversionServer
-) -> None:
+async def test_webhook_message_is_sanitized_and_truncated(client: ConversionClient, webhook: ConversionServer) -> None:
     async def handle(request: web.Request) -> web.StreamResponse:
         uid = await uid_of(request)
         return web.json_response(failure(uid, retryable=False, reason="x" * 500, message="a\n\x1b[31mb\t" + "y" * 9999))
@@ -281,9 +283,9 @@ async def test_client_supports_concurrent_requests(client: ConversionClient, web
     assert all(isinstance(each, Converted) for each in outcomes)
 
 
-def check(outcome: ConversionOutcome, expected: Any, words: str) -> None:
+def check(outcome: ConversionOutcome, expected: Any, expected_text: str) -> None:
     if isinstance(expected, type):
         assert isinstance(outcome, expected), outcome
-        assert words in getattr(outcome, "message", "")
+        assert expected_text in getattr(outcome, "message", "")
     else:
         assert outcome == expected

@@ -72,18 +72,20 @@ class Harness:
     def __init__(self, webhook: Webhook) -> None:
         self.webhook = webhook
         self.notified: list[ObjectKey] = []
-        self.desk = ConversionQueue(webhook, self.notified.append, asyncio.get_running_loop().time)
+        self.queue = ConversionQueue(webhook, self.notified.append, asyncio.get_running_loop().time)
 
-    async def wait_for_results(self, owner: ObjectKey, requests: list[ConversionRequest]) -> dict[ConversionKey, ConversionOutcome]:
+    async def wait_for_results(
+        self, owner: ObjectKey, requests: list[ConversionRequest]
+    ) -> dict[ConversionKey, ConversionOutcome]:
         """Wait until every request has an outcome."""
-        await eventually(lambda: len(self.desk.submit(owner, requests)) == len(requests))
-        return self.desk.submit(owner, requests)
+        await eventually(lambda: len(self.queue.submit(owner, requests)) == len(requests))
+        return self.queue.submit(owner, requests)
 
 
 @asynccontextmanager
 async def running_queue(answer: Answer = done, call_s: float = CALL_S) -> AsyncIterator[Harness]:
     opened = Harness(Webhook(answer, call_s))
-    running = asyncio.create_task(opened.desk.run())
+    running = asyncio.create_task(opened.queue.run())
     yield opened
     running.cancel()
     await asyncio.wait([running])
@@ -108,50 +110,50 @@ def make_request(
 async def test_successful_conversion_is_cached() -> None:
     async with running_queue() as harness:
         requests = [make_request("a"), make_request("b")]
-        assert harness.desk.submit(ZONE, requests) == {}
+        assert harness.queue.submit(ZONE, requests) == {}
         answers = await harness.wait_for_results(ZONE, requests)
         assert answers == {each.key: Converted(each.payload) for each in requests}
         assert set(harness.notified) == {ZONE}
         await asyncio.sleep(3600)
-        assert harness.desk.submit(ZONE, requests) == answers
+        assert harness.queue.submit(ZONE, requests) == answers
         assert sorted(harness.webhook.object_ids) == ["a", "b"]
 
 
 async def test_new_generation_is_converted_again() -> None:
     async with running_queue() as harness:
         await harness.wait_for_results(ZONE, [make_request("a")])
-        assert harness.desk.submit(ZONE, [make_request("a", 2)]) == {}
+        assert harness.queue.submit(ZONE, [make_request("a", 2)]) == {}
         answers = await harness.wait_for_results(ZONE, [make_request("a", 2)])
         assert answers == {make_request("a", 2).key: Converted({"options": {"subject": "a", "generation": 2}})}
 
 
 async def test_previous_result_is_used_while_reconverting_after_a_provider_change() -> None:
     async with running_queue() as harness:
-        former = await harness.wait_for_results(ZONE, [make_request("a")])
+        previous = await harness.wait_for_results(ZONE, [make_request("a")])
         harness.webhook.answer = lambda request: ConversionFailed("no longer")
         again = make_request("a", provider=2)
-        assert list(harness.desk.submit(ZONE, [again]).values()) == list(former.values())
-        await eventually(lambda: harness.desk.submit(ZONE, [again]) == {again.key: ConversionFailed("no longer")})
+        assert list(harness.queue.submit(ZONE, [again]).values()) == list(previous.values())
+        await eventually(lambda: harness.queue.submit(ZONE, [again]) == {again.key: ConversionFailed("no longer")})
 
 
 async def test_dropped_request_is_evicted_from_the_cache() -> None:
     async with running_queue() as harness:
         await harness.wait_for_results(ZONE, [make_request("a")])
-        assert harness.desk.submit(ZONE, []) == {}
-        assert harness.desk.submit(ZONE, [make_request("a")]) == {}
+        assert harness.queue.submit(ZONE, []) == {}
+        assert harness.queue.submit(ZONE, [make_request("a")]) == {}
         await harness.wait_for_results(ZONE, [make_request("a")])
-        harness.desk.forget(ZONE)
+        harness.queue.forget(ZONE)
         await harness.wait_for_results(ZONE, [make_request("a")])
         assert harness.webhook.object_ids == ["a", "a", "a"]
 
 
 async def test_result_is_discarded_when_its_request_was_dropped_in_flight() -> None:
     async with running_queue() as harness:
-        harness.desk.submit(ZONE, [make_request("a")])
+        harness.queue.submit(ZONE, [make_request("a")])
         await eventually(lambda: harness.webhook.running)
-        harness.desk.submit(ZONE, [])
+        harness.queue.submit(ZONE, [])
         await asyncio.sleep(1)
-        assert harness.desk.submit(ZONE, []) == {}
+        assert harness.queue.submit(ZONE, []) == {}
 
 
 async def test_concurrency_per_webhook_is_limited() -> None:
@@ -159,7 +161,7 @@ async def test_concurrency_per_webhook_is_limited() -> None:
         owners = [ObjectKey("team", f"zone-{number}") for number in range(10)]
         requests = {owner: [make_request(f"{owner}-{number}") for number in range(50)] for owner in owners}
         for owner in owners:
-            harness.desk.submit(owner, requests[owner])
+            harness.queue.submit(owner, requests[owner])
         for owner in owners:
             await harness.wait_for_results(owner, requests[owner])
         assert harness.webhook.max_concurrency == WORKERS_PER_WEBHOOK * BATCH_SIZE
@@ -169,7 +171,7 @@ async def test_concurrency_per_webhook_is_limited() -> None:
 async def test_large_zone_does_not_starve_a_small_one() -> None:
     async with running_queue() as harness:
         large = [make_request(f"large-{number}") for number in range(1000)]
-        harness.desk.submit(ZONE, large)
+        harness.queue.submit(ZONE, large)
         await eventually(lambda: harness.webhook.running)
         await harness.wait_for_results(OTHER, [make_request("small")])
         assert len(harness.webhook.calls) < 10 * BATCH_SIZE
@@ -178,7 +180,7 @@ async def test_large_zone_does_not_starve_a_small_one() -> None:
 async def test_slow_webhook_does_not_block_other_webhooks() -> None:
     async with running_queue(call_s=30.0) as harness:
         for number in range(20):
-            harness.desk.submit(ObjectKey("slow", f"{number}"), [make_request(f"slow-{number}")])
+            harness.queue.submit(ObjectKey("slow", f"{number}"), [make_request(f"slow-{number}")])
         await eventually(lambda: harness.webhook.running == WORKERS_PER_WEBHOOK)
         harness.webhook.call_s = CALL_S
         before = asyncio.get_running_loop().time()
@@ -202,7 +204,7 @@ async def test_outage_fails_all_requests_and_retries_one_with_backoff() -> None:
 
         harness.webhook.answer = done
         harness.notified.clear()
-        await eventually(lambda: DOWN not in harness.desk.submit(ZONE, requests).values())
+        await eventually(lambda: DOWN not in harness.queue.submit(ZONE, requests).values())
         assert ZONE in harness.notified
 
 
@@ -218,25 +220,25 @@ async def test_failing_request_does_not_block_others() -> None:
     poison = make_request("poison")
     async with running_queue(lambda request: DOWN if request.key == poison.key else done(request)) as harness:
         requests = [poison, *(make_request(f"a-{number}") for number in range(40))]
-        harness.desk.submit(ZONE, requests)
+        harness.queue.submit(ZONE, requests)
         await eventually(
-            lambda: sum(isinstance(each, Converted) for each in harness.desk.submit(ZONE, requests).values()) == 40
+            lambda: sum(isinstance(each, Converted) for each in harness.queue.submit(ZONE, requests).values()) == 40
         )
-        assert harness.desk.submit(ZONE, requests)[poison.key] == DOWN
+        assert harness.queue.submit(ZONE, requests)[poison.key] == DOWN
 
 
 async def test_retryable_failure_retries_only_that_request() -> None:
     later = make_request("later")
-    refusal = ConversionUnavailable("the webhook says Busy", reachable=True)
-    async with running_queue(lambda request: refusal if request.key == later.key else done(request)) as harness:
+    rejection = ConversionUnavailable("the webhook returned Busy", reachable=True)
+    async with running_queue(lambda request: rejection if request.key == later.key else done(request)) as harness:
         requests = [later, make_request("a")]
         answers = await harness.wait_for_results(ZONE, requests)
-        assert answers[later.key] == refusal
+        assert answers[later.key] == rejection
         await asyncio.sleep(60)
         assert harness.webhook.object_ids.count("a") == 1
         assert harness.webhook.object_ids.count("later") >= 4
         harness.webhook.answer = done
-        await eventually(lambda: isinstance(harness.desk.submit(ZONE, requests)[later.key], Converted))
+        await eventually(lambda: isinstance(harness.queue.submit(ZONE, requests)[later.key], Converted))
 
 
 async def test_repeated_failure_does_not_notify_again() -> None:
@@ -255,7 +257,9 @@ async def test_permanent_failure_is_retried_after_several_minutes() -> None:
         await asyncio.sleep(290)
         assert len(harness.webhook.calls) == 1
         harness.webhook.answer = done
-        await eventually(lambda: harness.desk.submit(ZONE, requests) == {requests[0].key: Converted(requests[0].payload)}, 700)
+        await eventually(
+            lambda: harness.queue.submit(ZONE, requests) == {requests[0].key: Converted(requests[0].payload)}, 700
+        )
 
 
 async def test_changed_webhook_configuration_resets_backoff() -> None:
@@ -263,8 +267,8 @@ async def test_changed_webhook_configuration_resets_backoff() -> None:
         await harness.wait_for_results(ZONE, [make_request("a")])
         await asyncio.sleep(900)
         harness.webhook.answer = done
-        mended = make_request("a", provider=2, ca_bundle="two")
+        fixed = make_request("a", provider=2, ca_bundle="two")
         start = asyncio.get_running_loop().time()
-        harness.desk.submit(ZONE, [mended])
-        await eventually(lambda: harness.desk.submit(ZONE, [mended]) == {mended.key: Converted(mended.payload)})
+        harness.queue.submit(ZONE, [fixed])
+        await eventually(lambda: harness.queue.submit(ZONE, [fixed]) == {fixed.key: Converted(fixed.payload)})
         assert asyncio.get_running_loop().time() - start < 1
