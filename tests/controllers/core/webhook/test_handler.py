@@ -271,7 +271,7 @@ async def test_handler_does_not_modify_the_request() -> None:
 
 
 @pytest.mark.parametrize(
-    ("question", "field"),
+    ("body", "field"),
     [
         ({}, "apiVersion"),
         ({"apiVersion": "admission.k8s.io/v1beta1", "kind": "AdmissionReview"}, "apiVersion"),
