@@ -1,8 +1,6 @@
-"""Who owns which record of a shared zone, told by TXT records of the zone itself.
+"""Record ownership for shared zones, stored in TXT records in the dnsweaver format.
 
-Imports zonemodel only. Talks to a zone through the backends that it defines; never decides what a zone should hold.
-
-`codec` is the format: octets in, values out. `chain` finds the snapshot that holds among those that are visible, `state` gathers
-a zone, `view` answers who owns a record set, `publish` writes, `legacy` moves markers into snapshots and back, `release` ends an
-owner, `backends` are zones.
+Each owner publishes a snapshot: a manifest that lists compressed pages of entries, with one entry per owned
+record. The legacy format uses a separate TXT record, called a marker, for each entry. See
+docs/reference/ownership-format.md.
 """

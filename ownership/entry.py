@@ -1,11 +1,7 @@
-"""Markers: the text that says which owner claims which record, in TXT records of its own or as entries of pages.
+"""Ownership markers and snapshot entries.
 
-Owns reading and writing of that text. A marker that is ours and yet tells no record is a value of its own: it is never a reason
-to delete anything.
-
-One entry of a snapshot: a marker's name and its text, kept as they are.
-
-Owns what makes an entry valid. Never rewrites a marker that somebody else wrote.
+A marker is a `heritage=dnsweaver,...` string that assigns one record to one owner. An entry pairs a marker with
+its DNS name. Markers written by other programs are preserved verbatim.
 """
 
 from __future__ import annotations
@@ -46,7 +42,7 @@ _RESERVED: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Marker:
-    """A claim of `owner` to a record; `metadata` is sorted and keeps what other programs noted."""
+    """A parsed marker. `metadata` contains any additional key-value pairs, sorted."""
 
     owner: OwnerID
     member: Member
@@ -55,14 +51,14 @@ class Marker:
 
 @dataclass(frozen=True, slots=True)
 class AmbiguousMarker:
-    """A claim of `owner` from before markers told the record, or one that cannot be read; `reason` says which."""
+    """A marker that is unversioned or malformed and so identifies no record. It never authorizes a deletion."""
 
     owner: OwnerID
     reason: str
 
 
 def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
-    """Return what a text claims, None when it is no marker at all."""
+    """Parse a TXT value as a marker. Return None if it does not have the dnsweaver heritage."""
     heritage, comma, rest = value.partition(",")
     if heritage != _HERITAGE:
         return None
@@ -71,17 +67,17 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
     for part in rest.split(",") if comma else ():
         key, equals, text = part.partition("=")
         if not equals:
-            problem = f"found {quote(part)}, allowed is key=value"
+            problem = f"expected key=value, got {quote(part)}"
         elif key in fields:
-            problem = f"found {quote(key)} twice, allowed is once"
+            problem = f"duplicate key {quote(key)}"
         fields[key] = text
     owner = OwnerID(fields.get("instance", ""))
     if problem is None and "heritage" in fields:
-        problem = "found heritage twice, allowed is once"
+        problem = "duplicate key 'heritage'"
     if problem is not None:
         return AmbiguousMarker(owner, problem)
     if "record-version" not in fields:
-        return AmbiguousMarker(owner, "it tells no record")
+        return AmbiguousMarker(owner, "record-version is missing")
     try:
         member = _parse_member(fields)
     except ValueError as error:
@@ -91,12 +87,12 @@ def parse_marker(value: str) -> Marker | AmbiguousMarker | None:
 
 
 def encode_marker(marker: Marker) -> str:
-    """Return the text of a marker; raises FormatError for what it cannot carry."""
+    """Serialize a marker. Raises FormatError if the format cannot represent it."""
     try:
         return _encode_fields(marker)
     except UnicodeEncodeError as error:
         raise FormatError(
-            f"found half of a surrogate pair in the record or the metadata of {marker.owner!r}"
+            f"the record or metadata of owner {marker.owner!r} contains an unpaired Unicode surrogate"
         ) from error
 
 
@@ -104,8 +100,8 @@ def _encode_fields(marker: Marker) -> str:
     fields = {"record-version": _VERSION, **_member_fields(marker.member)}
     for key, text in marker.metadata:
         if key in _RESERVED or not key or set(key) & set(",=") or "," in text:
-            message = f"found the metadata {quote(key)}={quote(text)}"
-            raise FormatError(f"{message}, allowed are names of one's own without , and =, and values without ,")
+            message = f"invalid metadata {quote(key)}={quote(text)}"
+            raise FormatError(f"{message}: commas are not allowed, and keys must not be empty, reserved or contain '='")
         fields[key] = text.encode().decode()
     owner = parse_owner_id(marker.owner)
     head = [_HERITAGE, f"instance={owner}"] if owner else [_HERITAGE]
@@ -113,14 +109,16 @@ def _encode_fields(marker: Marker) -> str:
 
 
 def _parse_member(fields: Mapping[str, str]) -> Member:
-    """Return the record; raises ValueError, which says what keeps it from being told."""
+    """Parse the record that a marker identifies. Raises ValueError."""
     if (version := fields["record-version"]) != _VERSION:
-        raise ValueError(f"record-version: found {quote(version)}, allowed is {_VERSION}")
+        raise ValueError(f"record-version: must be {_VERSION}, got {quote(version)}")
     text = fields.get("record-type", "")
     try:
         kind = MemberType(text)
     except ValueError as error:
-        raise ValueError(f"record-type: found {quote(text)}, allowed are {', '.join(MemberType)}") from error
+        raise ValueError(
+            f"record-type: unsupported type {quote(text)}; expected one of {', '.join(MemberType)}"
+        ) from error
     target = _decode_text_field(fields, "record-target")
     if kind is MemberType.SRV:
         numbers = (_parse_uint16(fields, f"record-srv-{name}") for name in ("priority", "weight", "port"))
@@ -156,27 +154,27 @@ def _decode_text_field(fields: Mapping[str, str], key: str) -> str:
     if encoded is None:
         raise ValueError(f"{key} is missing")
     if not _BASE64URL.match(encoded):
-        raise ValueError(f"{key}: found {quote(encoded)}, allowed is base64url without padding")
+        raise ValueError(f"{key}: must be base64url without padding, got {quote(encoded)}")
     try:
         return base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4)).decode()
     except (binascii.Error, UnicodeDecodeError) as error:
-        raise ValueError(f"{key}: found {quote(encoded)}, allowed is base64url of UTF-8") from error
+        raise ValueError(f"{key}: must be base64url-encoded UTF-8, got {quote(encoded)}") from error
 
 
 def _parse_uint16(fields: Mapping[str, str], key: str) -> int:
     text = fields.get(key, "")
     if not _UINT16.match(text) or int(text) > 0xFFFF:
-        raise ValueError(f"{key}: found {quote(text)}, allowed are 0 to 65535")
+        raise ValueError(f"{key}: must be between 0 and 65535, got {quote(text)}")
     return int(text)
 
 
 MAX_NAME_CHARS: Final = 300
-"""Longer than any marker name; what is longer is refused before it is looked at."""
+"""Exceeds the length of any valid marker name. Longer names are rejected before parsing."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Entry:
-    """A claim: `name` is a marker name, `value` a marker that tells its record. Sorted by both, as pages are."""
+    """An ownership entry: a marker's DNS name and text. Entries sort by name, then value."""
 
     name: str
     value: str
@@ -184,7 +182,7 @@ class Entry:
 
     @property
     def fqdn(self) -> Fqdn:
-        """The name of the record set that the claim is about."""
+        """The name of the owned record."""
         return Fqdn(self.name.removeprefix(f"{MARKER_LABEL}."))
 
     @property
@@ -197,24 +195,24 @@ class Entry:
 
 
 def parse_entry(name: str, value: str) -> Entry:
-    """Return an entry; raises FormatError for a name that is not normalized and for a marker that tells no record."""
+    """Parse an entry. Raises FormatError if the name is not canonical or the marker identifies no record."""
     if len(name) > MAX_NAME_CHARS:
-        raise FormatError(f"found a name of {len(name)} characters, allowed are {MAX_NAME_CHARS}")
+        raise FormatError(f"name has {len(name)} characters; the maximum is {MAX_NAME_CHARS}")
     parse_marker_name(name)
     marker = parse_marker(value)
     if marker is None:
-        raise FormatError(f"{quote(name)}: found the value {quote(value)}, allowed is a marker")
+        raise FormatError(f"{quote(name)}: value must be an ownership marker, got {quote(value)}")
     if not isinstance(marker, Marker):
-        raise FormatError(f"{quote(name)}: found a marker that does not tell which record is claimed: {marker.reason}")
+        raise FormatError(f"{quote(name)}: marker does not identify a record: {marker.reason}")
     return Entry(name, value, marker)
 
 
 def build_entry(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: Mapping[str, str] | None = None) -> Entry:
-    """Return the entry of a claim to one record; raises FormatError for what the format cannot carry."""
+    """Build the entry that assigns a record to `owner`. Raises FormatError if it cannot be represented."""
     marker = Marker(owner, member, tuple(sorted((metadata or {}).items())))
     return parse_entry(marker_name(fqdn), encode_marker(marker))
 
 
 def sorted_entries(entries: Iterable[Entry]) -> tuple[Entry, ...]:
-    """Return entries as snapshots have them: each once, by name and then by value."""
+    """Deduplicate entries and sort them in snapshot order."""
     return tuple(sorted(set(entries)))

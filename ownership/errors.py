@@ -1,60 +1,47 @@
-"""The errors of ownership: broken input, snapshots that cannot be, and backends in trouble.
-
-OwnershipError
-├── FormatError           octets that are no value of the format
-├── SnapshotTooLargeError claims that no snapshot can hold
-├── UnknownOwnerError     an owner of whom the zone tells nothing
-├── AmbiguousError        the zone does not say who owns what
-├── HistoryChangedError   somebody else wrote as this owner meanwhile
-└── BackendError          the zone could not be read or written
-    ├── UnavailableError    nothing was read, or certainly nothing was written
-    ├── RefusedError        the zone's server said no, and will again
-    ├── ConflictError       the zone is not as the writer saw it
-    └── OutcomeUnknownError a write was sent and no answer came
-"""
+"""Exceptions raised while reading or changing record ownership."""
 
 from __future__ import annotations
 
 
 class OwnershipError(Exception):
-    """Anything that keeps ownership from being told or changed; the message is for the person who runs the program."""
+    """The base class for ownership errors. Messages are suitable for users."""
 
 
 class FormatError(OwnershipError):
-    """Input that the format does not allow; the message names what was found and what is allowed."""
+    """The input violates the ownership format."""
 
 
 class SnapshotTooLargeError(OwnershipError):
-    """More claims, or longer ones, than a snapshot holds; nothing was written."""
+    """The entries do not fit in a snapshot. Nothing was written."""
 
 
 class UnknownOwnerError(OwnershipError):
-    """The zone tells nothing of this owner, so that there is nothing to end."""
+    """The zone has no snapshot or markers for the owner."""
 
 
 class AmbiguousError(OwnershipError):
-    """The zone's ownership cannot be told; nothing was written and nothing may be deleted."""
+    """Ownership cannot be determined, so no records may be deleted."""
 
 
 class HistoryChangedError(OwnershipError):
-    """The owner's manifests changed while a new one was prepared; reading again and trying again is safe."""
+    """Another writer changed this owner's manifests during a publish. It is safe to retry."""
 
 
 class BackendError(OwnershipError):
-    """A zone that cannot be worked with now."""
+    """The zone could not be read or written."""
 
 
 class UnavailableError(BackendError):
-    """A read that brought nothing, or a write that certainly changed nothing."""
+    """A read failed, or a write failed without changing the zone."""
 
 
 class RejectedError(BackendError):
-    """The server of the zone refuses, for want of permission for instance; nothing changed."""
+    """The server rejected the request, for example for lack of permission. Nothing changed."""
 
 
 class ConflictError(BackendError):
-    """The zone is not what the write was conditional on; nothing changed, and it is no evidence of who changed what."""
+    """A concurrent change made a precondition fail. This does not imply that another owner has the record."""
 
 
 class OutcomeUnknownError(BackendError):
-    """A write whose answer did not come: only reading back tells whether it happened."""
+    """A write may or may not have been applied. Read the zone to find out."""

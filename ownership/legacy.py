@@ -1,7 +1,7 @@
-"""Markers that stand in the zone as TXT records of their own: into snapshots and back.
+"""Migration between legacy markers (one TXT record per entry) and snapshots.
 
-Owns what is moved and the order that keeps every claim told by one form or the other at all times. Never moves another owner's
-markers, and never deletes a marker that does not tell its record.
+The new form is verified before the old one is deleted, so an interruption never loses ownership. Ambiguous
+markers and those of other owners are left unchanged.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn, relative_to, to_wire
 
 MAX_ATTEMPTS: Final = 4
-"""How often a marker is written while others change the markers of the same name."""
+"""Maximum attempts to write a marker when concurrent changes cause conflicts."""
 
 ProgressCallback = Callable[[str, int, int], None]
-"""Told of what is done, how much of it, and how much there is."""
+"""A callback that receives (label, completed count, total count)."""
 
 
 @dataclass(frozen=True, slots=True)
 class LegacyMarker:
-    """A marker in the zone; `claim` is what it says, or why that cannot be told."""
+    """A marker stored as its own TXT record, with the result of parsing it."""
 
     record: TxtRecord
     entry: Entry | AmbiguousMarker
@@ -39,7 +39,7 @@ class LegacyMarker:
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:
-    """What moving an owner's markers does: `moved` become entries, `unclear` stay where they are."""
+    """The markers that a migration moves into the snapshot, and the ambiguous ones that it leaves."""
 
     moved: tuple[LegacyMarker, ...]
     ambiguous: tuple[LegacyMarker, ...]
@@ -47,7 +47,7 @@ class MigrationPlan:
 
 @dataclass(frozen=True, slots=True)
 class MigrationResult:
-    """A migration that was made; `left` says why markers still stand that should not, empty when none do."""
+    """The result of a migration. `incomplete_reason` is set if migrated markers could not be deleted."""
 
     migration: MigrationPlan
     commit: CommitResult
@@ -57,23 +57,22 @@ class MigrationResult:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """A restoration that was made; `left` says why compact state still stands, empty when none does."""
+    """The result of a restore. `incomplete_reason` is set if the snapshot could not be deleted."""
 
     entries: tuple[Entry, ...]
     incomplete_reason: str = ""
 
 
-def no_progress(_what: str, _done: int, _total: int) -> None:
-    """Tell nobody."""
+def no_progress(_what: str, _done: int, _total: int) -> None: ...
 
 
 def parse_markers(records: Iterable[TxtRecord]) -> tuple[LegacyMarker, ...]:
-    """Return the markers among TXT values, sorted; other values are none of our business."""
+    """Parse and sort the markers in `records`, ignoring other TXT values."""
     return tuple(found for record in sorted(set(records)) if (found := _parse_legacy_marker(record)) is not None)
 
 
 async def fetch_markers(backend: Backend, names: Iterable[Fqdn]) -> tuple[LegacyMarker, ...]:
-    """Return the markers about these names, which need not be all of the zone; raises BackendError."""
+    """Read the legacy markers for the given record names. Raises BackendError."""
     records: list[TxtRecord] = []
     for fqdn in dict.fromkeys(names):
         name = Fqdn(marker_name(fqdn))
@@ -83,7 +82,7 @@ async def fetch_markers(backend: Backend, names: Iterable[Fqdn]) -> tuple[Legacy
 
 
 def plan_migration(markers: Iterable[LegacyMarker], owner: OwnerID) -> MigrationPlan:
-    """Return what moving the owner's markers would do."""
+    """Split the owner's markers into those that can be migrated and those that are ambiguous."""
     own = [marker for marker in markers if marker.owner == owner]
     moved = tuple(marker for marker in own if isinstance(marker.entry, Entry))
     return MigrationPlan(moved, tuple(marker for marker in own if not isinstance(marker.entry, Entry)))
@@ -92,27 +91,27 @@ def plan_migration(markers: Iterable[LegacyMarker], owner: OwnerID) -> Migration
 async def migrate(
     backend: Backend, owner: OwnerID, markers: Sequence[LegacyMarker], progress: ProgressCallback = no_progress
 ) -> MigrationResult:
-    """Copy the owner's markers into its snapshot, read that back, and only then delete exactly these markers.
+    """Copy the owner's markers into its snapshot, verify the snapshot, then delete the markers.
 
-    Raises what `Publisher.claim` raises, and then no marker is deleted.
+    Errors from `Publisher.add` propagate before any marker is deleted.
     """
     migration = plan_migration(markers, owner)
     entries = [marker.entry for marker in migration.moved if isinstance(marker.entry, Entry)]
     commit = await Publisher(backend, owner).add(entries) if entries else CommitResult(None)
     state = await read_state(backend, (owner,))
     if not state.may_delete:
-        return MigrationResult(migration, commit, 0, f"nothing is deleted in {state.zone} while {state.ambiguities[0]}")
+        return MigrationResult(migration, commit, 0, state.deletion_blocked_reason)
     snapshot = state.get_snapshot(owner)
     published = frozenset(snapshot.entries) if snapshot is not None else frozenset()
     if not published.issuperset(entries):
-        return MigrationResult(migration, commit, 0, "the snapshot lost claims again before their markers were deleted")
+        return MigrationResult(migration, commit, 0, "entries were concurrently removed from the snapshot")
     return MigrationResult(migration, commit, *await delete_markers(backend, migration.moved, progress))
 
 
 async def delete_markers(
     backend: Backend, markers: Sequence[LegacyMarker], progress: ProgressCallback = no_progress
 ) -> tuple[int, str]:
-    """Delete exactly these markers; returns how many were, and why others are left, or nothing."""
+    """Delete markers until one fails. Return the number deleted and the error message, or "" on success."""
     for done, marker in enumerate(markers):
         try:
             await delete_and_verify(backend, *marker.record)
@@ -123,24 +122,24 @@ async def delete_markers(
 
 
 def plan_restoration(state: ZoneState, owner: OwnerID) -> tuple[TxtRecord, ...]:
-    """Return the markers that restoring writes, present ones too.
+    """Return the marker records for all of the owner's entries, including any that already exist.
 
-    Raises AmbiguousError when the zone does not allow deletions, and FormatError for a claim that no record of the zone can mark.
+    Raises AmbiguousError if deletions are blocked, or FormatError if a marker name is invalid in the zone.
     """
     if not state.may_delete:
-        raise AmbiguousError(f"nothing is deleted in {state.zone} while {state.ambiguities[0]}")
+        raise AmbiguousError(state.deletion_blocked_reason)
     snapshot = state.get_snapshot(owner)
     entries = snapshot.entries if snapshot is not None else ()
     for entry in entries:
         if not fits_zone(Fqdn(entry.name), state.zone):
-            raise FormatError(f"found the claim {quote(entry.name)}, for which {state.zone} has no room for a marker")
+            raise FormatError(f"marker name {quote(entry.name)} is too long or outside zone {state.zone}")
     return tuple(TxtRecord(Fqdn(entry.name), entry.value.encode()) for entry in entries)
 
 
 async def restore(backend: Backend, owner: OwnerID, progress: ProgressCallback = no_progress) -> RestoreResult:
-    """Write a marker for each of the owner's claims, read all of them back, and only then remove the compact state.
+    """Write a legacy marker for each of the owner's entries, verify the markers, then delete the snapshot.
 
-    Raises BackendError, AmbiguousError and FormatError while the compact state still stands.
+    Raises BackendError, AmbiguousError or FormatError. No ownership is lost on failure.
     """
     state = await read_state(backend, (owner,))
     records = plan_restoration(state, owner)
@@ -153,14 +152,14 @@ async def restore(backend: Backend, owner: OwnerID, progress: ProgressCallback =
     if isinstance(backend, LegacyDiscovery):
         await backend.restore_legacy_discovery(snapshot.entries)
     if missing := await _find_missing(backend, records):
-        raise ConflictError(f"{missing[0].name}: a marker that was written is gone again")
-    # An empty snapshot makes what was there a predecessor, which clean-up removes however often it is interrupted.
+        raise ConflictError(f"{missing[0].name}: a restored marker was deleted concurrently")
+    # Publish an empty snapshot first, so that the normal, resumable cleanup deletes the old pages.
     commit = await Publisher(backend, owner).remove(snapshot.entries)
     return RestoreResult(sorted_entries(snapshot.entries), await _remove_empty_manifest(backend, owner, commit.cleanup))
 
 
 async def _remove_empty_manifest(backend: Backend, owner: OwnerID, cleaned: CleanupResult) -> str:
-    """Delete the last manifest, of a snapshot without claims; returns why it still stands, or nothing."""
+    """Delete the manifest of an empty snapshot. Return the reason for keeping it, or "" on success."""
     if cleaned.incomplete_reason:
         return cleaned.incomplete_reason
     state = await read_state(backend, (owner,))
@@ -168,7 +167,7 @@ async def _remove_empty_manifest(backend: Backend, owner: OwnerID, cleaned: Clea
     if snapshot is None:
         return ""
     if snapshot.entries or not state.may_delete:
-        return f"{quote(owner)} has claims again, or nothing may be deleted in {state.zone}"
+        return f"owner {quote(owner)} has new entries, or ownership in {state.zone} has become ambiguous"
     try:
         await remove_manifest(backend, state, snapshot.sealed)
     except BackendError as error:
@@ -196,7 +195,7 @@ async def _find_missing(backend: Backend, records: Sequence[TxtRecord]) -> list[
 
 
 def fits_zone(name: Fqdn, zone: Fqdn) -> bool:
-    """Say whether a record of the zone can have this name."""
+    """Return whether `name` is a valid DNS name within `zone`."""
     try:
         to_wire(name)
     except ValueError:
@@ -211,7 +210,7 @@ def _parse_legacy_marker(record: TxtRecord) -> LegacyMarker | None:
         return None if found is None else LegacyMarker(record, found)
     try:
         if value.encode() != record.value:
-            raise FormatError("found octets that are not UTF-8")
+            raise FormatError("marker is not valid UTF-8")
         return LegacyMarker(record, parse_entry(record.name, value))
     except FormatError as error:
         return LegacyMarker(record, AmbiguousMarker(found.owner, str(error)))

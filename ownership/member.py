@@ -1,7 +1,4 @@
-"""One record of a record set, told apart from the others of its set as ownership needs it.
-
-Owns which spellings mean the same record, and how record bodies become members. Never owns a TTL.
-"""
+"""Members: the individual records of a record set, identified by type and data but not TTL."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from zonemodel.records.model import normalize_name
 
 
 class MemberType(StrEnum):
-    """The record types that a marker can carry."""
+    """The record types that the ownership format supports."""
 
     A = "A"
     AAAA = "AAAA"
@@ -32,7 +29,7 @@ class MemberType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Srv:
-    """The numbers of a service record (RFC 2782), each 0 to 65535."""
+    """The 16-bit numeric fields of an SRV record (RFC 2782)."""
 
     priority: int
     weight: int
@@ -50,9 +47,9 @@ class Https:
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A record; `target` is its data as text: `PREFERENCE EXCHANGE` for MX, `FLAGS TAG VALUE` for CAA.
+    """One record. `target` is its data as text, such as `PREFERENCE EXCHANGE` for MX or `FLAGS TAG VALUE` for CAA.
 
-    `srv` is there exactly for SRV, `https` exactly for HTTPS.
+    `srv` and `https` are set only for records of those types.
     """
 
     type: MemberType
@@ -77,7 +74,7 @@ class Member:
 
     @property
     def identity(self) -> Member:
-        """The same record in the spelling that all of its spellings have in common."""
+        """The canonical form of the record, for comparisons."""
         https = self.https
         if https is not None:
             https = Https(https.priority, normalize_name(https.target_name), https.alpn)
@@ -86,7 +83,7 @@ class Member:
 
     @property
     def is_valid(self) -> bool:
-        """Whether a record of the type can have this target; of a claim to one that none can have it is not known what is meant."""
+        """Whether `target` is valid for the record type. An invalid target makes ownership ambiguous."""
         model = _TARGET_MODELS.get(self.type)
         try:
             return model is None or bool(model.to_rdata(model.from_text(self.target)))
@@ -99,7 +96,7 @@ _TARGET_MODELS: Final = {**MODELS, "SRV": RecordType.CNAME.model}
 
 
 def members_of(bodies: RecordBodies) -> Iterator[Member]:
-    """Yield the records of the body that is present."""
+    """Yield a member for each record in `bodies`."""
     for record_type in present_body_types(bodies):
         for value in record_values(record_type, bodies):
             yield Member.from_text(record_type, record_type.model.to_text(value))

@@ -1,12 +1,7 @@
-"""What a committed snapshot leaves behind: predecessors and the pages that only they need.
+"""Crash-safe publication of ownership snapshots.
 
-Owns the order, oldest first and pages before their manifest, so that a manifest stands until its pages are gone. Never touches pages
-that no visible manifest names: somebody may be about to commit them.
-
-The writer: makes an owner's claims the ones that a zone tells, and survives being cut off anywhere.
-
-Owns the order of steps: read, stage pages, read them back, see that nobody else wrote as this owner, publish the manifest, read it
-back, clean up. Each step does nothing when it has been done already, so that starting again is how one resumes.
+A publish writes new pages, then the manifest, then deletes superseded revisions. Every step is verified and
+idempotent. Pages that no manifest lists are never deleted, because another writer may be about to commit them.
 """
 
 from __future__ import annotations
@@ -26,7 +21,7 @@ from ownership.state import ZoneState, group_manifests, list_states, read_state,
 
 @dataclass(frozen=True, slots=True)
 class CleanupResult:
-    """What was removed, and why something is `left` for the next time, empty when nothing is."""
+    """The number of manifests and pages deleted. `incomplete_reason` is set if some remain."""
 
     manifests: int = 0
     pages: int = 0
@@ -34,12 +29,12 @@ class CleanupResult:
 
 
 async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID) -> CleanupResult:
-    """Remove an owner's predecessors; failures are told in the result, and what was committed holds all the same."""
+    """Delete superseded revisions, oldest first and pages before manifests. Failures are reported in the result."""
     found = state.owners.get(owner)
     if found is None or not found.chain.predecessors:
         return CleanupResult()
     if not state.may_delete:
-        return CleanupResult(incomplete_reason=f"nothing is deleted in {state.zone} while {state.ambiguities[0]}")
+        return CleanupResult(incomplete_reason=state.deletion_blocked_reason)
     manifests = pages = 0
     for predecessor in found.chain.predecessors:
         try:
@@ -53,7 +48,7 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID) -> Cleanu
 
 
 async def remove_page(backend: Backend, owner: OwnerID, digest: Digest) -> int:
-    """Delete a page, and nothing else that stands at its name; returns how many values that were. Raises BackendError."""
+    """Delete a page, keeping other TXT values at its name. Return the number deleted. Raises BackendError."""
     name = page_name(backend.zone, owner, digest)
     values = [value for value in await backend.read_txt(name) if compute_digest(value) == digest]
     for value in values:
@@ -69,15 +64,15 @@ async def remove_manifest(backend: Backend, state: ZoneState, sealed: EncodedMan
 
 
 MAX_ATTEMPTS: Final = 8
-"""How often a manifest is offered while other owners change the name that they share."""
+"""Maximum publish attempts when other owners concurrently change the shared manifest name."""
 
 EntryUpdate = Callable[[tuple[Entry, ...]], Iterable[Entry]]
-"""Returns the claims wanted, given those that hold."""
+"""A function that computes the desired entries from the current ones."""
 
 
 @dataclass(frozen=True, slots=True)
 class CommitResult:
-    """What holds now; `snapshot` is None only where an owner without claims had none to withdraw."""
+    """The result of a publish. `snapshot` is None if the owner had none and nothing needed to be written."""
 
     snapshot: Snapshot | None
     changed: bool = False
@@ -87,31 +82,26 @@ class CommitResult:
 
 
 class Publisher:
-    """Writes as one owner to one zone.
+    """A writer of one owner's snapshots in one zone.
 
-    At most one publisher of an owner may be at work in a zone; when there are two, one of them raises HistoryChangedError or, at
-    worst, the zone becomes ambiguous. Publishers of different owners may be at work at once.
+    Different owners can publish concurrently. Concurrent publishers for the same owner cause HistoryChangedError
+    or, at worst, ambiguous ownership.
 
-    All methods raise BackendError, AmbiguousError when the owner's claims cannot be told, HistoryChangedError, and for claims that
-    do not fit SnapshotTooLargeError or FormatError; in each case the claims that held before hold still, or, after
-    OutcomeUnknownError, the new ones do. Calling again is always safe.
+    Methods raise subclasses of OwnershipError and are always safe to retry. After an error the previous snapshot
+    is still in effect, except that after OutcomeUnknownError the new one may be.
     """
 
     def __init__(self, backend: Backend, owner: OwnerID) -> None:
-        """Raises FormatError for an owner ID that the format cannot carry."""
         self._backend = backend
         self._owner = parse_owner_id(owner)
 
     async def publish(self, entries: Iterable[Entry]) -> CommitResult:
-        """Make these the owner's claims, all of them; none leave an empty snapshot."""
+        """Replace all of the owner's entries. No entries results in an empty snapshot."""
         desired = tuple(entries)
         return await self._commit(lambda _: desired)
 
     async def update(self, added: Iterable[Entry], removed: Iterable[Entry]) -> CommitResult:
-        """Add claims and take others back in one revision; what is in both is added.
-
-        To be called between the writes: claims have to come before what they are about, and go after it.
-        """
+        """Add and remove entries in one revision. An entry in both arguments is added."""
         desired, to_remove = tuple(added), frozenset(removed)
         return await self._commit(
             lambda current: (*(entry for entry in current if entry not in to_remove), *desired),
@@ -119,15 +109,15 @@ class Publisher:
         )
 
     async def add(self, entries: Iterable[Entry]) -> CommitResult:
-        """Add claims; to be called before the first write to what is claimed."""
+        """Add entries. Call this before creating their records."""
         return await self.update(entries, ())
 
     async def remove(self, entries: Iterable[Entry]) -> CommitResult:
-        """Take claims back; to be called after the last delete of what was claimed."""
+        """Remove entries. Call this after deleting their records."""
         return await self.update((), entries)
 
     async def _commit(self, change: EntryUpdate, *, skip_if_absent: bool = False) -> CommitResult:
-        """Try until no other owner is in the way; every attempt begins with reading."""
+        """Publish a change, rereading the zone and retrying on conflict."""
         for _ in range(MAX_ATTEMPTS - 1):
             try:
                 return await self._attempt(change, skip_if_absent)
@@ -150,7 +140,7 @@ class Publisher:
         return CommitResult(snapshot, True, written, len(snapshot.pages) - written, cleanup)
 
     async def _stage(self, snapshot: Snapshot, previous: Snapshot | None) -> int:
-        """Write the pages that are not there yet; returns how many belong to this snapshot and not to the one before."""
+        """Write any missing pages and return the number that are new in this revision."""
         known = {page.digest for page in previous.pages} if previous is not None else set()
         new_pages = [page for page in snapshot.pages if page.digest not in known]
         for page in new_pages:
@@ -164,10 +154,12 @@ class Publisher:
             await add_and_verify(self._backend, name, page.value, existing)
 
     async def _write_manifest(self, snapshot: Snapshot, state: ZoneState) -> None:
-        """Publish the manifest if nobody has written as this owner since `state` was read."""
+        """Write the manifest, unless the owner's manifests have changed since `state` was read."""
         listing = await list_states(self._backend, (self._owner,))
         if self._own_manifests(listing) != self._own_manifests(state.listing):
-            raise HistoryChangedError(f"{state.zone}: somebody else published as {quote(self._owner)}")
+            raise HistoryChangedError(
+                f"{state.zone}: another writer concurrently published as owner {quote(self._owner)}"
+            )
         name = shared_state_name(state.zone)
         if self._backend.enumerates:
             name = owner_state_name(state.zone, self._owner)
@@ -175,17 +167,17 @@ class Publisher:
         await add_and_verify(self._backend, name, snapshot.sealed.value, seen)
 
     async def _confirm(self, snapshot: Snapshot) -> CleanupResult:
-        """See that the snapshot is the one that readers select, then clean up."""
+        """Verify that the new snapshot is current, then delete superseded revisions."""
         state = await read_state(self._backend, (self._owner,))
         found = state.get_snapshot(self._owner)
         if found is None or found.sealed.digest != snapshot.sealed.digest:
             raise OutcomeUnknownError(
-                f"{state.zone}: another revision of {quote(self._owner)} is there than was published"
+                f"{state.zone}: another revision of owner {quote(self._owner)} is current after publishing"
             )
         return await clean_up(self._backend, state, self._owner)
 
     def _own_manifests(self, listing: Iterable[TxtRecord]) -> set[bytes]:
-        """The owner's manifests, and what might be one."""
+        """Return the owner's manifest values, plus invalid values that could belong to it."""
         texts = list(listing)
         found = group_manifests(self._backend.zone, texts)
         own = {sealed.value for sealed in found.manifests.get(self._owner, ())}

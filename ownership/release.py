@@ -1,7 +1,6 @@
-"""The end of an owner: its claims are taken back, or become another owner's, and the records that they are about stay.
+"""Release or transfer of a retired owner's entries, without changing the owned records.
 
-Owns the order in which claims change hands, so that at any time somebody has them. Never deletes a record, nor a marker that does not tell
-its record, and ends nothing in a zone that does not tell everything.
+A transfer adds entries to the new owner before removing them from the old one, so no record is ever unowned.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from zonemodel.name import Fqdn
 
 @dataclass(frozen=True, slots=True)
 class ReleasePlan:
-    """What the end of an owner is: the claims of its snapshot and its `markers` go, `unclear` ones stay."""
+    """The snapshot entries and legacy markers that a release removes, and the ambiguous markers that it leaves."""
 
     entries: tuple[Entry, ...]
     markers: tuple[LegacyMarker, ...]
@@ -30,14 +29,14 @@ class ReleasePlan:
 
     @property
     def all_entries(self) -> tuple[Entry, ...]:
-        """Everything that the owner claims as far as it is told, sorted."""
+        """The sorted entries from both the snapshot and the legacy markers."""
         marked = (marker.entry for marker in self.markers if isinstance(marker.entry, Entry))
         return sorted_entries((*self.entries, *marked))
 
 
 @dataclass(frozen=True, slots=True)
 class ReleaseResult:
-    """An owner's end; `left` says why it is not complete, empty when it is."""
+    """The result of a release. `incomplete_reason` is set if it did not finish."""
 
     plan: ReleasePlan
     deleted: int = 0
@@ -45,21 +44,21 @@ class ReleaseResult:
 
 
 def plan_release(state: ZoneState, markers: Iterable[LegacyMarker], owner: OwnerID) -> ReleasePlan:
-    """Return what ending an owner does. Raises AmbiguousError when the zone allows no deletions, UnknownOwnerError."""
+    """Plan the release of an owner's entries. Raises AmbiguousError or UnknownOwnerError."""
     if not state.may_delete:
-        raise AmbiguousError(f"nothing is ended in {state.zone} while {state.ambiguities[0]}")
+        raise AmbiguousError(state.deletion_blocked_reason)
     found = tuple(markers)
     snapshot, marked = state.get_snapshot(owner), plan_migration(found, owner)
     if snapshot is None and not marked.moved and not marked.ambiguous:
         others = ", ".join(map(quote, sorted({*state.owners, *(marker.owner for marker in found)})))
-        raise UnknownOwnerError(f"{state.zone} tells nothing of the owner {quote(owner)}, but of {others or 'none'}")
+        raise UnknownOwnerError(f"zone {state.zone} has no owner {quote(owner)}; known owners: {others or 'none'}")
     return ReleasePlan(snapshot.entries if snapshot is not None else (), marked.moved, marked.ambiguous)
 
 
 async def preview_release(
     backend: Backend, owner: OwnerID, markers: Iterable[LegacyMarker], to: OwnerID | None = None
 ) -> ReleasePlan:
-    """Return what `release` would do; raises what it raises before it writes anything."""
+    """Read the zone and return the release plan, without writing anything."""
     return plan_release(await read_state(backend, _owners(owner, to)), markers, owner)
 
 
@@ -70,12 +69,12 @@ async def release(
     to: OwnerID | None = None,
     progress: ProgressCallback = no_progress,
 ) -> ReleaseResult:
-    """End an owner: have `to` claim what it claims, if anybody shall, then withdraw its claims, then delete its markers.
+    """Copy the owner's entries to `to`, if given, then remove its entries and legacy markers.
 
-    Raises what `plan_release` and the methods of `Publisher` raise; calling again is always safe.
+    Raises OwnershipError. It is always safe to retry.
     """
     if to == owner:
-        raise FormatError(f"found {quote(owner)} twice, allowed is to hand claims to another owner")
+        raise FormatError(f"cannot transfer entries from owner {quote(owner)} to itself")
     owners = _owners(owner, to)
     state = await read_state(backend, owners)
     plan = plan_release(state, markers, owner)
@@ -84,14 +83,15 @@ async def release(
         state = await read_state(backend, owners)
         if _entries_to_transfer(plan, state, to):
             return ReleaseResult(
-                plan, incomplete_reason=f"{quote(to)} lost claims again before those of {quote(owner)} were withdrawn"
+                plan,
+                incomplete_reason=f"entries transferred from {quote(owner)} were concurrently removed from {quote(to)}",
             )
     commit = await Publisher(backend, owner).remove(plan.entries)
     if commit.cleanup.incomplete_reason:
         return ReleaseResult(plan, incomplete_reason=commit.cleanup.incomplete_reason)
     state = await read_state(backend, owners)
     if not state.may_delete:
-        return ReleaseResult(plan, incomplete_reason=f"nothing is deleted in {state.zone} while {state.ambiguities[0]}")
+        return ReleaseResult(plan, incomplete_reason=state.deletion_blocked_reason)
     return ReleaseResult(plan, *await delete_markers(backend, plan.markers, progress))
 
 
@@ -100,7 +100,7 @@ def _owners(owner: OwnerID, to: OwnerID | None) -> tuple[OwnerID, ...]:
 
 
 def _entries_to_transfer(plan: ReleasePlan, state: ZoneState, to: OwnerID) -> list[Entry]:
-    """Return the claims that another owner has to make so that it claims all of these records."""
+    """Build entries for the released records that `to` does not own yet."""
     snapshot = state.get_snapshot(to)
     known = {_identity(entry) for entry in snapshot.entries} if snapshot is not None else set[tuple[Fqdn, Member]]()
     return [

@@ -1,11 +1,6 @@
-"""Which of an owner's visible manifests holds: the newest of one unbroken chain, or none for a reason.
+"""Reading a zone's ownership state and selecting each owner's current manifest.
 
-Pure. Never guesses: two possible answers are no answer.
-
-What a zone says about its owners: gathered by reads, judged without any.
-
-Owns the two equal listings that a snapshot needs. Never writes. What cannot be read or understood becomes a fault, never an
-absence.
+Invalid or conflicting data is reported as an ambiguity, never as an absence of ownership.
 """
 
 from __future__ import annotations
@@ -26,19 +21,19 @@ from zonemodel.name import Fqdn
 
 
 class BrokenChainReason(StrEnum):
-    """Why no manifest can be selected."""
+    """The reason why an owner's manifests do not form a single history."""
 
     COMPETING_CHILDREN = "CompetingChildren"
-    """Two manifests follow the same one."""
+    """Two manifests have the same predecessor."""
     UNRELATED_HISTORIES = "UnrelatedHistories"
-    """Manifests of one owner that do not follow from one another."""
+    """The manifests are not linked by their `previous` digests."""
     REVISION_GAP = "RevisionGap"
-    """Revisions are missing between those that are visible."""
+    """The revision numbers are not consecutive."""
 
 
 @dataclass(frozen=True, slots=True)
 class Chain:
-    """The selected manifest, and those before it that are still visible, oldest first."""
+    """An owner's current manifest and its undeleted predecessors, oldest first."""
 
     selected: EncodedManifest
     predecessors: tuple[EncodedManifest, ...] = ()
@@ -46,17 +41,14 @@ class Chain:
 
 @dataclass(frozen=True, slots=True)
 class BrokenChain:
-    """No manifest holds; `detail` names revisions and digests."""
+    """A manifest history with no clear current revision. `detail` lists the revisions and digests involved."""
 
     reason: BrokenChainReason
     detail: str
 
 
 def select_chain(manifests: Iterable[EncodedManifest]) -> Chain | BrokenChain | None:
-    """Return the chain that the manifests of one owner form, None when there are none.
-
-    The same manifest at two names counts once.
-    """
+    """Order one owner's manifests into a chain, ignoring duplicates. Return None if there are none."""
     visible = {each.digest: each for each in manifests}
     if not visible:
         return None
@@ -64,7 +56,9 @@ def select_chain(manifests: Iterable[EncodedManifest]) -> Chain | BrokenChain | 
     parent, count = children.most_common(1)[0]
     if count > 1 and parent:
         siblings = sorted(_format_revision(each) for each in visible.values() if each.manifest.previous == parent)
-        return BrokenChain(BrokenChainReason.COMPETING_CHILDREN, f"{' and '.join(siblings)} follow {parent[:12]}")
+        return BrokenChain(
+            BrokenChainReason.COMPETING_CHILDREN, f"{' and '.join(siblings)} have the same predecessor {parent[:12]}"
+        )
     ordered = sorted(visible.values(), key=lambda each: (each.manifest.revision, each.digest))
     for each in ordered:
         before = visible.get(each.manifest.previous)
@@ -75,14 +69,14 @@ def select_chain(manifests: Iterable[EncodedManifest]) -> Chain | BrokenChain | 
     for before, after in pairwise(ordered):
         pair = f"{_format_revision(before)} and {_format_revision(after)}"
         if after.manifest.revision > before.manifest.revision + 1:
-            return BrokenChain(BrokenChainReason.REVISION_GAP, f"nothing is visible between {pair}")
+            return BrokenChain(BrokenChainReason.REVISION_GAP, f"revisions are missing between {pair}")
         if after.manifest.previous != before.digest:
-            return BrokenChain(BrokenChainReason.UNRELATED_HISTORIES, f"{pair} do not follow from one another")
+            return BrokenChain(BrokenChainReason.UNRELATED_HISTORIES, f"{pair} belong to different histories")
     return Chain(ordered[-1], tuple(ordered[:-1]))
 
 
 def unused_pages(predecessor: EncodedManifest, selected: EncodedManifest) -> tuple[Digest, ...]:
-    """Return the pages of a predecessor that the selected snapshot does without."""
+    """Return the digests of pages that `predecessor` uses and `selected` does not."""
     kept = set(selected.manifest.pages)
     return tuple(each for each in predecessor.manifest.pages if each not in kept)
 
@@ -92,24 +86,24 @@ def _format_revision(sealed: EncodedManifest) -> str:
 
 
 MAX_LISTINGS: Final = 6
-"""How often a zone is listed when it changes meanwhile."""
+"""Maximum number of manifest listings made to obtain two consecutive identical ones."""
 
 
 class AmbiguityReason(StrEnum):
-    """Why the ownership of a zone, or of one owner, cannot be told."""
+    """The reason why ownership cannot be determined."""
 
     COMPETING_CHILDREN = BrokenChainReason.COMPETING_CHILDREN.value
     UNRELATED_HISTORIES = BrokenChainReason.UNRELATED_HISTORIES.value
     REVISION_GAP = BrokenChainReason.REVISION_GAP.value
     INVALID_MANIFEST = "InvalidManifest"
-    """A value at a name of manifests that is none, or not this owner's."""
+    """A manifest is malformed or stored under another owner's name."""
     INVALID_PAGES = "InvalidPages"
-    """The selected snapshot's pages are missing, tampered with or no pages."""
+    """A page of the current snapshot is missing or corrupt."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ambiguity:
-    """One reason; `owner` is None where it cannot be told, `digits` those of the name of manifests where it was found."""
+    """A problem in the ownership data. `owner` is None if unknown; `name_hash` comes from the manifest's DNS name."""
 
     reason: AmbiguityReason
     owner: OwnerID | None
@@ -117,7 +111,7 @@ class Ambiguity:
     name_hash: str = ""
 
     def affects(self, owner: OwnerID) -> bool:
-        """Whether this owner's claims may be other ones than can be read."""
+        """Return whether the problem could involve this owner's entries."""
         if self.name_hash and self.name_hash == owner_hash(owner):
             return True
         return self.owner == owner if self.owner is not None else not self.name_hash
@@ -129,7 +123,7 @@ class Ambiguity:
 
 @dataclass(frozen=True, slots=True)
 class OwnerState:
-    """One owner whose chain holds, with what it claims."""
+    """An owner's valid manifest chain and current snapshot."""
 
     chain: Chain
     snapshot: Snapshot
@@ -137,10 +131,7 @@ class OwnerState:
 
 @dataclass(frozen=True, slots=True)
 class ZoneState:
-    """Every owner of a zone that holds, and what keeps others from being told.
-
-    `listing` is everything that stood at the names of manifests, sorted.
-    """
+    """A zone's valid snapshots and ambiguities. `listing` contains the sorted TXT records at all manifest names."""
 
     zone: Fqdn
     owners: Mapping[OwnerID, OwnerState]
@@ -149,13 +140,20 @@ class ZoneState:
 
     @property
     def may_delete(self) -> bool:
-        """Whether anything may be deleted in the zone: one owner that cannot be told is enough to keep everything."""
+        """Whether deletions are allowed. Any ambiguity blocks all deletions in the zone."""
         return not self.ambiguities
 
+    @property
+    def deletion_blocked_reason(self) -> str:
+        """The message that explains why `may_delete` is false."""
+        return f"deletions in {self.zone} are blocked by ambiguous ownership: {self.ambiguities[0]}"
+
     def get_snapshot(self, owner: OwnerID) -> Snapshot | None:
-        """Return what an owner claims, None when it never claimed anything; raises AmbiguousError when that cannot be told."""
+        """Return the owner's current snapshot, or None if it has none. Raises AmbiguousError."""
         if reasons := [str(ambiguity) for ambiguity in self.ambiguities if ambiguity.affects(owner)]:
-            raise AmbiguousError(f"{self.zone}: the claims of {quote(owner)} cannot be told: {'; '.join(reasons)}")
+            raise AmbiguousError(
+                f"{self.zone}: the entries of owner {quote(owner)} are ambiguous: {'; '.join(reasons)}"
+            )
         state = self.owners.get(owner)
         return None if state is None else state.snapshot
 
@@ -169,9 +167,10 @@ class Listing:
 
 
 async def read_state(backend: Backend, owners: Collection[OwnerID] = ()) -> ZoneState:
-    """Return the state of a zone; raises BackendError when it cannot be read, ConflictError when it never holds still.
+    """Read a consistent view of the zone's ownership.
 
-    `owners` are those whose own manifest names are looked at where the zone cannot be enumerated.
+    If the backend cannot list names, only the shared name and the names of `owners` are read. Raises
+    BackendError, or specifically ConflictError if the manifests keep changing.
     """
     listing = await list_states(backend, owners)
     for _ in range(MAX_LISTINGS - 1):
@@ -181,16 +180,16 @@ async def read_state(backend: Backend, owners: Collection[OwnerID] = ()) -> Zone
         if relisted == listing:
             return ZoneState(backend.zone, states, (*found.ambiguities, *ambiguities), listing)
         listing = relisted
-    raise ConflictError(f"{backend.zone}: manifests came or went between each two of {MAX_LISTINGS} listings")
+    raise ConflictError(f"{backend.zone}: ownership manifests kept changing during {MAX_LISTINGS} reads")
 
 
 async def list_states(backend: Backend, owners: Collection[OwnerID]) -> tuple[TxtRecord, ...]:
-    """Return everything at the names of manifests, sorted."""
+    """Return the sorted TXT records at the manifest names."""
     return tuple(sorted(set(await backend.list_states(owners))))
 
 
 def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
-    """Return the manifests by owner; what is no manifest, or stands at another owner's name, is a fault."""
+    """Decode manifests and group them by owner, reporting invalid or misplaced ones as ambiguities."""
     manifests: dict[OwnerID, list[EncodedManifest]] = defaultdict(list)
     ambiguities: list[Ambiguity] = []
     for text in listing:
@@ -202,7 +201,7 @@ def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
             continue
         owner = sealed.manifest.owner
         if name_hash not in {"", owner_hash(owner)}:
-            detail = f"its manifest stands at {text.name}, the name of another owner"
+            detail = f"the manifest is stored at {text.name}, the name of another owner"
             ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, owner, detail, name_hash))
         else:
             manifests[owner].append(sealed)
@@ -225,7 +224,7 @@ async def _read_owners(backend: Backend, found: Listing) -> tuple[dict[OwnerID, 
 
 
 async def read_snapshot(backend: Backend, sealed: EncodedManifest) -> Snapshot:
-    """Return the snapshot of a manifest; raises FormatError when its pages do not make one, and BackendError."""
+    """Fetch a manifest's pages and assemble the snapshot. Raises FormatError or BackendError."""
     owner = sealed.manifest.owner
     values: dict[Digest, bytes] = {}
     for digest in sealed.manifest.pages:
@@ -233,5 +232,5 @@ async def read_snapshot(backend: Backend, sealed: EncodedManifest) -> Snapshot:
         found = await backend.read_txt(name)
         values.update((digest, value) for value in found if compute_digest(value) == digest)
         if digest not in values and found:
-            raise FormatError(f"{name}: found no page with the digest {digest}")
+            raise FormatError(f"{name}: no TXT value matches page digest {digest}")
     return assemble_snapshot(sealed, values)

@@ -17,7 +17,7 @@ from zonemodel.name import Fqdn
 
 
 class OwnerKind(StrEnum):
-    """Who claims a record set."""
+    """A record set's ownership, relative to the current owner."""
 
     SELF = "Me"
     OTHER = "Other"
@@ -41,10 +41,10 @@ class RecordSetOwnership:
 
 
 class ZoneOwnership:
-    """Who owns what in a zone, as one owner sees it; `may_delete` is False while anybody's claims cannot be told."""
+    """A zone's ownership entries, from both snapshots and legacy markers."""
 
     def __init__(self, state: ZoneState, owner_id: OwnerID, markers: Iterable[LegacyMarker] = ()) -> None:
-        """`markers` are those of the names that will be asked about, in zones that have any."""
+        """Build the index. `markers` must include the legacy markers of every name that will be looked up."""
         self.state = state
         self.owner_id = owner_id
         self._entries: dict[tuple[Fqdn, MemberType], list[Entry]] = defaultdict(list)
@@ -64,7 +64,7 @@ class ZoneOwnership:
         return self.state.may_delete
 
     def lookup(self, fqdn: Fqdn, kind: MemberType) -> RecordSetOwnership:
-        """Return who owns a record set."""
+        """Return the ownership of a record set."""
         entries = self._entries.get((fqdn, kind), ())
         others = tuple(sorted({entry.owner for entry in entries if entry.owner != self.owner_id}))
         members = frozenset(entry.marker.member.identity for entry in entries if entry.owner == self.owner_id)
@@ -77,40 +77,40 @@ class ZoneOwnership:
         return RecordSetOwnership(owner_kind, others, members, foreign_members, ambiguity)
 
     def own_entries(self, fqdn: Fqdn, kind: MemberType) -> tuple[Entry, ...]:
-        """Return my claims to a record set, sorted: what to withdraw once it is gone.
+        """Return this owner's sorted entries for a record set.
 
-        Those that markers of the zone tell are among them; withdrawing does not delete markers, migrating does.
+        This includes entries from legacy markers, which `Publisher.remove` does not delete.
         """
         return sorted_entries(entry for entry in self._entries.get((fqdn, kind), ()) if entry.owner == self.owner_id)
 
     def owned_keys(self) -> frozenset[tuple[Fqdn, MemberType]]:
-        """Return the record sets that I claim."""
+        """Return the name and type of each record set for which this owner has entries."""
         return frozenset(
             key for key, found in self._entries.items() if any(each.owner == self.owner_id for each in found)
         )
 
     def other_owners(self) -> tuple[OwnerID, ...]:
-        """Return the other owners that claim anything in the zone, sorted."""
+        """Return the sorted IDs of other owners that have entries in the zone."""
         return tuple(sorted({each.owner for found in self._entries.values() for each in found} - {self.owner_id}))
 
     def _find_ambiguity(self, fqdn: Fqdn, entries: Iterable[Entry]) -> str:
-        """Return why somebody may claim this record set without its being told which record, or nothing."""
+        """Return the reason why a record set's ownership is ambiguous, or "" if it is not."""
         if self.state.ambiguities:
             return "; ".join(map(str, self.state.ambiguities))
         if markers := self._ambiguous.get(marker_name(fqdn)):
             owner = quote(markers[0].owner)
-            return f"{markers[0].record.name}: a marker of {owner} does not tell which record is claimed"
+            return f"{markers[0].record.name}: a marker of {owner} does not identify a record"
         for entry in entries:
             if not entry.marker.member.is_valid:
-                found = f"found {quote(entry.marker.member.target)} claimed by {quote(entry.owner)}"
-                return f"{entry.fqdn} {entry.type}: {found}, which no such record can be"
+                target = quote(entry.marker.member.target)
+                return f"{entry.fqdn} {entry.type}: an entry of owner {quote(entry.owner)} has invalid data {target}"
         return ""
 
 
 async def read_ownership(backend: Backend, owner_id: OwnerID, names: Collection[Fqdn] = ()) -> ZoneOwnership:
-    """Return who owns what in a zone; raises BackendError when it cannot be read.
+    """Read a zone's ownership. Raises BackendError.
 
-    `names` are those that will be asked about: where the zone cannot be enumerated, only their markers are looked at.
+    If the backend cannot list names, legacy markers are read only for `names`.
     """
     state = await read_state(backend, (owner_id,))
     markers = parse_markers(await backend.list_markers()) if backend.enumerates else await fetch_markers(backend, names)

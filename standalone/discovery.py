@@ -1,8 +1,4 @@
-"""Discovery documents: what `/api`, `/apis` and everything directly below them say about the served resources.
-
-Owns the legacy documents (APIVersions, APIGroupList, APIGroup, APIResourceList), the aggregated form
-(apidiscovery.k8s.io/v2) and `/version`. Pure: resources in, documents out; never knows which of them are stored where.
-"""
+"""Legacy and aggregated (apidiscovery.k8s.io/v2) discovery documents, and `/version`."""
 
 from __future__ import annotations
 
@@ -17,7 +13,7 @@ from standalone.resource import Resource
 
 AGGREGATED_CONTENT_TYPE = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 KUBERNETES_VERSION = (1, 37)
-"""The release whose API behaviour is served; clients choose features by it."""
+"""The emulated Kubernetes release. Clients use it for feature detection."""
 
 _STATUS_VERBS = ("get", "patch", "update")
 _VERSION = re.compile(r"v([1-9][0-9]*)(?:(alpha|beta)([1-9][0-9]*))?")
@@ -36,10 +32,7 @@ _BUILT_IN_ORDER = (
 
 
 def version_priority(version: str) -> tuple[int, int, int, str]:
-    """Sort key that puts the preferred version first: v2, v1, v1beta2, v1beta1, v1alpha1, then any other name.
-
-    The order is the one Kubernetes documents for the versions of a CustomResourceDefinition.
-    """
+    """Return a sort key for Kubernetes version priority: v2, v1, v1beta2, v1beta1, v1alpha1, then other names."""
     match = _VERSION.fullmatch(version)
     if match is None:
         return (3, 0, 0, version)
@@ -48,14 +41,14 @@ def version_priority(version: str) -> tuple[int, int, int, str]:
 
 
 def build_api_versions(resources: Iterable[Resource], server_address: str = "") -> dict[str, Any]:
-    """The document of `GET /api`: the versions of the core group."""
+    """Build the response to `GET /api`, which lists the versions of the core group."""
     versions = _list_versions(resource for resource in resources if not resource.group)
     addresses = [{"clientCIDR": "0.0.0.0/0", "serverAddress": server_address}]
     return {"kind": "APIVersions", "versions": versions, "serverAddressByClientCIDRs": addresses}
 
 
 def build_group_list(resources: Sequence[Resource]) -> dict[str, Any]:
-    """The APIGroupList of `GET /apis`; the core group is not part of it."""
+    """Build the response to `GET /apis`, which excludes the core group."""
     names = [name for name in _list_groups(resources) if name]
     return {
         "kind": "APIGroupList",
@@ -65,14 +58,14 @@ def build_group_list(resources: Sequence[Resource]) -> dict[str, Any]:
 
 
 def build_api_group(resources: Sequence[Resource], group: str) -> dict[str, Any] | None:
-    """The APIGroup of `GET /apis/GROUP`, or None when no resource is in that group."""
+    """Build the response to `GET /apis/GROUP`, or return None if the group is not served."""
     if not group or all(resource.group != group for resource in resources):
         return None
     return {"kind": "APIGroup", "apiVersion": "v1", **_build_group(resources, group)}
 
 
 def build_resource_list(resources: Sequence[Resource], group_version: str) -> dict[str, Any] | None:
-    """The APIResourceList of `GET /api/v1` or `GET /apis/GROUP/VERSION`, or None when nothing has that version."""
+    """Build the response to `GET /api/v1` or `GET /apis/GROUP/VERSION`, or return None if it is not served."""
     served = _sort_by_plural(resource for resource in resources if resource.api_version == group_version)
     if not served:
         return None
@@ -81,7 +74,7 @@ def build_resource_list(resources: Sequence[Resource], group_version: str) -> di
 
 
 def build_aggregated_discovery(resources: Sequence[Resource], *, core: bool) -> dict[str, Any]:
-    """The APIGroupDiscoveryList of `/api` (core=True) or `/apis`, answered under AGGREGATED_CONTENT_TYPE."""
+    """Build the APIGroupDiscoveryList for `/api` if `core` is set, otherwise for `/apis`."""
     names = [name for name in _list_groups(resources) if (name == "") is core]
     return {
         "kind": "APIGroupDiscoveryList",
@@ -92,7 +85,7 @@ def build_aggregated_discovery(resources: Sequence[Resource], *, core: bool) -> 
 
 
 def version_info() -> dict[str, str]:
-    """The document of `GET /version`."""
+    """Build the response to `GET /version`."""
     major, minor = (str(part) for part in KUBERNETES_VERSION)
     machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     return {
@@ -109,7 +102,7 @@ def version_info() -> dict[str, str]:
 
 
 def _list_groups(resources: Iterable[Resource]) -> list[str]:
-    """Built-in groups in a fixed order, then the others by name: kubectl takes the first match of a short name."""
+    """List API groups with built-in ones first, because kubectl resolves a short name to its first match."""
     rank = {name: position for position, name in enumerate(_BUILT_IN_ORDER)}
     names = {resource.group for resource in resources}
     return sorted(names, key=lambda name: (rank.get(name, len(rank)), name))
@@ -157,7 +150,7 @@ def _build_legacy_entries(resource: Resource) -> list[dict[str, Any]]:
 
 
 def _list_subresources(resource: Resource) -> dict[str, Sequence[str]]:
-    """The verbs of each."""
+    """Return the supported verbs by subresource name."""
     finalize = {"finalize": ("update",)} if resource.storage_key == ("", "namespaces") else {}
     return {**finalize, **({"status": _STATUS_VERBS} if resource.has_status else {})}
 
@@ -199,6 +192,6 @@ def _build_aggregated_entry(resource: Resource) -> dict[str, Any]:
 
 
 def _storage_version_hash(resource: Resource) -> str:
-    """An opaque token that changes when the stored form may have: eight bytes in base64, as Kubernetes makes it."""
+    """Compute storageVersionHash as Kubernetes does."""
     identity = f"{resource.group}/{resource.version}/{resource.kind}".encode()
     return base64.b64encode(hashlib.sha256(identity).digest()[:8]).decode()

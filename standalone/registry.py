@@ -1,8 +1,4 @@
-"""Which resources are served right now: the built-in ones and those of the established CustomResourceDefinitions.
-
-Owns the lookup by group, version and plural, and one compiled schema per served version. Follows the stored
-definitions; never changes them. Followed on the event loop, and read from threads, too.
-"""
+"""The registry of served resources. It is updated on the event loop and also read from worker threads."""
 
 from __future__ import annotations
 
@@ -23,7 +19,7 @@ GroupVersionResource = tuple[str, str, str]
 
 
 class Registry:
-    """The table of served resources. `generation` counts its changes, so that documents made from it can be cached."""
+    """The served resources and their compiled schemas. `generation` increases on every change."""
 
     def __init__(self, crds: Iterable[Crd] = ()) -> None:
         self.generation = 0
@@ -37,27 +33,26 @@ class Registry:
         return self._resources.get((group, version, plural))
 
     def lookup_kind(self, api_version: str, kind: str) -> Resource | None:
-        """The resource of an apiVersion and kind, e.g. of an owner reference."""
+        """Find a resource by apiVersion and kind."""
         return self._kinds.get((api_version, kind))
 
     def lookup_stored(self, group: str, plural: str) -> Resource | None:
-        """A served resource that is stored under (group, plural), whichever version."""
+        """Find any served version of the resource with this storage key."""
         return self._stored.get((group, plural))
 
     def resources(self) -> tuple[Resource, ...]:
         return tuple(self._resources.values())
 
     def get_crd(self, resource: Resource) -> Crd | None:
-        """The stored definition behind a custom resource."""
         return self._crds.get(f"{resource.plural}.{resource.group}")
 
     def list_crds(self, group: str) -> list[Crd]:
         return [item for item in tuple(self._crds.values()) if item["spec"]["group"] == group]
 
     def schema(self, resource: Resource) -> StructuralSchema | None:
-        """The compiled schema of a resource; None when it takes any content.
+        """Return the resource's compiled schema, or None if it has no schema.
 
-        A request that began before the definition changed may still ask for the earlier one, which is not kept for the later.
+        An in-flight request can still refer to a schema from before a CRD update. That schema is not cached.
         """
         gvr = (resource.group, resource.version, resource.plural)
         schemas = self._schemas
@@ -76,12 +71,12 @@ class Registry:
         return schema
 
     def add(self, resource: Resource) -> None:
-        """Serve a resource that neither is built in nor has a definition."""
+        """Register a virtual resource, which is neither built in nor defined by a CRD."""
         self._virtual_resources.append(resource)
         self._rebuild()
 
     def on_event(self, event: Event) -> None:
-        """Take in a change to a stored definition; other events are ignored."""
+        """Update the registry if the event concerns a CRD."""
         key = event.record.key
         if (key.group, key.plural) != CUSTOM_RESOURCE_DEFINITION.storage_key:
             return
@@ -112,7 +107,7 @@ class Registry:
 
 
 def _serving_state(crd: Crd) -> tuple[Any, ...]:
-    """What a definition says about serving; the rest of its status changes without effect here."""
+    """Return the CRD fields whose change requires rebuilding the registry."""
     status = crd.get("status", {})
     return (
         crd["spec"],

@@ -1,7 +1,4 @@
-"""One served resource of the embedded API, as the API machinery names it.
-
-Owns the value that discovery, storage, printing and validation share. Never stores objects and never does I/O.
-"""
+"""The description of an API resource, shared by discovery, storage, printing and validation."""
 
 from __future__ import annotations
 
@@ -26,10 +23,9 @@ class PrinterColumn:
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """A group, version and plural with what the server has to know to serve it.
+    """One served version of an API resource.
 
-    `schema` is the `openAPIV3Schema` of the version with its root type, or None for kinds that take any content.
-    `storage_group_key` is what versions of one kind share: objects are stored once under (group, plural).
+    `schema` is its openAPIV3Schema, or None to accept any content. All versions share one `storage_key`.
     """
 
     group: str
@@ -46,14 +42,14 @@ class Resource:
     printer_columns: tuple[PrinterColumn, ...] = ()
     verbs: tuple[str, ...] = STANDARD_VERBS
     custom: bool = False
-    """True when a CustomResourceDefinition defines it; built-in kinds are False."""
+    """Whether a CustomResourceDefinition defines the resource."""
     annotations: Mapping[str, str] = field(default_factory=dict)
     storage_group: str | None = None
-    """The group it is stored under when that is not its own: `events.k8s.io` Events are core Events."""
+    """Overrides the group used for storage. For example, events.k8s.io Events are stored as core Events."""
     has_generation: bool = False
     """True when `metadata.generation` counts changes outside metadata and status."""
     selectable_fields: tuple[str, ...] = ()
-    """Dotted paths that field selectors may name beside `metadata.name` and `metadata.namespace`."""
+    """Field selector paths supported in addition to `metadata.name` and `metadata.namespace`."""
 
     @property
     def api_version(self) -> str:
@@ -65,5 +61,5 @@ class Resource:
 
     @property
     def group_resource(self) -> str:
-        """The `plural.group` form that Status messages use, e.g. `zones.dns.appthrust.io`; bare plural for core."""
+        """The name used in Status messages: `plural.group`, or just the plural for the core group."""
         return f"{self.plural}.{self.group}" if self.group else self.plural

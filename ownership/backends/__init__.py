@@ -1,4 +1,1 @@
-"""Zones that ownership is kept in: what a backend does, and two of them.
-
-Those of cloud providers stand with their providers.
-"""
+"""Storage backends for ownership records. Cloud backends are in their providers' packages."""

@@ -1,10 +1,6 @@
-"""What ownership needs of a zone: TXT values read, added and deleted one at a time.
+"""The ownership backend interface, and writes that are verified by reading back.
 
-Owns the contract only. A backend never decides anything, never retries a write and never takes a failed read for an empty one.
-
-Single writes that are proved by reading back.
-
-Owns what a lost answer and a conflict mean: nothing until the zone has been read. Never writes twice.
+A backend must not retry writes or report a failed read as an empty result.
 """
 
 from __future__ import annotations
@@ -19,14 +15,14 @@ from zonemodel.name import Fqdn
 
 
 class TxtRecord(NamedTuple):
-    """One TXT value and its name; the character-strings of the value are joined (RFC 1035 section 3.3.14)."""
+    """A TXT record with its character-strings concatenated (RFC 1035 section 3.3.14)."""
 
     name: Fqdn
     value: bytes
 
 
 class Backend(Protocol):
-    """One zone. Every method may raise a BackendError; names are lowercase and without the trailing dot."""
+    """Access to one zone's TXT records. Names are lowercase with no trailing dot. Methods raise BackendError."""
 
     @property
     def zone(self) -> Fqdn:
@@ -34,52 +30,47 @@ class Backend(Protocol):
 
     @property
     def txt_value_bytes(self) -> int:
-        """The longest TXT value that may be written here; longer ones may be read."""
+        """The maximum size of a TXT value that this backend can write."""
 
     @property
     def enumerates(self) -> bool:
-        """Whether all names of the zone can be listed; each owner then has manifests at a name of its own."""
+        """Whether the backend can list all names. If so, each owner stores manifests under a separate name."""
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of manifests, in any order.
+        """Return the TXT records at all manifest names, in any order.
 
-        A backend that cannot enumerate looks at the shared name and at those of `owners`.
+        A backend that cannot list names reads only the shared name and the names of `owners`.
         """
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of markers.
-
-        Called for migration, and before that by backends that enumerate for everything. Raises RefusedError where the zone does
-        not tell its names.
-        """
+        """Return the TXT records at all legacy marker names. Raises RejectedError if listing is not permitted."""
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        """Return the TXT values of a name, none when there are none."""
+        """Return the TXT values at `name`, or an empty sequence if there are none."""
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        """Add a value to a name that has the values `seen`, where the zone can make that a condition.
+        """Add a value, conditional on the current values being `seen` if the backend supports that.
 
-        Adding what is there already is no error. Raises ConflictError when the name has others meanwhile, and
-        OutcomeUnknownError when no answer came.
+        Adding an existing value succeeds. Raises ConflictError if the condition fails, or OutcomeUnknownError if
+        there is no response.
         """
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        """Delete exactly this value; deleting what is not there is no error. Raises OutcomeUnknownError."""
+        """Delete one value if it exists. Raises OutcomeUnknownError if there is no response."""
 
 
 @runtime_checkable
 class LegacyDiscovery(Protocol):
-    """A backend whose readers of markers find them through something else than the markers, such as a catalogue."""
+    """A backend whose legacy clients find markers through a separate index, such as a catalog."""
 
     async def restore_legacy_discovery(self, entries: Collection[Entry]) -> None:
-        """Have these markers found, and return only after reading back that they will be; raises BackendError."""
+        """Add the entries' markers to the index and verify the write. Raises BackendError."""
 
 
 async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-    """Add a value to a name that has the values `seen`; returns only when a read shows it.
+    """Add a value and confirm it by reading back. The write is never retried.
 
-    Raises ConflictError when the name has others meanwhile and not this one, OutcomeUnknownError when it is not there though no
-    answer said why, and other BackendErrors.
+    If the value is missing afterwards, raises the write's own error, or OutcomeUnknownError if it had none.
     """
     write_error: ConflictError | OutcomeUnknownError | None = None
     try:
@@ -90,14 +81,11 @@ async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Colle
         return
     if write_error is not None:
         raise write_error
-    raise OutcomeUnknownError(f"{name}: what was written is not there")
+    raise OutcomeUnknownError(f"{name}: the TXT value is missing after it was written")
 
 
 async def delete_and_verify(backend: Backend, name: Fqdn, value: bytes) -> None:
-    """Delete exactly this value; returns only when a read shows that it is gone.
-
-    Raises OutcomeUnknownError when it is still there, and other BackendErrors.
-    """
+    """Delete a value and confirm it by reading back. Raises BackendError if it may still exist."""
     write_error: ConflictError | OutcomeUnknownError | None = None
     try:
         await backend.delete_txt(name, value)
@@ -107,12 +95,12 @@ async def delete_and_verify(backend: Backend, name: Fqdn, value: bytes) -> None:
         return
     if write_error is not None:
         raise write_error
-    raise OutcomeUnknownError(f"{name}: what was deleted is still there")
+    raise OutcomeUnknownError(f"{name}: the TXT value still exists after it was deleted")
 
 
 async def _read_back(backend: Backend, name: Fqdn, write_error: BackendError | None) -> Collection[bytes]:
-    """Return what stands at a name after a write; a read that fails leaves open what the write did, whatever it fails of."""
+    """Read the values after a write. Any read failure raises OutcomeUnknownError."""
     try:
         return await backend.read_txt(name)
     except BackendError as error:
-        raise OutcomeUnknownError(f"{name}: written to, but not read back: {error}") from (write_error or error)
+        raise OutcomeUnknownError(f"{name}: could not read back the write: {error}") from (write_error or error)

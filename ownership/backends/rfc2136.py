@@ -1,7 +1,6 @@
-"""A zone that is read by plain DNS queries and written by DNS UPDATE (RFC 2136), signed with TSIG (RFC 8945).
+"""An ownership backend that uses DNS UPDATE (RFC 2136) with TSIG (RFC 8945).
 
-Owns messages, and what response codes and silence mean. Every addition is conditional on the whole record set that was seen before,
-so that of two writers one is told to look again. Names are never enumerated, save by a zone transfer when markers are migrated.
+Each addition has the previously read RRset as a prerequisite, so only one of two concurrent writers succeeds.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ _REJECTION_RCODES: Final = frozenset(
 
 
 class _TxtSet(NamedTuple):
-    """A TXT set as the server has it; `ttl_s` is None where there is none."""
+    """A TXT RRset. `ttl_s` is None if it does not exist."""
 
     ttl_s: int | None
     rdatas: tuple[TXT, ...]
@@ -52,9 +51,9 @@ _EMPTY_SET: Final = _TxtSet(None, ())
 
 @dataclass(frozen=True, slots=True)
 class Rfc2136Backend:
-    """The zone at its primary server; `host` is an address, `key` signs everything that is sent.
+    """A zone on the primary server at IP address `host`. If set, `key` signs every request.
 
-    `ttl_s` is that of new sets; one that is there keeps its own (RFC 2181 section 5.2).
+    `ttl_s` applies to new RRsets. Existing RRsets keep their TTL (RFC 2181 section 5.2).
     """
 
     zone: Fqdn
@@ -74,16 +73,20 @@ class Rfc2136Backend:
         return [TxtRecord(name, value) for name in names for value in await self.read_txt(name)]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Transfer the zone (RFC 5936) and pick the markers."""
+        """Find the legacy markers with a zone transfer (RFC 5936)."""
         found = dns.zone.Zone(_to_name(self.zone), relativize=False)
         query, _ = dns.xfr.make_query(found)
         self._sign(query)
         try:
             await dns.asyncquery.inbound_xfr(self.host, found, query, self.port, self.timeout_s, None)
         except (dns.xfr.TransferError, dns.tsig.PeerError) as error:
-            raise RejectedError(f"{self.zone}: {self.host} refuses a transfer: {_format_error(error)}") from error
+            raise RejectedError(
+                f"{self.zone}: {self.host} rejected the zone transfer: {_format_error(error)}"
+            ) from error
         except (OSError, EOFError, dns.exception.DNSException) as error:
-            raise UnavailableError(f"{self.zone}: no transfer from {self.host}: {_format_error(error)}") from error
+            raise UnavailableError(
+                f"{self.zone}: zone transfer from {self.host} failed: {_format_error(error)}"
+            ) from error
         texts = [
             TxtRecord(_to_fqdn(name), _join_strings(cast(TXT, rdata)))
             for name, rdataset in found.iterate_rdatasets(dns.rdatatype.TXT)
@@ -111,7 +114,7 @@ class Rfc2136Backend:
         await self._update(update, name)
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        """Delete in the split into strings that the zone has it in."""
+        """Delete a value using the server's RDATA, since other writers may split it into strings differently."""
         exact = [rdata for rdata in (await self._read(name)).rdatas if _join_strings(rdata) == value]
         if not exact:
             return
@@ -120,7 +123,7 @@ class Rfc2136Backend:
         await self._update(update, name)
 
     async def _read(self, name: Fqdn) -> _TxtSet:
-        """Return the set at a name, not the one that a wildcard lends it (RFC 4592)."""
+        """Return the TXT RRset at `name`, ignoring answers synthesized from a wildcard (RFC 4592)."""
         found = await self._query(name)
         if found.rdatas and not any(_join_strings(rdata).startswith(_OWNERSHIP_PREFIXES) for rdata in found.rdatas):
             parent = name.partition(".")[2]
@@ -137,13 +140,13 @@ class Rfc2136Backend:
             reply = await dns.asyncquery.tcp(query, self.host, self.timeout_s, self.port)
         except (OSError, EOFError, dns.exception.DNSException) as error:
             raise UnavailableError(
-                f"{name}: no answer from {self.host} port {self.port}: {_format_error(error)}"
+                f"{name}: query to {self.host} port {self.port} failed: {_format_error(error)}"
             ) from error
         code = reply.rcode()
         if code in _REJECTION_RCODES:
-            raise RejectedError(f"{name}: {self.host} answers {dns.rcode.to_text(code)}")
+            raise RejectedError(f"{name}: {self.host} returned {dns.rcode.to_text(code)}")
         if code not in {dns.rcode.NOERROR, dns.rcode.NXDOMAIN} or not reply.flags & dns.flags.AA:
-            raise UnavailableError(f"{name}: {self.host} answers {dns.rcode.to_text(code)} without authority")
+            raise UnavailableError(f"{name}: no authoritative answer from {self.host} ({dns.rcode.to_text(code)})")
         rrset = reply.get_rrset(reply.answer, _to_name(name), dns.rdataclass.IN, dns.rdatatype.TXT)
         return _EMPTY_SET if rrset is None else _TxtSet(rrset.ttl, tuple(cast(TXT, rdata) for rdata in rrset))
 
@@ -152,15 +155,15 @@ class Rfc2136Backend:
         try:
             reply = await dns.asyncquery.tcp(update, self.host, self.timeout_s, self.port)
         except ConnectionRefusedError as error:
-            raise UnavailableError(f"{name}: {self.host} port {self.port} takes no connections") from error
+            raise UnavailableError(f"{name}: connection to {self.host} port {self.port} refused") from error
         except dns.tsig.PeerError as error:
-            raise RejectedError(f"{name}: {self.host} does not accept the signature: {_format_error(error)}") from error
+            raise RejectedError(f"{name}: {self.host} rejected the TSIG signature: {_format_error(error)}") from error
         except (OSError, EOFError, dns.exception.DNSException) as error:
             raise OutcomeUnknownError(
-                f"{name}: no answer to an update from {self.host}: {_format_error(error)}"
+                f"{name}: {self.host} did not respond to the update: {_format_error(error)}"
             ) from error
         code = reply.rcode()
-        message = f"{name}: {self.host} answers {dns.rcode.to_text(code)} to an update"
+        message = f"{name}: {self.host} returned {dns.rcode.to_text(code)} for the update"
         if code in _PREREQUISITE_RCODES:
             raise ConflictError(message)
         if code in _REJECTION_RCODES:

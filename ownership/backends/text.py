@@ -1,7 +1,4 @@
-"""TXT record data between its wire form and one joined value (RFC 1035 sections 3.3 and 3.3.14).
-
-Owns splitting and joining only.
-"""
+"""Conversion between TXT RDATA and a single concatenated value (RFC 1035 section 3.3.14)."""
 
 from __future__ import annotations
 
@@ -12,19 +9,19 @@ MAX_STRING_OCTETS: Final = 255
 
 
 def split(value: bytes) -> tuple[bytes, ...]:
-    """Return the character-strings of a value, as few as possible and at least one."""
+    """Split a value into one or more character-strings of at most 255 octets."""
     return tuple(value[index : index + MAX_STRING_OCTETS] for index in range(0, len(value), MAX_STRING_OCTETS)) or (
         b"",
     )
 
 
 def encode(value: bytes) -> bytes:
-    """Return the wire form of a value."""
+    """Encode a value as TXT RDATA."""
     return b"".join(bytes((len(each),)) + each for each in split(value))
 
 
 def join(rdata: bytes) -> bytes:
-    """Return the value of a wire form, however it is split."""
+    """Concatenate the character-strings in TXT RDATA."""
     return b"".join(_strings(rdata))
 
 

@@ -1,7 +1,7 @@
-"""A zone in a master file (RFC 1035 section 5), for looking at one and for zones that no server changes meanwhile.
+"""An ownership backend for master files (RFC 1035 section 5) that no server is updating.
 
-Owns the rewriting of the file: as a whole, under a lock, with the next serial. Comments and $INCLUDE do not survive a write. A signed
-zone is read, never written.
+Each write replaces the file and increments the serial, dropping comments and $INCLUDE. Signed zones are
+read-only.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _Edit = Callable[[list[bytes]], list[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class ZoneFileBackend:
-    """The zone of a file; `open_zone_file` makes one. `ttl_s` is that of new sets; one that is there keeps its own."""
+    """A zone stored in a master file. `ttl_s` applies only to new RRsets."""
 
     path: Path
     zone: Fqdn
@@ -51,7 +51,7 @@ class ZoneFileBackend:
         return True
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """The file tells all owners, whichever are asked for."""
+        """Return the manifests of all owners, regardless of `owners`."""
         return await self._list_txt(lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
@@ -92,7 +92,7 @@ class ZoneFileBackend:
                 return
             if any(rrset.rdtype == _RRSIG for rrset in zone.rrsets):
                 raise RejectedError(
-                    f"{self.path}: the zone is signed, and a change here would leave it with wrong signatures"
+                    f"{self.path}: cannot modify a signed zone; its DNSSEC signatures would become invalid"
                 )
             rrsets = [_increment_serial(each) for each in zone.rrsets if (each.owner, each.rdtype) != (owner, _TXT)]
             if after:
@@ -101,12 +101,12 @@ class ZoneFileBackend:
 
 
 def open_zone_file(path: Path, origin: str | None = None) -> ZoneFileBackend:
-    """Return the backend of a master file; raises UnavailableError when it cannot be read."""
+    """Open a master file as a backend. Raises UnavailableError if it cannot be read."""
     return ZoneFileBackend(path, _to_fqdn(_load(path, origin).origin))
 
 
 def _load(path: Path, origin: str | None) -> ZoneData:
-    """Return the zone of the file as it is now; one that has not changed is not parsed again."""
+    """Parse the file, reusing the previous result if it has not changed."""
     try:
         now = path.stat()
         return _parse_cached(path, origin, (now.st_ino, now.st_mtime_ns, now.st_size))
@@ -122,7 +122,7 @@ def _parse_cached(path: Path, origin: str | None, _version: tuple[int, int, int]
 
 
 def _write_atomic(path: Path, content: str) -> None:
-    """Put a new file in the place of the old one, so that readers see one or the other."""
+    """Atomically replace the file, preserving its mode."""
     try:
         with tempfile.NamedTemporaryFile(
             "w", encoding="utf-8", dir=path.parent, prefix=f".{path.name}.", delete=False
@@ -138,7 +138,7 @@ def _write_atomic(path: Path, content: str) -> None:
 
 @contextmanager
 def _locked(path: Path) -> Iterator[None]:
-    """Keep other processes that take the same lock, on the folder, from writing at once."""
+    """Hold an advisory lock on the parent directory, since the file itself is replaced on write."""
     try:
         directory = os.open(path.parent, os.O_RDONLY)
     except OSError as error:
@@ -155,7 +155,7 @@ def _txt_set(zone: ZoneData, owner: WireName) -> RRset | None:
 
 
 def _increment_serial(rrset: RRset) -> RRset:
-    """Return the SOA with the next serial (RFC 1982), other sets as they are."""
+    """Increment the serial of an SOA RRset (RFC 1982). Other RRsets are returned unchanged."""
     if rrset.rdtype != _SOA:
         return rrset
     (rdata,) = rrset.rdatas

@@ -1,4 +1,1 @@
-"""The format, version 1: manifests and pages as the octets of TXT values, and back.
-
-Pure, bounded in time and memory whatever the input. Never touches a zone.
-"""
+"""Encoding and decoding of ownership format version 1, with bounded time and memory for untrusted input."""

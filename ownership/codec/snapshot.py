@@ -1,18 +1,6 @@
-"""Manifests: one revision of one owner's claims, as the list of the pages that hold them.
+"""Ownership snapshots: a manifest and the compressed pages of entries that it lists.
 
-Owns reading, writing and the bounds. Never reads a page.
-
-Pages: some of an owner's claims, compressed.
-
-Owns reading, writing and the bounds. Never knows which manifest wants it.
-
-Which claims go into which page: as few new pages as a change allows, and few pages in all.
-
-Pure. Pages that a change does not touch stay as they are, octet for octet, whoever wrote them.
-
-Snapshots: a manifest together with its pages.
-
-Owns what must hold between them, and how one snapshot follows another. Never reads or writes a zone.
+A new revision reuses unchanged pages byte for byte, even if another program wrote them.
 """
 
 from __future__ import annotations
@@ -59,7 +47,7 @@ _MANIFEST_FIELDS: Final = frozenset({"version", "owner", "revision", "previous",
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """What one owner claims as of `revision`; `previous` is the digest of the manifest before, empty for revision 1."""
+    """The index of one snapshot revision. `previous` is the preceding manifest's digest, or empty for revision 1."""
 
     owner: OwnerID
     revision: int
@@ -70,7 +58,7 @@ class Manifest:
 
 @dataclass(frozen=True, slots=True)
 class EncodedManifest:
-    """A manifest with the very octets that it was read from, or is written as."""
+    """A manifest with its exact TXT value and digest."""
 
     manifest: Manifest
     value: bytes
@@ -78,12 +66,12 @@ class EncodedManifest:
 
 
 def encode_manifest(manifest: Manifest) -> EncodedManifest:
-    """Return a manifest with its octets; raises FormatError for one that could not be read back."""
+    """Encode a manifest. Raises FormatError if the result would not decode."""
     return decode_manifest(manifest_value(manifest))
 
 
 def manifest_value(manifest: Manifest) -> bytes:
-    """Return the TXT value of a manifest, however long it gets: fields sorted, no spaces."""
+    """Serialize a manifest as a TXT value, without checking its size."""
     content = {
         "entries": manifest.entries,
         "owner": manifest.owner,
@@ -96,7 +84,7 @@ def manifest_value(manifest: Manifest) -> bytes:
 
 
 def decode_manifest(value: bytes) -> EncodedManifest:
-    """Return the manifest of a TXT value; raises FormatError."""
+    """Decode and validate a manifest's TXT value. Raises FormatError."""
     found = require_fields(
         parse_json(unwrap(MANIFEST_PREFIX, value, "manifest"), "manifest"), _MANIFEST_FIELDS, "manifest"
     )
@@ -106,7 +94,7 @@ def decode_manifest(value: bytes) -> EncodedManifest:
     if previous or revision > 1:
         _parse_digest(previous, "manifest.previous")
     if previous and revision == 1:
-        raise FormatError("manifest.previous: found a digest in revision 1, allowed is none")
+        raise FormatError("manifest.previous: must be empty in revision 1")
     pages = [require_string(each, "manifest.pages") for each in require_array(found["pages"], "manifest.pages")]
     entries = require_integer(found["entries"], 0, MAX_ENTRIES, "manifest.entries")
     owner = parse_owner_id(require_string(found["owner"], "manifest.owner"))
@@ -116,17 +104,17 @@ def decode_manifest(value: bytes) -> EncodedManifest:
 
 def _parse_page_digests(pages: Sequence[str], entries: int) -> tuple[Digest, ...]:
     if len(pages) > MAX_PAGES:
-        raise FormatError(f"manifest.pages: found {len(pages)} pages, allowed are {MAX_PAGES}")
+        raise FormatError(f"manifest.pages: must have at most {MAX_PAGES} pages, got {len(pages)}")
     if len(set(pages)) < len(pages):
-        raise FormatError("manifest.pages: found a page twice, allowed is once")
+        raise FormatError("manifest.pages: duplicate page digest")
     if bool(pages) is not bool(entries):
-        raise FormatError(f"manifest.entries: found {entries} entries in {len(pages)} pages")
+        raise FormatError(f"manifest.entries: cannot have {entries} entries in {len(pages)} pages")
     return tuple(_parse_digest(each, "manifest.pages") for each in pages)
 
 
 def _parse_digest(digits: str, label: str) -> Digest:
     if len(digits) != DIGEST_DIGITS or digits.strip("0123456789abcdef"):
-        raise FormatError(f"{label}: found {quote(digits)}, allowed are {DIGEST_DIGITS} lowercase hexadecimal digits")
+        raise FormatError(f"{label}: must be {DIGEST_DIGITS} lowercase hexadecimal digits, got {quote(digits)}")
     return Digest(digits)
 
 
@@ -138,7 +126,7 @@ _ENTRY_FIELDS: Final = frozenset({"name", "value"})
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Claims, sorted and each once, with the very octets that they were read from, or are written as."""
+    """A sorted group of unique entries, with its exact TXT value and digest."""
 
     entries: tuple[Entry, ...]
     value: bytes
@@ -146,34 +134,33 @@ class Page:
 
 
 def encode_page(entries: Sequence[Entry]) -> Page:
-    """Return the page of sorted entries, however long it gets."""
+    """Encode sorted entries as a page, without checking its size."""
     value = wrap(PAGE_PREFIX, compress(join_entries(map(entry_json, entries))))
     return Page(tuple(entries), value, compute_digest(value))
 
 
 def entry_json(entry: Entry) -> bytes:
-    """Return an entry as JSON."""
     return json.dumps({"name": entry.name, "value": entry.value}, ensure_ascii=False, separators=(",", ":")).encode()
 
 
 def join_entries(texts: Iterable[bytes]) -> bytes:
-    """Return the JSON of a page from the JSON of its entries."""
+    """Join JSON-encoded entries into a JSON array."""
     return b"[%b]" % b",".join(texts)
 
 
 @lru_cache(maxsize=256)  # every publish and resync reads the same immutable pages again
 def decode_page(value: bytes) -> Page:
-    """Return the page of a TXT value; raises FormatError."""
+    """Decode and validate a page's TXT value. Raises FormatError."""
     content = decompress(unwrap(PAGE_PREFIX, value, "page"), MAX_DECOMPRESSED_BYTES, "page")
     found = require_array(parse_json(content, "page"), "page")
     if len(found) > MAX_ENTRIES:
-        raise FormatError(f"page: found {len(found)} entries, allowed are {MAX_ENTRIES}")
+        raise FormatError(f"page: must have at most {MAX_ENTRIES} entries, got {len(found)}")
     entries = tuple(_decode_entry(each, number) for number, each in enumerate(found))
     for before, entry in pairwise(entries):
         if before == entry:
-            raise FormatError(f"page: found {quote(entry.name)} twice with the same value, allowed is once")
+            raise FormatError(f"page: duplicate entry for {quote(entry.name)}")
         if before > entry:
-            raise FormatError(f"page: found {quote(entry.name)} after {quote(before.name)}, allowed is sorted")
+            raise FormatError(f"page: entries must be sorted, got {quote(entry.name)} after {quote(before.name)}")
     return Page(entries, value, compute_digest(value))
 
 
@@ -188,13 +175,13 @@ def _decode_entry(item: object, number: int) -> Entry:
 
 
 FILL_FACTOR: Final = 7 / 8
-"""How far pages are filled at first, so that an entry more seldom needs a page more."""
+"""New pages keep some free space, so that adding an entry rarely splits a page."""
 
 
 def repaginate(entries: Sequence[Entry], pages: Sequence[Page], limit_bytes: int) -> list[Page]:
-    """Return pages of sorted `entries`, those of `pages` that can stay among them.
+    """Split sorted entries into pages, reusing those in `pages` that are unchanged.
 
-    Raises SnapshotTooLargeError for an entry that no page holds.
+    Raises SnapshotTooLargeError if an entry does not fit in a page.
     """
     if not pages:
         return paginate(entries, limit_bytes, FILL_FACTOR)
@@ -208,9 +195,9 @@ def repaginate(entries: Sequence[Entry], pages: Sequence[Page], limit_bytes: int
 
 
 def paginate(entries: Sequence[Entry], limit_bytes: int, fill: float) -> list[Page]:
-    """Return new pages of sorted `entries`, each as long as `fill` of the limit allows.
+    """Split sorted entries into new pages, filling each to the fraction `fill` of `limit_bytes`.
 
-    Raises SnapshotTooLargeError for an entry that no page holds.
+    Raises SnapshotTooLargeError if an entry does not fit in a page.
     """
     texts = [entry_json(entry) for entry in entries]
     pages: list[Page] = []
@@ -221,14 +208,14 @@ def paginate(entries: Sequence[Entry], limit_bytes: int, fill: float) -> list[Pa
         )
         if not guess:
             name = quote(entries[start].name)
-            raise SnapshotTooLargeError(f"the claim {name} takes more than the {limit_bytes} octets of a page")
+            raise SnapshotTooLargeError(f"ownership entry {name} exceeds the page size of {limit_bytes} octets")
         pages.append(encode_page(entries[start : start + guess]))
         start += guess
     return pages
 
 
 def _distribute(entries: Sequence[Entry], pages: Sequence[Page]) -> list[list[Entry]]:
-    """Return the entries by page: known ones where they are, new ones where the order has their place."""
+    """Assign existing entries to their current pages, and new entries to pages by sort order."""
     page_index = {entry: index for index, page in enumerate(pages) for entry in page.entries}
     order = sorted((page.entries[0], index) for index, page in enumerate(pages) if page.entries)
     firsts = [first for first, _ in order]
@@ -242,7 +229,7 @@ def _distribute(entries: Sequence[Entry], pages: Sequence[Page]) -> list[list[En
 
 
 def _rewrite(group: Sequence[Entry], limit_bytes: int) -> Iterator[Page]:
-    """Yield one page when they fit, else two halves when these do, so that both have room."""
+    """Re-encode a changed page. On overflow, prefer splitting it in half so that both pages have free space."""
     if not group:
         return
     texts = [entry_json(entry) for entry in group]
@@ -258,7 +245,7 @@ def _rewrite(group: Sequence[Entry], limit_bytes: int) -> Iterator[Page]:
 
 
 def _max_fitting_entries(texts: Sequence[bytes], guess: int, limit_bytes: int) -> int:
-    """Return how many of the first texts make the longest page within the limit, 0 when not even one does."""
+    """Return the number of leading entries that fit in one page, starting the search at `guess`."""
     fitting, excessive = 0, len(texts) + 1
     trial = min(guess, len(texts))
     while excessive - fitting > 1:
@@ -273,7 +260,7 @@ def _max_fitting_entries(texts: Sequence[bytes], guess: int, limit_bytes: int) -
 
 
 def _page_bytes(texts: Sequence[bytes]) -> int:
-    """Return how long the page is; more than any limit when its JSON passes the bound."""
+    """Return the encoded page size, or a value above any limit if it exceeds MAX_DECOMPRESSED_BYTES."""
     content = join_entries(texts)
     if len(content) > MAX_DECOMPRESSED_BYTES:
         return len(content)
@@ -282,7 +269,7 @@ def _page_bytes(texts: Sequence[bytes]) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """All claims of one owner as of one revision; `entries` is sorted, `pages` in the manifest's order."""
+    """One owner's entries at one revision. `entries` is sorted and `pages` is in manifest order."""
 
     sealed: EncodedManifest
     pages: tuple[Page, ...]
@@ -294,7 +281,7 @@ class Snapshot:
 
 
 def assemble_snapshot(sealed: EncodedManifest, values: Mapping[Digest, bytes]) -> Snapshot:
-    """Return the snapshot of a manifest from the TXT values of its pages; raises FormatError, also when one is missing."""
+    """Build a snapshot from a manifest and its page values. Raises FormatError if a page is missing or invalid."""
     manifest = sealed.manifest
     pages: list[Page] = []
     remaining = manifest.entries
@@ -303,26 +290,29 @@ def assemble_snapshot(sealed: EncodedManifest, values: Mapping[Digest, bytes]) -
         if value is None:
             raise FormatError(f"the page {digest} is missing")
         if (found := compute_digest(value)) != digest:
-            raise FormatError(f"found a page with the digest {found}, allowed is {digest}")
+            raise FormatError(f"page digest mismatch: expected {digest}, got {found}")
         pages.append(decode_page(value))
         remaining -= len(pages[-1].entries)
         if remaining < 0:
             break
     if remaining:
-        raise FormatError(f"found {manifest.entries - remaining} entries in its pages, allowed are {manifest.entries}")
+        raise FormatError(
+            f"manifest declares {manifest.entries} entries, but its pages have {manifest.entries - remaining}"
+        )
     return Snapshot(sealed, tuple(pages), _merge_entries(pages, manifest.owner))
 
 
 def next_snapshot(previous: Snapshot | None, owner: OwnerID, claims: Iterable[Entry], limit_bytes: int) -> Snapshot:
-    """Return the snapshot that follows `previous`, or the first one, with exactly these claims.
+    """Build the revision after `previous`, or revision 1, with exactly the given entries.
 
-    New pages and the manifest take at most `limit_bytes`. Raises SnapshotTooLargeError, and FormatError for claims that are
-    not the owner's.
+    Raises:
+        SnapshotTooLargeError: The manifest or a page would exceed `limit_bytes`, or there are too many entries.
+        FormatError: An entry belongs to another owner.
     """
     limit_bytes = min(limit_bytes, MAX_VALUE_BYTES)
     entries = sorted_entries(claims)
     if len(entries) > MAX_ENTRIES:
-        raise SnapshotTooLargeError(f"{quote(owner)} has {len(entries)} claims, allowed are {MAX_ENTRIES}")
+        raise SnapshotTooLargeError(f"owner {quote(owner)} has {len(entries)} entries; the maximum is {MAX_ENTRIES}")
     _check_owner(entries, owner)
     pages = repaginate(entries, previous.pages if previous is not None else (), limit_bytes)
     manifest = _build_manifest(previous, owner, pages, len(entries))
@@ -330,8 +320,8 @@ def next_snapshot(previous: Snapshot | None, owner: OwnerID, claims: Iterable[En
         pages = paginate(entries, limit_bytes, 1.0)
         manifest = _build_manifest(previous, owner, pages, len(entries))
     if not _fits(manifest, limit_bytes):
-        needs = f"the {len(entries)} claims of {quote(owner)} take {len(pages)} pages of {limit_bytes} octets"
-        raise SnapshotTooLargeError(f"{needs}, more than a manifest of {limit_bytes} octets names")
+        needs = f"the {len(entries)} entries of owner {quote(owner)} need {len(pages)} pages"
+        raise SnapshotTooLargeError(f"{needs}, more than a manifest of {limit_bytes} octets can list")
     return Snapshot(encode_manifest(manifest), tuple(pages), entries)
 
 
@@ -341,7 +331,7 @@ def _build_manifest(previous: Snapshot | None, owner: OwnerID, pages: Sequence[P
         return Manifest(owner, 1, Digest(""), digests, entries)
     revision = previous.sealed.manifest.revision
     if revision == MAX_REVISION:
-        raise SnapshotTooLargeError(f"{quote(owner)} has reached the last revision, {MAX_REVISION}")
+        raise SnapshotTooLargeError(f"owner {quote(owner)} has reached the maximum revision, {MAX_REVISION}")
     return Manifest(owner, revision + 1, previous.sealed.digest, digests, entries)
 
 
@@ -355,12 +345,11 @@ def _merge_entries(pages: Sequence[Page], owner: OwnerID) -> tuple[Entry, ...]:
     entries = sorted_entries(all_entries)
     if len(entries) < len(all_entries):
         duplicate = next(entry for entry, other in itertools.pairwise(all_entries) if entry == other)
-        raise FormatError(f"found {quote(duplicate.name)} with the same value in two pages, allowed is once")
+        raise FormatError(f"the entry for {quote(duplicate.name)} appears in two pages")
     return entries
 
 
 def _check_owner(entries: Iterable[Entry], owner: OwnerID) -> None:
     for entry in entries:
         if entry.owner != owner:
-            found = f"{quote(entry.name)}: found a marker of {quote(entry.owner)}"
-            raise FormatError(f"{found} in a snapshot of {quote(owner)}")
+            raise FormatError(f"{quote(entry.name)}: entry must belong to {quote(owner)}, got {quote(entry.owner)}")

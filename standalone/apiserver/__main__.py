@@ -1,6 +1,6 @@
-"""Runs the API server alone: `python -m standalone.apiserver --data-dir DIR [--host ADDRESS] [--port N]`.
+"""Run only the API server: `python -m standalone.apiserver --data-dir DIR [--host ADDRESS] [--port N]`.
 
-Writes DIR/kubeconfig, prints the URL when it is ready, and stops on SIGINT or SIGTERM.
+Writes DIR/kubeconfig, prints the URL when ready, and stops on SIGINT or SIGTERM.
 """
 
 from __future__ import annotations
@@ -24,7 +24,6 @@ with exit_on_missing_extra("standalone.apiserver"):
 
 
 async def serve(server: ApiServer, data_dir: Path) -> None:
-    """Run until a signal asks to stop."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
     for signum in (signal.SIGINT, signal.SIGTERM):
@@ -38,11 +37,11 @@ async def serve(server: ApiServer, data_dir: Path) -> None:
 
 
 def main() -> int:
-    """Parse the arguments and serve; 1 when the server cannot start."""
+    """Run the server and return the process exit code."""
     parser = argparse.ArgumentParser(prog="python -m standalone.apiserver", description=__doc__)
-    parser.add_argument("--data-dir", type=Path, required=True, help="where objects are kept")
+    parser.add_argument("--data-dir", type=Path, required=True, help="Directory in which to store objects.")
     parser.add_argument("--host", default="127.0.0.1")
-    parser.add_argument("--port", type=int, default=0, help="0 takes a free port")
+    parser.add_argument("--port", type=int, default=0, help="Port to listen on; 0 selects a free port.")
     arguments = parser.parse_args()
     structlog.configure(
         wrapper_class=structlog.make_filtering_bound_logger(logging.INFO),
@@ -50,7 +49,7 @@ def main() -> int:
         processors=[
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True),
-            structlog.processors.format_exc_info,  # not the values of everything, as is the default
+            structlog.processors.format_exc_info,  # The default renderer would also log local variables.
             structlog.dev.ConsoleRenderer(colors=False),
         ],
     )

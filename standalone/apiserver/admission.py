@@ -1,7 +1,6 @@
-"""Admission: the handlers that may refuse a write, called in process with the objects a webhook would get.
+"""In-process validating admission webhooks (admission.k8s.io/v1).
 
-Owns the AdmissionReview exchange (admission.k8s.io/v1) and the Status of a denial. Only validating handlers exist: a
-handler must not change the objects it is shown, and a patch in its answer is an error.
+Mutation is unsupported: a handler must not modify the request objects or return a patch.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
 
 
 class Operation(StrEnum):
-    """What is being done to an object."""
+    """The operation in an AdmissionRequest."""
 
     CREATE = "CREATE"
     UPDATE = "UPDATE"
@@ -40,7 +39,7 @@ _OPTION_KINDS = {
 
 @dataclass(frozen=True, slots=True)
 class AdmissionWebhook:
-    """One handler and what it wants to see; `name` stands in the message of its denials."""
+    """An admission handler and the operations it validates. `name` appears in denial messages."""
 
     name: str
     operations: frozenset[Operation]
@@ -48,7 +47,7 @@ class AdmissionWebhook:
 
 
 class AdmissionDeniedError(ApiError):
-    """A handler's refusal, with the Status it gave."""
+    """A webhook denied the request."""
 
     def __init__(self, status: JsonObject) -> None:
         super().__init__(status["code"], status.get("reason", ""), status["message"], status.get("details"))
@@ -60,7 +59,7 @@ class AdmissionDeniedError(ApiError):
 
 
 class AdmissionChain:
-    """The registered handlers by group, version, plural and subresource."""
+    """Admission webhooks indexed by group, version, plural and subresource."""
 
     def __init__(self) -> None:
         self._registrations: dict[tuple[str, str, str, str], list[AdmissionWebhook]] = {}
@@ -68,7 +67,7 @@ class AdmissionChain:
     def register(
         self, group: str, version: str, plural: str, subresource: str | None, webhook: AdmissionWebhook
     ) -> None:
-        """Add a handler; it sees writes made through this version only."""
+        """Register a webhook for writes made through this API version only."""
         self._registrations.setdefault((group, version, plural, subresource or ""), []).append(webhook)
 
     async def review(
@@ -80,7 +79,7 @@ class AdmissionChain:
         options: WriteOptions,
         user: UserInfo,
     ) -> list[str]:
-        """Ask every handler concerned; return their warnings. Raises ApiError when one denies or fails."""
+        """Call the matching webhooks and return their warnings. Raises ApiError if one denies the request or fails."""
         resource = target.resource
         key = (resource.group, resource.version, resource.plural, target.subresource)
         warnings: list[str] = []
@@ -92,7 +91,7 @@ class AdmissionChain:
 
 
 def parse_operations(names: Iterable[str]) -> frozenset[Operation]:
-    """`CREATE`, `UPDATE`, `DELETE` or `*`."""
+    """Parse operation names, expanding `*` to all operations."""
     requested = set(names)
     return frozenset(Operation) if "*" in requested else frozenset(Operation(name) for name in requested)
 
@@ -134,7 +133,7 @@ async def _call_webhook(webhook: AdmissionWebhook, request: JsonObject) -> list[
     review = {"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": request}
     try:
         response = (await webhook.handler(review))["response"]
-    except Exception as error:  # a handler is foreign code: its failure refuses this write, no more
+    except Exception as error:  # A handler bug must fail only this request.
         log.exception("admission handler failed", handler=name, operation=request["operation"])
         raise internal_error(f'failed calling webhook "{name}": {error}') from error
     if response.get("uid") != request["uid"]:
@@ -148,7 +147,7 @@ async def _call_webhook(webhook: AdmissionWebhook, request: JsonObject) -> list[
 
 
 def _build_denial_status(name: str, status: JsonObject) -> JsonObject:
-    """A handler's Status made fit for the client: never below 400, never a success, and saying who denied."""
+    """Convert a webhook's Status into a failure that names the webhook and has a code of at least 400."""
     denied = f'admission webhook "{name}" denied the request'
     detail = status.get("message") or status.get("reason")
     message = f"{denied}: {detail}" if detail else f"{denied} without explanation"

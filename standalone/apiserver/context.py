@@ -1,15 +1,4 @@
-"""Encoded watch events, kept for the moment in which all watchers of one kind send them.
-
-Owns the bound of this memory. Never encodes anything.
-
-Which built-in kinds have hooks, by the group and plural they are stored under.
-
-Owns this table only.
-
-What every verb works with: the store, the served resources, admission and the clock.
-
-Owns nothing but the bundle and the small steps that several verbs share.
-"""
+"""State and helpers shared by all API request handlers."""
 
 from __future__ import annotations
 
@@ -35,7 +24,7 @@ MAX_FRAME_CACHE_BYTES = 4 * 1024 * 1024
 
 
 class FrameCache:
-    """The most recently encoded frames; the key says of which event and in which form."""
+    """A size-limited cache of encoded watch events, so that each event is encoded once for all watchers."""
 
     def __init__(self) -> None:
         self._frames: OrderedDict[Hashable, bytes] = OrderedDict()
@@ -45,7 +34,7 @@ class FrameCache:
         return self._frames.get(key)
 
     def put(self, key: Hashable, frame: bytes) -> None:
-        """Keep a new frame and drop the oldest that no longer fit."""
+        """Add a frame, evicting the oldest frames if the cache is full."""
         self._frames[key] = frame
         self._bytes += len(frame)
         while self._bytes > MAX_FRAME_CACHE_BYTES:
@@ -68,13 +57,13 @@ Result = TypeVar("Result")
 
 
 def utc_now() -> str:
-    """The present second in RFC 3339, as meta/v1 Time is written."""
+    """Return the current time in meta/v1 Time format (RFC 3339, whole seconds)."""
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 @dataclass(frozen=True, slots=True)
 class ApiContext:
-    """The parts of a running API server that verbs and clean-up share."""
+    """Dependencies of the request handlers and cleanup controllers."""
 
     store: Store
     registry: Registry
@@ -83,10 +72,9 @@ class ApiContext:
     frames: FrameCache = field(default_factory=FrameCache)
     executor: SerialExecutor = field(default_factory=SerialExecutor)
     slow_executor: SerialExecutor = field(default_factory=SerialExecutor)
-    """For kinds whose rules may take seconds, so that large objects of others need not wait for them."""
+    """Runs validation that can take seconds, so that it does not delay writes of other kinds."""
 
     def get_strategy(self, resource: Resource) -> Strategy:
-        """What is special about a resource's kind."""
         return (
             CUSTOM_RESOURCE_STRATEGY
             if resource.custom
@@ -94,7 +82,7 @@ class ApiContext:
         )
 
     async def run_validation(self, target: RequestTarget, size_bytes: int, work: Callable[[], Result]) -> Result:
-        """Do what a write of an object of `size_bytes` needs before it is admitted, beside the event loop when it may take long."""
+        """Run `work`, using a thread if the object is large or its schema is expensive to validate."""
         resource = target.resource
         schema = self.registry.schema(resource)
         if resource == CUSTOM_RESOURCE_DEFINITION or (schema is not None and schema.is_expensive):
@@ -102,11 +90,10 @@ class ApiContext:
         return await self.executor.run(size_bytes, work)
 
     def build_write_request(self, obj: JsonObject, old: JsonObject | None, subresource: str = "") -> WriteRequest:
-        """A write as a kind's hooks see it."""
         return WriteRequest(obj, old, self.registry, self.now(), subresource)
 
     def check_namespace(self, target: RequestTarget) -> None:
-        """Refuse content for a namespace that is missing (404) or terminating (403). Raises ApiError."""
+        """Raise ApiError if the target namespace is missing (404) or terminating (403)."""
         if not target.namespace:
             return
         record = self.store.get(Key(*NAMESPACE.storage_key, "", target.namespace))
@@ -116,7 +103,7 @@ class ApiContext:
             raise _namespace_terminating_error(target)
 
     def check_crd(self, target: RequestTarget) -> None:
-        """Refuse new objects of a kind whose definition is being deleted (403). Raises ApiError."""
+        """Raise ApiError 403 if the target resource's CRD is being deleted."""
         if not target.resource.custom:
             return
         definition = self.registry.get_crd(target.resource)
@@ -127,12 +114,12 @@ class ApiContext:
 
 @dataclass(frozen=True, slots=True)
 class WriteResult:
-    """What a write came to: the HTTP code, the object as it is now, and warnings for the client."""
+    """The HTTP status code, resulting object and client warnings of a write."""
 
     code: int
     obj: JsonObject
     record: Record | None = None
-    """The stored form of `obj` when it is stored; its bytes can be sent as they are."""
+    """The stored form of `obj`, if any. It can be sent without re-encoding."""
     warnings: tuple[str, ...] = ()
 
 

@@ -1,19 +1,4 @@
-"""How much a YAML body says once its aliases are written out: a few lines can stand for more than any machine holds.
-
-Owns the limit. Never builds the values.
-
-Decoded bodies as plain JSON values, as Kubernetes' decoders leave them.
-
-Owns which numbers are the same number, what a key that is no text is called, and which YAML scalars are texts. Never parses.
-
-Request bodies: JSON, YAML and, for the built-in kinds, Kubernetes' protobuf.
-
-Owns decoding and its refusals. Never looks inside an object.
-
-Fields that a JSON text names twice, which `fieldValidation` reports.
-
-The decoder in use keeps the last of them in silence, so this is a second and slower look at the text.
-"""
+"""Decoding of JSON, YAML and protobuf request bodies, compatible with the Kubernetes decoders."""
 
 from __future__ import annotations
 
@@ -32,18 +17,18 @@ from standalone.protobuf.messages import decode
 from standalone.resource import Resource
 
 MAX_EXPANDED_YAML_SIZE: Final = 4 * 2**20
-"""Nodes and characters of a body with its aliases written out; more than any object of the API can hold."""
+"""Maximum nodes plus characters after alias expansion. Prevents "billion laughs" attacks."""
 
 
 def validate_yaml_aliases(content: bytes) -> str | None:
-    """Say why the aliases of a YAML body are refused, or None. Raises yaml.YAMLError for what is no YAML."""
+    """Return an error message if aliases are recursive or expand too far. Raises YAMLError for invalid YAML."""
     if b"&" not in content or b"*" not in content:
         return None
     return _AliasExpansionCounter().validate(content)
 
 
 class _AliasExpansionCounter:
-    """One pass over the events of a body; `_sizes` are those of the nodes that are complete, by anchor."""
+    """A counter that measures a YAML document's expanded size without constructing it."""
 
     def __init__(self) -> None:
         self._total = 0
@@ -55,8 +40,8 @@ class _AliasExpansionCounter:
             match event:
                 case yaml.AliasEvent(anchor=anchor):
                     if anchor in {item for item, _ in self._open}:
-                        return f"the alias *{anchor} stands within what it stands for"
-                    self._total += self._sizes.get(anchor or "", 0)  # an unknown one is refused when it is read
+                        return f"YAML alias *{anchor} refers to itself"
+                    self._total += self._sizes.get(anchor or "", 0)  # The loader rejects undefined aliases later.
                 case yaml.ScalarEvent(anchor=anchor, value=value):
                     self._total += 1 + len(value)
                     self._record_anchor(anchor, 1 + len(value))
@@ -67,7 +52,7 @@ class _AliasExpansionCounter:
                     anchor, before = self._open.pop()
                     self._record_anchor(anchor, self._total - before)
             if self._total > MAX_EXPANDED_YAML_SIZE:
-                return f"with its aliases written out it is larger than {MAX_EXPANDED_YAML_SIZE} characters"
+                return f"YAML aliases expand to more than {MAX_EXPANDED_YAML_SIZE} characters"
         return None
 
     def _record_anchor(self, anchor: str | None, size: int) -> None:
@@ -85,7 +70,7 @@ _FLOAT: Final = re.compile(
 
 
 class YamlLoader(yaml.CSafeLoader):
-    """Reads times of day and dates as the texts they are, and numbers with an exponent as numbers."""
+    """A YAML loader that keeps dates and times as strings and parses exponent notation as numbers."""
 
 
 YamlLoader.yaml_implicit_resolvers = {
@@ -99,7 +84,7 @@ YamlLoader.yaml_implicit_resolvers = {
 
 
 def normalize_numbers(value: Any) -> Any:
-    """A JSON value with each whole number as an integer: `1.0` is stored as `1`, which decoders of typed clients take."""
+    """Convert whole-number floats to integers, because typed clients reject `1.0` in an integer field."""
     if type(value) is dict:
         return {name: normalize_numbers(member) for name, member in value.items()}
     if type(value) is list:
@@ -108,7 +93,7 @@ def normalize_numbers(value: Any) -> Any:
 
 
 def to_json_value(value: Any) -> Any:
-    """What YAML decodes to, as a JSON value. Raises ValueError for what JSON cannot say."""
+    """Convert decoded YAML to a JSON value. Raises ValueError if JSON cannot represent it."""
     if type(value) is dict:
         return {_to_json_key(name): to_json_value(member) for name, member in value.items()}
     if type(value) is list:
@@ -117,11 +102,11 @@ def to_json_value(value: Any) -> Any:
         return float(value)
     if type(value) is float:
         if not math.isfinite(value):
-            raise ValueError(f"found the number {value}, which JSON has not")
+            raise ValueError(f"the number {value} cannot be represented in JSON")
         return _normalize_float(value)
     if value is None or type(value) in (str, int, bool):
         return value
-    raise ValueError(f"found a value of type {type(value).__name__}, which JSON has not")
+    raise ValueError(f"a value of type {type(value).__name__} cannot be represented in JSON")
 
 
 def _normalize_float(value: float) -> float:
@@ -135,7 +120,7 @@ def _to_json_key(name: Any) -> str:
         return "true" if name else "false"
     if type(name) in (int, float):
         return str(name)
-    raise ValueError(f"found the key {name!r}, a text is required")
+    raise ValueError(f"mapping keys must be strings, got {name!r}")
 
 
 JSON = "application/json"
@@ -143,11 +128,11 @@ YAML = "application/yaml"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 _FRACTION = re.compile(rb"[:\[,]\s*-?\d+(?:\.\d|[eE])")
 DEFAULT_MEDIA_TYPE = "application/octet-stream"
-"""What aiohttp says for a request that names no media type."""
+"""The media type that aiohttp reports when a request has no Content-Type header."""
 
 
 def decode_json(content: bytes) -> Any:
-    """Raises ApiError 400."""
+    """Decode a JSON body. Raises ApiError 400 if it is invalid."""
     try:
         decoded = orjson.loads(content)
     except ValueError as error:
@@ -156,7 +141,7 @@ def decode_json(content: bytes) -> Any:
 
 
 def decode_yaml(content: bytes) -> Any:
-    """Raises ApiError 400."""
+    """Decode a YAML body. Raises ApiError 400 if it is invalid."""
     with suppress(orjson.JSONDecodeError):  # most clients send apply patches as JSON, which parses much faster
         return to_json_value(orjson.loads(content))
     try:
@@ -165,11 +150,11 @@ def decode_yaml(content: bytes) -> Any:
             return to_json_value(yaml.load(content, Loader=YamlLoader))
     except (yaml.YAMLError, ValueError) as error:
         raise bad_request(f"the body of the request is not valid YAML: {error}") from error
-    raise bad_request(f"the body of the request is refused: {message}")
+    raise bad_request(f"invalid request body: {message}")
 
 
 def decode_object(content: bytes, media_type: str, resource: Resource | None) -> dict[str, Any]:
-    """Decode the object of a create or update. Raises ApiError 400 and 415."""
+    """Decode a request body according to its media type. Raises ApiError 400 or 415."""
     if media_type in (JSON, DEFAULT_MEDIA_TYPE):
         decoded = decode_json(content)
     elif media_type == YAML:
@@ -179,7 +164,7 @@ def decode_object(content: bytes, media_type: str, resource: Resource | None) ->
     else:
         raise unsupported_media_type([JSON, YAML] if resource and resource.custom else [JSON, YAML, PROTOBUF])
     if not isinstance(decoded, dict):
-        raise bad_request("the body of the request must be one object")
+        raise bad_request("the request body must be a single object")
     return decoded
 
 
@@ -191,9 +176,9 @@ def _decode_protobuf(content: bytes) -> dict[str, Any]:
 
 
 def find_duplicate_fields(content: bytes) -> list[str]:
-    """The paths of fields that a valid JSON text names more than once in one object.
+    """Return the paths of duplicate keys in a valid JSON document.
 
-    The fast decoder keeps the last of them in silence, so this is a second and slower look.
+    orjson silently keeps the last duplicate, so this parses the document again with the slower `json` module.
     """
     paths: list[str] = []
 
@@ -206,7 +191,7 @@ def find_duplicate_fields(content: bytes) -> list[str]:
 
 
 class _ObjectWithDuplicates(dict[str, Any]):
-    """A decoded object that remembers which names came twice."""
+    """A decoded JSON object and its duplicate keys."""
 
     def __init__(self, pairs: list[tuple[str, Any]], duplicates: set[str]) -> None:
         super().__init__(pairs)

@@ -1,8 +1,4 @@
-"""The delete and deletecollection verbs.
-
-Owns preconditions, propagation policies and the two ways of a delete: at once, or by marking an object that finalizers
-hold. Deleting what an object owned is the garbage collector's.
-"""
+"""The delete and deletecollection verbs."""
 
 from __future__ import annotations
 
@@ -44,7 +40,7 @@ _OPTION_TYPES = {
 
 
 class PropagationPolicy(StrEnum):
-    """What happens to the objects that the deleted one owns."""
+    """The garbage collection policy for a deleted object's dependents."""
 
     BACKGROUND = "Background"
     FOREGROUND = "Foreground"
@@ -62,9 +58,9 @@ class DeleteOptions:
 
 
 def parse_delete_options(body: Any, query: Query) -> DeleteOptions:
-    """Read the options from the request body, or from the query when there is none. Raises ApiError 400 and 422."""
+    """Parse DeleteOptions from the body, or from the query if the body is empty. Raises ApiError 400 or 422."""
     if body is not None and not isinstance(body, dict):
-        raise bad_request("the body of a delete must be DeleteOptions")
+        raise bad_request("the body of a DELETE request must be a DeleteOptions object")
     raw_options = _options_from_body(body) if body else _options_from_query(query)
     preconditions = raw_options.get("preconditions") or {}
     return DeleteOptions(
@@ -76,14 +72,12 @@ def parse_delete_options(body: Any, query: Query) -> DeleteOptions:
 
 
 def _options_from_body(body: JsonObject) -> JsonObject:
-    """The options of a body, in which nothing may be that is to be taken for something else. Raises ApiError 400."""
+    """Check the kind and field types of a DeleteOptions body. Raises ApiError 400."""
     if body.get("kind", DELETE_OPTIONS_KIND) != DELETE_OPTIONS_KIND:
-        raise bad_request(f"the body of a delete must be {DELETE_OPTIONS_KIND}, found kind {body['kind']!r}")
+        raise bad_request(f"the body of a DELETE request must have kind {DELETE_OPTIONS_KIND}, got {body['kind']!r}")
     for name, expected in _OPTION_TYPES.items():
         if body.get(name) is not None and type(body[name]) is not expected:
-            raise bad_request(
-                f"{DELETE_OPTIONS_KIND}.{name}: found {body[name]!r}, a value of type {expected.__name__} is required"
-            )
+            raise bad_request(f"{DELETE_OPTIONS_KIND}.{name} must be of type {expected.__name__}, got {body[name]!r}")
     return body
 
 
@@ -97,7 +91,7 @@ def _options_from_query(query: Query) -> JsonObject:
 
 
 async def delete(api: ApiContext, target: RequestTarget, options: DeleteOptions, user: UserInfo) -> WriteResult:
-    """Delete the object, or mark it when finalizers hold it. Raises ApiError 403, 404, 409."""
+    """Delete the object, or set its deletionTimestamp if it has finalizers. Raises ApiError 403, 404 or 409."""
     if target.name in api.get_strategy(target.resource).protected_names:
         raise forbidden(target.resource, target.name, f"this {target.resource.singular} may not be deleted")
     async with api.store.locked(target.key) as record:
@@ -120,7 +114,7 @@ async def delete(api: ApiContext, target: RequestTarget, options: DeleteOptions,
 async def delete_collection(
     api: ApiContext, target: RequestTarget, records: list[Record], options: DeleteOptions, user: UserInfo
 ) -> None:
-    """Delete every record that is still there."""
+    """Delete the given objects, skipping any that no longer exist."""
     time_slice = TimeSlice()
     for record in records:
         member = replace(target, namespace=record.key.namespace, name=record.key.name)
@@ -129,7 +123,7 @@ async def delete_collection(
         except ApiError as error:
             if error.code != 404:
                 raise
-        await time_slice.yield_if_expired()  # a dry run waits for nothing
+        await time_slice.yield_if_expired()  # A dry run does no I/O, so it would never yield otherwise.
 
 
 def _parse_propagation_policy(raw_options: Mapping[str, Any]) -> PropagationPolicy | None:
@@ -166,7 +160,7 @@ def _check_preconditions(target: RequestTarget, live: JsonObject, options: Delet
 def _mark_for_deletion(
     api: ApiContext, target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None
 ) -> JsonObject | None:
-    """The object marked as terminating, or None when nothing holds it and it can go at once."""
+    """Return the object marked as terminating, or None if it has no finalizers and can be removed now."""
     finalizers = _compute_finalizers(target, live, propagation)
     is_namespace = target.resource.storage_key == ("", "namespaces")
     if not finalizers and not (is_namespace and live.get("spec", {}).get("finalizers")):
@@ -185,7 +179,7 @@ def _mark_for_deletion(
 
 
 def _compute_finalizers(target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None) -> list[str]:
-    """The finalizers after a delete was asked for: the propagation policy adds and removes the collector's two."""
+    """Return the object's finalizers, adjusted for the propagation policy."""
     present = list(live["metadata"].get("finalizers") or ())
     if propagation is None:
         return present

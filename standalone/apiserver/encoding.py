@@ -32,7 +32,7 @@ class ResponseFormat:
 
 @lru_cache(maxsize=256)
 def negotiate(accept: str, include_object: IncludeObject = "Metadata") -> ResponseFormat:
-    """The first form of an Accept header that this server can give. Raises ApiError 406 when there is none."""
+    """Return the first supported format in an Accept header. Raises ApiError 406 if there is none."""
     for clause in accept.split(",") if accept.strip() else ["*/*"]:
         media_type, *parameters = (part.strip() for part in clause.split(";"))
         values = dict(parameter.partition("=")[::2] for parameter in parameters)
@@ -47,7 +47,7 @@ def negotiate(accept: str, include_object: IncludeObject = "Metadata") -> Respon
 def encode_object(
     resource: Resource, record: Record, response_format: ResponseFormat, *, at_version: int | None = None
 ) -> bytes:
-    """A stored object in a form. `at_version` shows it as of a later version, as the end of a selected watch needs."""
+    """Encode a stored object. `at_version` overrides its resourceVersion, for filtered watch events."""
     if at_version is not None and at_version != record.version:
         obj = decode_record(resource, record)
         obj["metadata"]["resourceVersion"] = str(at_version)
@@ -58,7 +58,6 @@ def encode_object(
 
 
 def encode_decoded(resource: Resource, obj: JsonObject, response_format: ResponseFormat) -> bytes:
-    """A decoded object in a form."""
     if response_format.table:
         document = build_table(
             resource, [obj], include_object=response_format.include_object, list_metadata=_build_list_metadata(obj)
@@ -68,7 +67,7 @@ def encode_decoded(resource: Resource, obj: JsonObject, response_format: Respons
 
 
 def encode_page(resource: Resource, page: Page, response_format: ResponseFormat) -> Iterator[bytes]:
-    """A list in a form, in parts; stored bytes are joined without decoding them where that is possible."""
+    """Encode a list in chunks, reusing the stored JSON where possible."""
     yield _encode_list_header(resource, page, response_format)
     separator = b""
     for records in split_batches(page.records, lambda record: len(record.body)):
@@ -78,7 +77,7 @@ def encode_page(resource: Resource, page: Page, response_format: ResponseFormat)
 
 
 def _encode_list_header(resource: Resource, page: Page, response_format: ResponseFormat) -> bytes:
-    """The beginning of a list, up to where its items or rows stand."""
+    """Encode a list up to the opening bracket of `items` or `rows`."""
     head: JsonObject = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": page.metadata}
     items = "items"
     if response_format.table:
@@ -89,7 +88,7 @@ def _encode_list_header(resource: Resource, page: Page, response_format: Respons
 
 
 def _encode_items(resource: Resource, records: Sequence[Record], response_format: ResponseFormat) -> bytes:
-    """Some of the items or rows, without what is around them."""
+    """Encode comma-separated items or rows, without brackets."""
     if not response_format.table:
         return b",".join(encode_record(resource, record) for record in records)
     objects = [decode_record(resource, record) for record in records]

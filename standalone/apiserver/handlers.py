@@ -1,11 +1,4 @@
-"""HTTP responses: objects in the form the client wants, refusals as Status objects, warnings as headers.
-
-Owns status lines, headers and bodies of finished answers. Streams are in `verbs`.
-
-The verbs as HTTP: from a routed request to the verb's module and back to a response or a stream.
-
-Owns which method means which verb, and reading bodies and options. What a verb does is in the module of its name.
-"""
+"""HTTP handlers for the API verbs."""
 
 from __future__ import annotations
 
@@ -53,7 +46,7 @@ def build_response(code: int, content: bytes) -> web.Response:
 
 
 def build_write_response(resource: Resource, result: WriteResult, response_format: ResponseFormat) -> web.Response:
-    """What a write came to; warnings travel as RFC 7234 `Warning` headers with code 299."""
+    """Build the response to a write. Warnings become `Warning` headers with code 299 (RFC 7234)."""
     if result.record is not None:
         content = encode_object(resource, result.record, response_format)
     elif result.obj.get("kind") == "Status":
@@ -71,13 +64,12 @@ def _add_warnings(response: web.Response, warnings: Iterable[str]) -> None:
 
 
 def _escape_header_text(text: str) -> str:
-    """Text fit for a quoted string in a header: what cannot be printed becomes a space."""
+    """Escape text for an HTTP quoted-string, replacing non-printable characters with spaces."""
     printable = "".join(character if character.isprintable() else " " for character in text)
     return printable.replace("\\", "\\\\").replace('"', '\\"')
 
 
 def build_error_response(error: ApiError) -> web.Response:
-    """A refusal, always as JSON."""
     headers = {"Content-Type": JSON}
     if error.retry_after_s is not None:
         headers["Retry-After"] = str(error.retry_after_s)
@@ -88,7 +80,7 @@ def build_error_response(error: ApiError) -> web.Response:
 
 @dataclass(frozen=True, slots=True)
 class RequestContext:
-    """A request, what it is about, and the form its answer is wanted in."""
+    """An HTTP request with its target resource and negotiated response format."""
 
     request: web.BaseRequest
     target: RequestTarget
@@ -96,7 +88,7 @@ class RequestContext:
 
     @classmethod
     def from_request(cls, request: web.BaseRequest, target: RequestTarget) -> RequestContext:
-        """Negotiates the form before anything is done. Raises ApiError 400, 406."""
+        """Negotiate the response format. Raises ApiError 400 or 406."""
         response_format = negotiate(request.headers.get("Accept", ""), parse_include_object(request.query))
         return cls(request, target, response_format)
 
@@ -107,7 +99,7 @@ VerbHandler = Callable[[RequestContext], Awaitable[web.StreamResponse]]
 
 
 class ResourceHandlers:
-    """The verbs of one API. `close` ends its open watches."""
+    """The verb handlers and open watches of an API server."""
 
     def __init__(self, api: ApiContext, virtual_resources: VirtualResources | None = None) -> None:
         self._api = api
@@ -131,7 +123,7 @@ class ResourceHandlers:
             stream.subscription.close()
 
     def on_event(self, event: Event) -> None:
-        """End the watches of resources that a change of their definition took away."""
+        """Close watches on resources that are no longer served after a CRD change."""
         key = event.record.key
         if (key.group, key.plural) != CUSTOM_RESOURCE_DEFINITION.storage_key:
             return
@@ -141,7 +133,7 @@ class ResourceHandlers:
                 stream.subscription.close()
 
     async def dispatch(self, request: web.BaseRequest, target: RequestTarget) -> web.StreamResponse:
-        """Carry out a request on a served resource. Raises ApiError."""
+        """Call the handler for the request's verb. Raises ApiError."""
         verbs = self._object_handlers if target.name else self._collection_handlers
         name, verb = verbs.get(request.method, ("", None))
         across_namespaces = target.resource.namespaced and not target.namespace
@@ -166,7 +158,7 @@ class ResourceHandlers:
         return await _send_page(context, page)
 
     async def _watch(self, context: RequestContext, options: ListOptions) -> web.StreamResponse:
-        """Stream until the watch ends or the watcher goes; a start that is too old is told inside the stream."""
+        """Stream watch events. An expired resourceVersion is reported as an ERROR event."""
         request = context.request
         response = web.StreamResponse(headers={"Content-Type": JSON, "Cache-Control": "no-cache, private"})
         try:
@@ -187,7 +179,7 @@ class ResourceHandlers:
                 await response.write(chunk)
                 await time_slice.yield_if_expired()
         except ConnectionError:
-            pass  # the watcher has gone: nobody is left to tell
+            pass  # The client disconnected.
         finally:
             self._watches.discard(stream)
             stream.close()
@@ -229,7 +221,7 @@ class ResourceHandlers:
         )
 
     async def _read_write_options(self, context: RequestContext) -> WriteOptions:
-        """The options; the body is searched for fields named twice only when the client asked for that."""
+        """Parse the write options. The slow duplicate-key check runs only if the client sets fieldValidation."""
         request, content = context.request, await context.request.read()
         options = parse_write_options(
             request.query, request.headers.get("User-Agent", ""), _OPTION_KINDS[request.method]
@@ -251,14 +243,14 @@ class ResourceHandlers:
 
 
 async def _send_page(context: RequestContext, page: read.Page) -> web.StreamResponse:
-    """A list as an answer; a large one is sent while it is made, and others have their turn meanwhile."""
+    """Send a list response, streaming large lists so that they do not block the event loop."""
     chunks = encode_page(context.target.resource, page, context.response_format)
     if len(page.records) <= MAX_BATCH_ITEMS and sum(len(record.body) for record in page.records) <= MAX_BATCH_BYTES:
         return build_response(200, b"".join(chunks))
     response = web.StreamResponse(headers={"Content-Type": JSON})
     await response.prepare(context.request)
     time_slice = TimeSlice()
-    with suppress(ConnectionError):  # the client has gone: nobody is left to tell
+    with suppress(ConnectionError):  # The client disconnected.
         for chunk in chunks:
             await response.write(chunk)
             await time_slice.yield_if_expired()

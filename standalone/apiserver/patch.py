@@ -1,7 +1,4 @@
-"""The patch verb: the four patch formats on top of create and update.
-
-Owns the choice by content type. The formats themselves are in patch/ and fields/.
-"""
+"""The patch verb: JSON Patch, merge patch, strategic merge patch and server-side apply."""
 
 from __future__ import annotations
 
@@ -38,12 +35,12 @@ class PatchType(StrEnum):
 
 
 def accepted_types(resource: Resource) -> Sequence[PatchType]:
-    """Custom resources have no strategic merge patch."""
+    """Return the supported patch types. Custom resources do not support strategic merge patch."""
     return [item for item in PatchType if item is not PatchType.STRATEGIC or not resource.custom]
 
 
 def parse_patch_type(resource: Resource, media_type: str) -> PatchType:
-    """Raises ApiError 415 for a format the resource does not take."""
+    """Parse a patch media type. Raises ApiError 415 if the resource does not support it."""
     accepted = accepted_types(resource)
     for item in accepted:
         if item.value == media_type:
@@ -77,9 +74,9 @@ def _build_update_function(resource: Resource, kind: PatchType, content: Any) ->
 async def _apply(
     api: ApiContext, target: RequestTarget, applied: Any, options: WriteOptions, user: UserInfo
 ) -> WriteResult:
-    """Server-side apply: creates what is absent, and otherwise merges by field ownership."""
+    """Create or update an object with server-side apply."""
     if not isinstance(applied, dict):
-        raise bad_request("the body of an apply patch must be one object")
+        raise bad_request("the body of an apply patch must be a single object")
     try:
         while True:
             absent = api.store.get(target.key) is None and not target.subresource
@@ -98,7 +95,7 @@ async def _apply(
                     user,
                     applied=True,
                 )
-            except ApiError as error:  # somebody else made or deleted it since it was looked for
+            except ApiError as error:  # Retry if the object was created or deleted concurrently.
                 race_reason = "AlreadyExists" if absent else "NotFound"
                 if error.reason != race_reason or target.subresource or absent is (api.store.get(target.key) is None):
                     raise
@@ -109,7 +106,7 @@ async def _apply(
 
 
 def _check_no_uid(target: RequestTarget, applied: JsonObject) -> None:
-    """Refuse to make anew what a configuration that names a uid says is there (409)."""
+    """Raise ApiError 409 if an apply patch for a nonexistent object specifies a UID."""
     metadata = applied.get("metadata")
     if isinstance(metadata, dict) and (uid := metadata.get("uid")):
         detail = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
@@ -135,7 +132,7 @@ def _merge_applied(
 
 
 def _check_options(kind: PatchType, options: WriteOptions) -> None:
-    """What PatchOptions must and may not say for a format (meta/v1 validation)."""
+    """Validate fieldManager and force for the patch type."""
     if kind is PatchType.APPLY and not options.explicit_manager:
         raise invalid_options("PatchOptions", required("fieldManager", "is required for apply patch"))
     if kind is not PatchType.APPLY and options.force:

@@ -1,11 +1,4 @@
-"""Brings a written object into the shape its schema gives it: unknown fields out, defaults in, faults named.
-
-Owns fieldValidation (api-concepts, "Field validation"). Works in place on the proposed object; never stores it.
-
-Field ownership on writes that are not server-side apply.
-
-Owns when ownership is recorded; how is the business of fields/.
-"""
+"""Steps shared by all writes: pruning, defaulting, validation and managedFields tracking."""
 
 from __future__ import annotations
 
@@ -31,9 +24,10 @@ JsonObject = dict[str, Any]
 def normalize_object(
     api: ApiContext, target: RequestTarget, obj: JsonObject, live: JsonObject | None, options: WriteOptions
 ) -> list[str]:
-    """Prune and default in place; return warnings about dropped fields. Raises ApiError 400 when those are forbidden.
+    """Prune and default `obj` in place and return warnings.
 
-    Gives `obj` a metadata mapping of its own. Sub-trees shared with `live` are left alone.
+    Subtrees shared with `live` are not modified. Raises ApiError 400 for unknown or duplicate fields when
+    fieldValidation is Strict.
     """
     unknown = normalize_metadata(target, obj)
     metadata_warnings = collect_metadata_warnings(
@@ -43,7 +37,7 @@ def normalize_object(
     if schema is not None:
         unknown += schema.prune(obj, live)
         decode_errors = [] if target.resource.custom else _coerce_builtin(schema, obj)
-        schema.default(obj, live)  # which drops nulls: in a built-in kind they are of any type
+        schema.default(obj, live)  # Also drops nulls, which built-in kinds accept for any type.
         if not target.resource.custom:
             _check_types(target, schema, obj, decode_errors)
     warnings = [f'duplicate field "{path}"' for path in options.duplicate_fields]
@@ -58,7 +52,7 @@ def normalize_object(
 
 
 def _coerce_builtin(schema: StructuralSchema, obj: JsonObject) -> list[FieldError]:
-    """Read a built-in kind as the API's own decoder does, in place; return what it cannot read."""
+    """Coerce a built-in object's fields in place and return any decoding errors."""
     errors: list[FieldError] = []
     members = coerce_value(schema.root, {name: value for name, value in obj.items() if name != "metadata"}, "", errors)
     obj.update(members)
@@ -68,7 +62,7 @@ def _coerce_builtin(schema: StructuralSchema, obj: JsonObject) -> list[FieldErro
 def _check_types(
     target: RequestTarget, schema: StructuralSchema, obj: JsonObject, decode_errors: list[FieldError]
 ) -> None:
-    """Refuse what could not be read, and wrong types, before the kind's rules, which rely on them (400)."""
+    """Raise ApiError 400 for decoding and type errors. Strategy hooks rely on correct types."""
     errors = decode_errors + [error for error in schema.validate(obj) if error.kind is FieldErrorType.TYPE_INVALID]
     if errors:
         kind, detail = target.resource.kind, "; ".join(error.message for error in errors)
@@ -76,7 +70,7 @@ def _check_types(
 
 
 def validate_object(api: ApiContext, target: RequestTarget, obj: JsonObject, live: JsonObject | None) -> None:
-    """Raise ApiError 422 with every fault of a finished object: metadata, schema and the kind's own rules."""
+    """Run metadata, schema and kind-specific validation. Raises ApiError 422 listing all errors."""
     metadata = obj["metadata"]
     errors = (
         validate_object_meta(target, metadata)
@@ -94,7 +88,7 @@ def validate_object(api: ApiContext, target: RequestTarget, obj: JsonObject, liv
 def update_managed_fields(
     api: ApiContext, target: RequestTarget, live: JsonObject | None, obj: JsonObject, manager: str, now: str
 ) -> None:
-    """Record in `obj` that `manager` wrote what differs from `live`."""
+    """Make `manager` the owner of the fields of `obj` that differ from `live`."""
     track_update(
         live,
         obj,

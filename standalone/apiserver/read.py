@@ -1,8 +1,4 @@
-"""The get and list verbs.
-
-Owns resource version semantics of reads and pagination (api-concepts, "Resource versions", "Chunks"). Reads never
-touch the disk.
-"""
+"""The get and list verbs, including pagination and resourceVersion semantics."""
 
 from __future__ import annotations
 
@@ -40,7 +36,7 @@ RESOURCE_VERSION_MATCH = "resourceVersionMatch"
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """A list or a part of one, as of `version`. `remaining` is None when it was not counted."""
+    """One page of a list at resource version `version`. `remaining` is None if the count is unknown."""
 
     records: list[Record]
     version: int
@@ -59,7 +55,7 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class _ContinueToken:
-    """Where a page ended: the version of the list and the last (namespace, name) it held."""
+    """A pagination cursor: the list's resource version and the last (namespace, name) returned."""
 
     version: int
     after: tuple[str, str]
@@ -79,7 +75,7 @@ class _ContinueToken:
 
 
 def get(api: ApiContext, target: RequestTarget, options: ListOptions) -> Record:
-    """The record of one object. Raises ApiError 404, 504."""
+    """Return one stored object. Raises ApiError 404 or 504."""
     check_version(api, options.version)
     record = api.store.get(target.key)
     if record is None:
@@ -88,7 +84,7 @@ def get(api: ApiContext, target: RequestTarget, options: ListOptions) -> Record:
 
 
 async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions) -> Page:
-    """The matching records in order of namespace and name, at most `limit` of them. Raises ApiError 400, 410, 504."""
+    """Return a page of matching objects, sorted by namespace and name. Raises ApiError 400, 410 or 504."""
     _check_options(options)
     position = _ContinueToken.decode(options.continue_token) if options.continue_token else None
     matches = build_matcher(target.resource, options.label_selector, options.field_selector)
@@ -105,7 +101,7 @@ async def list_page(api: ApiContext, target: RequestTarget, options: ListOptions
 
 
 async def _filter_records(records: list[Record], matches: Matcher, limit: int | None) -> list[Record]:
-    """The matching records, of which no more than `wanted` are of interest."""
+    """Return up to `limit` matching records."""
     found: list[Record] = []
     time_slice = TimeSlice()
     for record in records:
@@ -118,7 +114,7 @@ async def _filter_records(records: list[Record], matches: Matcher, limit: int | 
 
 
 def check_version(api: ApiContext, version: int | None) -> None:
-    """Refuse a version this server has not reached yet."""
+    """Raise ApiError 504 if `version` is newer than the store's resource version."""
     if version and version > api.store.version:
         raise version_too_large(version, api.store.version)
 
@@ -144,7 +140,7 @@ def _read_snapshot(
 def _list_current(
     api: ApiContext, resource: Resource, namespace: str, options: ListOptions, after: tuple[str, str]
 ) -> list[Record]:
-    """All records beyond `after` now, or the one a field selector pins."""
+    """List the current records that sort after `after`, using a direct lookup for a metadata.name selector."""
     name = get_selected_name(options.field_selector)
     if name is not None and (namespace or not resource.namespaced):
         record = api.store.get(Key(*resource.storage_key, namespace, name))
@@ -153,7 +149,7 @@ def _list_current(
 
 
 def _check_options(options: ListOptions) -> None:
-    """Combinations the API forbids (meta/v1 ListOptions validation)."""
+    """Reject invalid combinations of ListOptions."""
     match = options.version_match
     if match and match not in (EXACT, NOT_OLDER_THAN):
         raise invalid_options(LIST_OPTIONS, not_supported(RESOURCE_VERSION_MATCH, match, (EXACT, NOT_OLDER_THAN)))
@@ -170,5 +166,5 @@ def _check_options(options: ListOptions) -> None:
 
 
 def match_forbidden(detail: str) -> ApiError:
-    """A resourceVersionMatch that does not go with the other options."""
+    """Build the error for a resourceVersionMatch that conflicts with other options."""
     return invalid_options(LIST_OPTIONS, forbidden(RESOURCE_VERSION_MATCH, detail))

@@ -1,12 +1,4 @@
-"""What a request is about and who makes it: a served resource, a place in it, and a user.
-
-Plain values shared by all verbs.
-
-Query parameters of the API verbs as typed values.
-
-Owns their names, defaults and refusals (meta/v1 ListOptions, CreateOptions, UpdateOptions, PatchOptions). Never acts
-on them.
-"""
+"""The target, user and query options of an API request."""
 
 from __future__ import annotations
 
@@ -24,7 +16,7 @@ from standalone.store.record import Key
 
 @dataclass(frozen=True, slots=True)
 class RequestTarget:
-    """One resource, and the object or collection in it; `name` is "" for a collection."""
+    """The object or collection that a request addresses. `name` is empty for a collection."""
 
     resource: Resource
     namespace: str = ""
@@ -38,7 +30,7 @@ class RequestTarget:
 
 @dataclass(frozen=True, slots=True)
 class UserInfo:
-    """An authenticated user as admission sees it (authentication.k8s.io/v1 UserInfo)."""
+    """An authenticated user (authentication.k8s.io/v1 UserInfo)."""
 
     name: str
     groups: tuple[str, ...] = field(default=("system:masters", "system:authenticated"))
@@ -68,7 +60,7 @@ class Query(Protocol):
 
 
 class FieldValidation(StrEnum):
-    """What happens to fields the schema does not know."""
+    """The policy for unknown and duplicate fields in a request body."""
 
     IGNORE = "Ignore"
     WARN = "Warn"
@@ -80,23 +72,22 @@ _FIELD_VALIDATIONS = ("", *sorted(FieldValidation))
 
 @dataclass(frozen=True, slots=True)
 class WriteOptions:
-    """How a create, update or patch is carried out; `manager` names the field manager."""
+    """Options for a create, update or patch. `manager` is the field manager."""
 
     manager: str
     explicit_manager: bool = True
-    """False when the manager is only guessed from the User-Agent."""
+    """False if the field manager was derived from the User-Agent header."""
     dry_run: bool = False
     force: bool = False
     field_validation: FieldValidation = FieldValidation.WARN
     duplicate_fields: tuple[str, ...] = ()
-    """Paths of fields that the request body names twice; `field_validation` decides what comes of them."""
+    """Paths of duplicate keys in the request body."""
     body_bytes: int = 0
-    """How large the request body is."""
 
 
 @dataclass(frozen=True, slots=True)
 class ListOptions:
-    """What a list or watch asks for. `version` is None when unset, which is not the same as 0."""
+    """Options for a list or watch. An unset `version` (None) has different semantics from 0."""
 
     label_selector: str = ""
     field_selector: str = ""
@@ -106,12 +97,12 @@ class ListOptions:
     version_match: str = ""
     allow_bookmarks: bool = False
     send_initial_events: bool | None = None
-    """Whether a watch begins with the state; None when the version decides."""
+    """Whether a watch starts with events for existing objects. If None, this depends on `version`."""
     timeout_s: float | None = None
 
 
 def parse_write_options(query: Query, user_agent: str, kind: str) -> WriteOptions:
-    """The options of a write, whose kind is `CreateOptions`, `UpdateOptions` or `PatchOptions`. Raises ApiError 422."""
+    """Parse write options. `kind` is CreateOptions, UpdateOptions or PatchOptions. Raises ApiError 422."""
     manager = query.get("fieldManager", "")
     validation = query.get("fieldValidation", "")
     errors = [*_validate_dry_run(query.getall("dryRun", [])), *_validate_manager(manager)]
@@ -129,7 +120,7 @@ def parse_write_options(query: Query, user_agent: str, kind: str) -> WriteOption
 
 
 def parse_list_options(query: Query) -> ListOptions:
-    """Raises ApiError 400 for values the API does not know."""
+    """Parse list and watch options. Raises ApiError 400 for invalid values."""
     timeout = query.get("timeoutSeconds", "")
     return ListOptions(
         label_selector=query.get("labelSelector", ""),
@@ -145,7 +136,7 @@ def parse_list_options(query: Query) -> ListOptions:
 
 
 def parse_include_object(query: Query) -> IncludeObject:
-    """How much of an object a Table row carries (meta/v1 TableOptions). Raises ApiError 400."""
+    """Parse the includeObject parameter of meta/v1 TableOptions. Raises ApiError 400."""
     value = query.get("includeObject", "")
     if value in ("", "Metadata"):
         return "Metadata"
@@ -161,7 +152,7 @@ def parse_bool(query: Query, name: str) -> bool:
 
 
 def parse_dry_run(directives: Sequence[str], kind: str) -> bool:
-    """`All` is the only directive there is; raises ApiError for others. `kind` is that of the options."""
+    """Return whether a dry run is requested. Raises ApiError 422 for any directive other than `All`."""
     if errors := _validate_dry_run(directives):
         raise invalid_options(kind, *errors)
     return bool(directives)

@@ -1,15 +1,4 @@
-"""Resource paths of the Kubernetes API: which group, version, resource, namespace, name and subresource a URL means.
-
-Pure parsing; never asks whether the resource exists.
-
-The documents that describe the API: discovery, version, health and OpenAPI, each made once per change of the registry.
-
-Owns the paths of these documents and their caching. What is in them is the business of discovery and openapi/.
-
-The HTTP face: one handler for every request.
-
-Owns authentication, routing and the last line of defence: whatever goes wrong, the client gets a Status object.
-"""
+"""Request routing, discovery endpoints and translation of exceptions into Status responses."""
 
 from __future__ import annotations
 
@@ -59,7 +48,7 @@ class ResourcePath:
 
 
 def parse_path(raw_path: str) -> ResourcePath | None:
-    """Read a percent-encoded path; None when it does not have the form of a resource path."""
+    """Parse a percent-encoded URL path. Return None if it is not a resource path."""
     segments = [unquote(segment) for segment in raw_path.strip("/").split("/")]
     if segments[0] == "api":
         group, rest = "", segments[1:]
@@ -103,7 +92,7 @@ class DiscoveryDocument:
 
 
 class DiscoveryCache:
-    """The described state of one registry."""
+    """A cache of discovery and OpenAPI documents, invalidated when the registry changes."""
 
     def __init__(self, registry: Registry) -> None:
         self._registry = registry
@@ -111,7 +100,7 @@ class DiscoveryCache:
         self._cache: dict[tuple[str, str], DiscoveryDocument] = {}
 
     def find(self, path: str, accept: str) -> DiscoveryDocument | None:
-        """The document at a path in the form a client accepts, or None when there is none."""
+        """Return the document at `path` in an accepted media type, or None if the path is unknown."""
         if self._generation != self._registry.generation:
             self._cache.clear()
             self._generation = self._registry.generation
@@ -120,13 +109,12 @@ class DiscoveryCache:
         document = self._cache.get((path, media_type))
         if document is None:
             document = _build_document(path, media_type, self._registry.resources())
-            if document is not None:  # unknown paths are not remembered: there is no end to them
+            if document is not None:  # Caching unknown paths would let the cache grow without limit.
                 self._cache[path, media_type] = document
         return document
 
 
 def _negotiate_media_type(path: str, accept: str) -> str:
-    """The media type of the answer, of those the path offers."""
     if (
         path in ("/api", "/apis")
         and AGGREGATED in accept
@@ -177,7 +165,7 @@ STATUS = "status"
 
 
 class Router:
-    """Serves one API. `authenticate` runs before the body is read and raises ApiError to reject a request."""
+    """The top-level HTTP handler. `authenticate` runs before the body is read and raises ApiError to reject."""
 
     def __init__(
         self,
@@ -192,11 +180,11 @@ class Router:
         self._authenticate = authenticate
 
     def close(self) -> None:
-        """End what would go on for ever."""
+        """Close all open watches."""
         self._handlers.close()
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Answer one request; refusals become Status objects."""
+        """Handle a request, converting errors to Status responses."""
         try:
             return await self._route(request)
         except ApiError as error:
@@ -209,7 +197,7 @@ class Router:
             return build_error_response(body_too_large(MAX_BODY_BYTES))
         except (ConnectionError, asyncio.CancelledError):
             raise
-        except Exception as error:  # the socket edge: one broken request must not end the server
+        except Exception as error:  # Clients expect a Status even for unexpected errors.
             if _is_recursion_error(error):
                 return build_error_response(bad_request("the body of the request is nested too deeply"))
             log.exception("request failed", method=request.method, path=request.path)
@@ -237,19 +225,19 @@ class Router:
 
 
 def _is_recursion_error(error: Exception) -> bool:
-    """Whether a body went deeper than Python or the JSON encoder do, which raises a plain TypeError for it."""
+    """Return whether the error means excessive nesting, which orjson reports as a TypeError."""
     return isinstance(error, RecursionError) or (type(error) is TypeError and str(error) == "Recursion limit reached")
 
 
 async def _send_continue(request: web.BaseRequest) -> None:
-    """Tell a client that waits with its body to send it (RFC 9110 section 10.1.1): some would wait for ever."""
+    """Respond to `Expect: 100-continue` (RFC 9110 section 10.1.1). Some clients wait indefinitely otherwise."""
     if request.headers.get("Expect", "").lower() == "100-continue" and request.version == HttpVersion11:
         await request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
-        request.writer.output_size = 0  # that was not part of the answer
+        request.writer.output_size = 0  # The interim response does not count towards the final one.
 
 
 def _check_path(path: ResourcePath, resource: Resource) -> None:
-    """Refuse paths that do not fit the resource's scope or name a subresource it has not got."""
+    """Raise ApiError 404 if the path has the wrong scope or an unknown subresource."""
     unexpected_namespace = path.namespace and not resource.namespaced
     missing_namespace = path.name and resource.namespaced and not path.namespace
     has_status, is_namespace = resource.has_status, resource.storage_key == NAMESPACE.storage_key

@@ -1,9 +1,7 @@
-"""The embedded API's certificate authority (CA) and serving certificate.
+"""TLS and bearer token authentication for the embedded API.
 
-The CA persists in the data directory, so copies of the kubeconfig stay valid. The serving certificate is issued at
-each start for the server's current names.
-
-Access control for the embedded API: TLS and a bearer token on every address, and no requests from web pages.
+The certificate authority (CA) persists in the data directory, so copies of the kubeconfig stay valid. The serving
+certificate is issued at each start for the server's current names.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Label and field selectors: their grammar and whether an object matches.
-
-Owns the query syntax (labels: `k=v,k!=v,k in (a,b),k notin (a,b),k,!k`; fields: `path=v,path!=v`). Pure.
-"""
+"""Label selectors (`k=v,k!=v,k in (a,b),k notin (a,b),k,!k`) and field selectors (`path=v,path!=v`)."""
 
 from __future__ import annotations
 
@@ -33,7 +30,7 @@ class Operator(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Requirement:
-    """One condition on one key; `NOT_IN` also holds when the key is absent, as in Kubernetes."""
+    """One selector term. As in Kubernetes, `NOT_IN` also matches when the key is absent."""
 
     key: str
     operator: Operator
@@ -53,13 +50,13 @@ Matcher = Callable[[Record], bool]
 
 @lru_cache(maxsize=512)
 def parse_label_selector(text: str) -> Selector:
-    """Raises ApiError 400 with what could not be read."""
+    """Parse a label selector. Raises ApiError 400 if it is invalid."""
     return tuple(_parse_label_requirement(term.strip()) for term in _split_terms(text))
 
 
 @lru_cache(maxsize=512)
 def parse_field_selector(text: str) -> Selector:
-    """Raises ApiError 400 with what could not be read."""
+    """Parse a field selector. Raises ApiError 400 if it is invalid."""
     requirements = []
     for term in filter(None, re.split(r"(?<!\\),", text)):
         match = _EQUALITY.fullmatch(term.strip())
@@ -72,7 +69,7 @@ def parse_field_selector(text: str) -> Selector:
 
 
 def build_matcher(resource: Resource, label_selector: str, field_selector: str) -> Matcher | None:
-    """One predicate for both selectors, or None when everything matches. Raises ApiError 400."""
+    """Combine both selectors into a predicate, or return None if both are empty. Raises ApiError 400."""
     labels = parse_label_selector(label_selector)
     fields = parse_field_selector(field_selector)
     selectable = {
@@ -93,7 +90,7 @@ def matches_labels(selector: Selector, labels: Mapping[str, str]) -> bool:
 
 
 def get_selected_name(field_selector: str) -> str | None:
-    """The one name a field selector pins, so that a list or watch need not look at the others."""
+    """Return the name that a `metadata.name=` selector requires, if any."""
     for requirement in parse_field_selector(field_selector):
         if requirement.key == "metadata.name" and requirement.operator is Operator.IN:
             return next(iter(requirement.values))

@@ -1,11 +1,4 @@
-"""What exists from the first start on: the namespaces that every cluster has.
-
-Owns their names. Never touches what is already there.
-
-The embedded API server: opens the data directory, listens, and stops cleanly.
-
-Owns the life of its parts. A process has as many as it likes, each on its own data directory.
-"""
+"""Startup and shutdown of the embedded API server."""
 
 from __future__ import annotations
 
@@ -59,11 +52,11 @@ HTTP_LIMITS = HttpLimits(connections=1024, buffered_bytes=128 * 1024 * 1024, shu
 
 
 class ListenError(OSError):
-    """The address cannot be listened on; the message says what to do."""
+    """The server cannot bind to its address."""
 
 
 class ApiServer:
-    """A Kubernetes API on a data directory. Also an asynchronous context manager that starts and stops it."""
+    """A Kubernetes API server backed by a data directory. Usable as an async context manager."""
 
     def __init__(
         self, data_dir: Path, host: str = "127.0.0.1", port: int = 0, limits: StoreLimits = DEFAULT_LIMITS
@@ -82,7 +75,7 @@ class ApiServer:
         self._controller_tasks: list[asyncio.Task[None]] = []
 
     async def start(self) -> None:
-        """Load the data and listen. Raises DataDirError or ListenError; then nothing is left running."""
+        """Open the store and start listening. On failure, cleans up and raises DataDirError or ListenError."""
         store = self._store = await Store.open(self._data_dir, self._limits)
         try:
             definitions = [record.object() for record in store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key)]
@@ -99,7 +92,7 @@ class ApiServer:
             raise
 
     async def stop(self) -> None:
-        """Refuse new connections, end watches, answer what is being answered, and close the data directory."""
+        """Stop listening, close watches, drain in-flight requests and close the store."""
         if self._router is not None:
             self._router.close()
         if self._listener is not None:
@@ -118,7 +111,7 @@ class ApiServer:
 
     @property
     def url(self) -> str:
-        """Where the API is; an unspecified address is reached by loopback."""
+        """The URL for clients. A wildcard listen address is replaced with loopback."""
         host = {"0.0.0.0": "127.0.0.1", "::": "::1", "": "127.0.0.1"}.get(self._host, self._host)
         host = f"[{host}]" if ":" in host else host
         return f"https://{host}:{self._port}"
@@ -137,7 +130,7 @@ class ApiServer:
 
     @property
     def writes(self) -> Counter[tuple[str, str]]:
-        """Committed changes by (group, plural) since the start."""
+        """The number of committed writes since startup, by (group, plural)."""
         return Counter() if self._store is None else Counter(self._store.writes)
 
     def register_admission(
@@ -151,9 +144,9 @@ class ApiServer:
         *,
         name: str,
     ) -> None:
-        """Let `handler` refuse writes: it gets AdmissionReview objects and returns them with a response.
+        """Register a validating webhook that receives and returns an AdmissionReview.
 
-        `wanted` are CREATE, UPDATE, DELETE or `*`; `name` stands in the message of a denial.
+        `operation_names` contains CREATE, UPDATE, DELETE or `*`. `name` appears in denial messages.
         """
         self._admission.register(
             group, version, plural, subresource, AdmissionWebhook(name, parse_operations(operation_names), handler)
@@ -162,12 +155,12 @@ class ApiServer:
     def register_virtual_resource(
         self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: VirtualHandler
     ) -> None:
-        """Serve a cluster-scoped resource whose objects `handler` answers when they are created; none is stored.
+        """Serve a cluster-scoped, create-only resource through `handler`, without storing its objects.
 
-        `schema` is its `openAPIV3Schema`. Only while the server runs.
+        `schema` is the resource's openAPIV3Schema. The server must be running.
         """
         if self._registry is None:
-            raise RuntimeError("the API server does not run yet")
+            raise RuntimeError("the API server has not started")
         resource = Resource(
             group=group,
             version=version,
@@ -224,6 +217,6 @@ def _create_request(
     writer: AbstractStreamWriter,
     task: asyncio.Task[None],
 ) -> web.BaseRequest:
-    """A request whose body may be as large as the largest object with some room for its encoding."""
+    """Create a request whose body is limited to MAX_BODY_BYTES."""
     loop = asyncio.get_running_loop()
     return web.BaseRequest(message, payload, protocol, writer, task, loop, client_max_size=MAX_BODY_BYTES)

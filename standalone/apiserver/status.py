@@ -1,7 +1,4 @@
-"""Refusals as Kubernetes words them: meta/v1 Status objects with reason, details and causes.
-
-Owns the wording and the HTTP codes. Never decides when to refuse.
-"""
+"""API errors as meta/v1 Status objects, with kube-apiserver's codes and messages."""
 
 from __future__ import annotations
 
@@ -18,11 +15,11 @@ JsonObject = dict[str, Any]
 
 
 class ApiError(Exception):
-    """A refusal; `status` is the Status object that the client gets and `code` its HTTP code."""
+    """A failed API request. `status` is the response body and `code` is the HTTP status code."""
 
     retry_after_s: int | None = None
     warnings: tuple[str, ...] = ()
-    """What a client is warned of beside the refusal."""
+    """Warning headers to send with the error."""
 
     def __init__(self, code: int, reason: str, message: str, details: JsonObject | None = None) -> None:
         super().__init__(message)
@@ -49,7 +46,7 @@ class ApiError(Exception):
 
 @contextmanager
 def attach_warnings(warnings: list[str]) -> Iterator[None]:
-    """Let a refusal that is raised inside carry the warnings, which are often what explains it."""
+    """Attach `warnings` to any ApiError raised in the block, since they often explain the error."""
     try:
         yield
     except ApiError as error:
@@ -58,7 +55,7 @@ def attach_warnings(warnings: list[str]) -> Iterator[None]:
 
 
 def success_status(resource: Resource, name: str, uid: str) -> JsonObject:
-    """The Status that answers a completed delete."""
+    """Build the Status returned by a successful delete."""
     details = _build_details(resource, name) | {"uid": uid}
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
 
@@ -83,20 +80,20 @@ def conflict(resource: Resource, name: str, detail: str) -> ApiError:
 
 
 def kind_conflict(resource: Resource, name: str, detail: str) -> ApiError:
-    """A conflict that names the kind, as those of delete preconditions do."""
+    """Build a conflict error that names the kind instead of the resource, for failed delete preconditions."""
     kind = _format_group_kind(resource)
     details = {"name": name} | ({"group": resource.group} if resource.group else {}) | {"kind": resource.kind}
     return ApiError(409, "Conflict", f'Operation cannot be fulfilled on {kind} "{name}": {detail}', details)
 
 
 def version_conflict(resource: Resource, name: str) -> ApiError:
-    """The conflict of a stale resourceVersion."""
+    """Build the conflict error for a stale resourceVersion."""
     detail = "the object has been modified; please apply your changes to the latest version and try again"
     return conflict(resource, name, detail)
 
 
 def apply_conflict(message: str, causes: Sequence[JsonObject]) -> ApiError:
-    """Fields that other managers own (server-side apply without `force`)."""
+    """Build the server-side apply error for fields owned by other managers."""
     return ApiError(409, "Conflict", message, {"causes": list(causes)})
 
 
@@ -115,7 +112,7 @@ def forbidden(resource: Resource, name: str, detail: str, causes: Sequence[JsonO
 
 
 def invalid_object(resource: Resource, name: str, errors: Sequence[FieldError]) -> ApiError:
-    """Every fault of an object in one refusal, by field path."""
+    """Build a 422 error with one cause per distinct field error."""
     errors = list({(error.kind, error.message): error for error in errors}.values())
     messages = list(dict.fromkeys(error.message for error in errors))
     text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
@@ -125,13 +122,13 @@ def invalid_object(resource: Resource, name: str, errors: Sequence[FieldError]) 
 
 
 def version_missing(resource: Resource, name: str) -> ApiError:
-    """An update that does not say which state it is based on; it names the plural where other faults name the kind."""
+    """Build the error for an update without a resourceVersion. Like kube-apiserver, it uses the plural name."""
     error = invalid_value("metadata.resourceVersion", 0, "must be specified for an update")
     return invalid_object(replace(resource, kind=resource.plural), name, [error])
 
 
 def invalid_options(kind: str, *errors: FieldError) -> ApiError:
-    """Faults of the options of a request, e.g. of `CreateOptions` (meta/v1)."""
+    """Build a 422 error for invalid request options, such as CreateOptions."""
     text = errors[0].message if len(errors) == 1 else f"[{', '.join(error.message for error in errors)}]"
     details = {"group": "meta.k8s.io", "kind": kind, "causes": [error.cause for error in errors]}
     return ApiError(422, "Invalid", f'{kind}.meta.k8s.io "" is invalid: {text}', details)
@@ -152,7 +149,7 @@ def not_acceptable(offered: Sequence[str]) -> ApiError:
 
 
 def list_expired(next_token: str | None) -> ApiError:
-    """A continued or exact list whose version is no longer kept; the token continues from the newest state instead."""
+    """Build the 410 error for a list at a compacted version. `next_token` resumes at the current version."""
     if next_token is None:
         return ApiError(410, "Expired", "The resourceVersion for the provided list is too old.")
     error = ApiError(
@@ -167,7 +164,7 @@ def list_expired(next_token: str | None) -> ApiError:
 
 
 class ContinueExpiredError(ApiError):
-    """An expired list that tells how to go on; the token travels in the Status' list metadata."""
+    """A continue token has expired. The Status metadata carries a replacement token."""
 
     def __init__(self, error: ApiError, next_token: str) -> None:
         super().__init__(error.code, error.reason, error.message)
@@ -183,7 +180,7 @@ def watch_expired(requested: int, oldest: int) -> ApiError:
 
 
 def version_too_large(requested: int, current: int) -> ApiError:
-    """A resource version this server has not reached; clients retry after a second (api-concepts, "timeout")."""
+    """Build the 504 error for a resourceVersion in the future. Clients retry after one second."""
     causes = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     message = f"Timeout: Too large resource version: {requested}, current: {current}"
     error = ApiError(504, "Timeout", message, {"causes": causes, "retryAfterSeconds": 1})
@@ -197,9 +194,7 @@ def body_too_large(limit_bytes: int) -> ApiError:
 
 
 def object_too_large(size_bytes: int, limit_bytes: int) -> ApiError:
-    message = (
-        f"etcdserver: request is too large: the object takes {size_bytes} bytes, at most {limit_bytes} are allowed"
-    )
+    message = f"etcdserver: request is too large: the object is {size_bytes} bytes and the limit is {limit_bytes}"
     return ApiError(413, "RequestEntityTooLarge", message, {})
 
 
@@ -208,7 +203,7 @@ def internal_error(message: str) -> ApiError:
 
 
 def _format_group_kind(resource: Resource) -> str:
-    """The `Kind.group` form of messages about an object's content; bare kind for core."""
+    """Return `Kind.group`, or just `Kind` for the core group."""
     return f"{resource.kind}.{resource.group}" if resource.group else resource.kind
 
 

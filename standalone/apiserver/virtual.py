@@ -1,14 +1,6 @@
-"""Resources whose objects are answered at their creation and stored nowhere, as an aggregated API behind an API server would.
+"""Create-only resources that return a computed status and are never stored.
 
-Owns the handlers by resource. They get the object and return it with its status; what is wrong with one they say by ValueError.
-
-Answers what a client may do, and who it is (authorization.k8s.io/v1, authentication.k8s.io/v1).
-
-Owns the review answers. There is one user with every right: whoever reaches the loopback socket, or has the token.
-
-Reviews: kinds that are answered instead of stored (authorization.k8s.io, authentication.k8s.io).
-
-Owns the step from a posted review to its answer; the answers are those of access_review.
+These replace aggregated APIs and implement the SelfSubject reviews. The only user is an administrator.
 """
 
 from __future__ import annotations
@@ -34,19 +26,18 @@ VIRTUAL_VERBS = ("create",)
 
 @dataclass(frozen=True, slots=True)
 class VirtualResources:
-    """The handlers of one API."""
+    """Handlers by resource. Each returns the object with a status, or raises ValueError if it is invalid."""
 
     handlers: dict[GroupVersionResource, VirtualHandler] = field(default_factory=dict)
 
     def register(self, resource: Resource, handler: VirtualHandler) -> None:
-        """Answer creations of a resource."""
         self.handlers[_get_gvr(resource)] = handler
 
     def has(self, resource: Resource) -> bool:
         return _get_gvr(resource) in self.handlers
 
     def create(self, api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions) -> WriteResult:
-        """The object with its status. Raises ApiError 400, 422."""
+        """Validate the object and return its handler's response. Raises ApiError 400 or 422."""
         resource = target.resource
         warnings = normalize_object(api, target, obj, None, options)
         check_identity(target, obj)
@@ -60,7 +51,7 @@ class VirtualResources:
             raise invalid_object(
                 resource, "", [FieldError(FieldErrorType.INVALID, "spec", None, str(error))]
             ) from error
-        except KeyError:  # nobody answers it any more
+        except KeyError:  # No handler is registered.
             raise method_not_allowed() from None
         return WriteResult(201, response, None, tuple(warnings))
 
@@ -71,16 +62,16 @@ def _get_gvr(resource: Resource) -> GroupVersionResource:
 
 USER_NAME = "system:admin"
 GROUPS = ("system:masters", "system:authenticated")
-_REASON = "the one user of this API server has every right"
+_REASON = "the embedded API server has a single user with full access"
 
 
 def self_subject_access_review(review: Mapping[str, Any]) -> dict[str, Any]:
-    """The review with its answer; check it with `access_review_faults` before."""
+    """Return the SelfSubjectAccessReview with a status that allows the request."""
     return {**review, "status": {"allowed": True, "reason": _REASON}}
 
 
 def validate_access_review(review: Mapping[str, Any]) -> list[FieldError]:
-    """What is wrong with a SelfSubjectAccessReview: it has to ask about exactly one thing, and about nobody by name."""
+    """Require empty metadata and exactly one of resourceAttributes and nonResourceAttributes."""
     spec = review.get("spec") or {}
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
     errors = []
@@ -92,7 +83,7 @@ def validate_access_review(review: Mapping[str, Any]) -> list[FieldError]:
 
 
 def self_subject_rules_review(review: Mapping[str, Any]) -> dict[str, Any]:
-    """The review with the rules of its namespace; check it with `rules_review_faults` before."""
+    """Return the SelfSubjectRulesReview with rules that allow everything."""
     rules = {
         "resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}],
         "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
@@ -102,19 +93,19 @@ def self_subject_rules_review(review: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def validate_rules_review(review: Mapping[str, Any]) -> list[FieldError]:
-    """What is wrong with a SelfSubjectRulesReview: rules hold in a namespace, so it has to name one."""
+    """Require spec.namespace in a SelfSubjectRulesReview."""
     if (review.get("spec") or {}).get("namespace"):
         return []
     return [FieldError(FieldErrorType.REQUIRED, "spec.namespace", "", "no namespace on request")]
 
 
 def self_subject_review(review: Mapping[str, Any]) -> dict[str, Any]:
-    """The review with who the caller is."""
+    """Return the SelfSubjectReview with the caller's user information."""
     return {**review, "status": {"userInfo": {"username": USER_NAME, "groups": list(GROUPS)}}}
 
 
 def _validate_metadata(review: Mapping[str, Any]) -> list[FieldError]:
-    """A review is not kept, so a name or a label would mean nothing; managedFields are the client library's doing."""
+    """Require empty metadata, except for managedFields, which client libraries may add."""
     metadata = {key: value for key, value in (review.get("metadata") or {}).items() if key != "managedFields" and value}
     return [invalid("metadata", metadata, "must be empty")] if metadata else []
 
@@ -134,7 +125,7 @@ def is_review(target: RequestTarget) -> bool:
 
 
 def create_review(api: ApiContext, target: RequestTarget, review: JsonObject, options: WriteOptions) -> WriteResult:
-    """The review with its status; nothing is stored. Raises ApiError 400, 422."""
+    """Validate a review and return it with its status. Raises ApiError 400 or 422."""
     warnings = normalize_object(api, target, review, None, options)
     check_identity(target, review)
     respond, validate = _REVIEWS[target.resource.plural]

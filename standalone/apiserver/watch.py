@@ -1,8 +1,4 @@
-"""The watch verb: the changes of a collection as a stream of events.
-
-Owns where a stream begins, what a selector makes of a change, bookmarks and the end of a stream (api-concepts,
-"Efficient detection of changes"). Never writes to a socket.
-"""
+"""The watch verb (Kubernetes API Concepts, "Efficient detection of changes")."""
 
 from __future__ import annotations
 
@@ -32,7 +28,7 @@ INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """One stream; `chunks` yields its bytes. Make it with `start`, and always `close` it."""
+    """An open watch stream, created by `start`. The caller must close it."""
 
     api: ApiContext
     target: RequestTarget
@@ -44,15 +40,15 @@ class Watch:
     backlog: list[Event]
     subscription: Subscription
     version: int
-    """Everything up to it has been taken for sending."""
+    """The resource version up to which events have been dequeued. Reported in bookmarks."""
 
     def close(self) -> None:
         self.api.store.unsubscribe(*self.target.resource.storage_key, self.subscription)
 
     async def chunks(self) -> AsyncIterator[bytes]:
-        """Whole frames, as many as are ready at a time; ends at the timeout or when the watcher falls behind.
+        """Yield batches of encoded events until the watch times out or the client falls behind.
 
-        Yields now and then even when there is nothing to say, so that a watcher that has gone is noticed.
+        An idle watch yields periodically so that the caller can detect a disconnected client.
         """
         deadline = time.monotonic() + self.options.timeout_s if self.options.timeout_s else None
         for chunk in self._encode_initial_events():
@@ -64,7 +60,7 @@ class Watch:
                 return
             events = await self.subscription.next_batch(min(bookmark_at, deadline or bookmark_at) - now)
             if self.subscription.closed:
-                return  # what did not fit was not taken: no bookmark may say that it was
+                return  # Events may have been dropped, so sending a bookmark would be wrong.
             self.version = self.api.store.version
             for chunk in self._encode_events(events):
                 yield chunk
@@ -73,7 +69,7 @@ class Watch:
                 yield self._encode_bookmark() if self.options.allow_bookmarks else b""
 
     def _encode_initial_events(self) -> Iterator[bytes]:
-        """The state and what was missed, a part at a time: together they may be large."""
+        """Encode the existing objects and the event backlog in batches."""
         matches = self.matches
         for batch in split_batches(self.initial, lambda record: len(record.body)):
             selected = batch if matches is None else filter(matches, batch)
@@ -113,9 +109,9 @@ class Watch:
 
 
 def start(api: ApiContext, target: RequestTarget, options: ListOptions, response_format: ResponseFormat) -> Watch:
-    """Open a stream at the version asked for: its state first when none, 0 or initial events are asked for.
+    """Open a watch at the requested resourceVersion. Raises ApiError 400, 410 or 422.
 
-    Raises ApiError 400, 410 and 422 before anything is sent.
+    Existing objects are sent first if sendInitialEvents is true or, by default, if the version is unset or 0.
     """
     _check_options(options)
     resource = target.resource
@@ -125,7 +121,7 @@ def start(api: ApiContext, target: RequestTarget, options: ListOptions, response
         check_version(api, options.version)
     after = api.store.version if send_initial_events else options.version or api.store.version
     if after > api.store.version:
-        raise watch_expired(after, api.store.version)  # it was read from another data directory
+        raise watch_expired(after, api.store.version)  # The version came from a different data directory.
     try:
         backlog, subscription = api.store.subscribe(*resource.storage_key, target.namespace, after)
     except VersionTooOldError as error:
@@ -146,12 +142,12 @@ def start(api: ApiContext, target: RequestTarget, options: ListOptions, response
 
 
 def encode_error_frame(error: ApiError) -> bytes:
-    """The in-stream form of a refusal; the HTTP answer of a watch that starts too late is 200 all the same."""
+    """Encode an error as a watch event of type ERROR."""
     return _encode_frame("ERROR", orjson.dumps(error.status))
 
 
 def _filter_event(matches: Matcher | None, event: Event) -> tuple[EventType | None, Record]:
-    """An event as a selector shows it: entering the selection adds, leaving it deletes (with the state before)."""
+    """Apply a selector to an event. An object that starts matching is ADDED; one that stops is DELETED."""
     if matches is None:
         return event.type, event.record
     matched_before = event.previous is not None and matches(event.previous)

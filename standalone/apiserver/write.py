@@ -1,12 +1,4 @@
-"""The create verb.
-
-Owns the order in which a new object is named, shaped, judged, admitted and stored.
-
-The update verb, and the path that every change to a stored object takes.
-
-Owns optimistic concurrency, the isolation of status from the rest, the end of finalization, and that a change which
-changes nothing writes nothing.
-"""
+"""The create and update verbs. An update that changes nothing is not written to the store."""
 
 from __future__ import annotations
 
@@ -48,9 +40,9 @@ async def create_object(
     *,
     applied: bool = False,
 ) -> WriteResult:
-    """Create `obj` in the collection of `target` and answer 201.
+    """Validate, admit and store a new object. Raises ApiError.
 
-    `applied` objects carry their field ownership already (server-side apply). Raises ApiError.
+    Set `applied` if server-side apply has already computed managedFields.
     """
     target, warnings = await api.run_validation(
         target, options.body_bytes, lambda: _prepare_new_object(api, target, obj, options, applied=applied)
@@ -62,7 +54,7 @@ async def create_object(
                 raise already_exists(target.resource, target.name, terminating=existing.terminating)
             if options.dry_run:
                 return WriteResult(201, obj, None, tuple(warnings))
-            api.check_namespace(target)  # it may have begun to terminate while admission was asked
+            api.check_namespace(target)  # The namespace may have started terminating during admission.
             api.check_crd(target)
             record = await api.store.put(target.key, obj)
     return WriteResult(201, obj, record, tuple(warnings))
@@ -71,7 +63,7 @@ async def create_object(
 def _prepare_new_object(
     api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, *, applied: bool
 ) -> tuple[RequestTarget, list[str]]:
-    """Name, complete and judge the object in place; return where it goes, and warnings. Raises ApiError."""
+    """Default and validate the object in place. Return the target with its final name, and any warnings."""
     now = api.now()
     warnings = normalize_object(api, target, obj, None, options)
     with attach_warnings(warnings):
@@ -94,10 +86,7 @@ UpdateFunction = Callable[[JsonObject], JsonObject]
 async def replace_object(
     api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions, user: UserInfo
 ) -> WriteResult:
-    """PUT: make the stored object equal to `obj`, in whose metadata a resourceVersion may guard against lost updates.
-
-    Raises ApiError.
-    """
+    """Replace the stored object (PUT), treating its resourceVersion as a precondition. Raises ApiError."""
 
     def replaced(live: JsonObject) -> JsonObject:
         _check_uid(target, live, obj)
@@ -117,10 +106,10 @@ async def update_object(
     *,
     applied: bool = False,
 ) -> WriteResult:
-    """Run `edit` on the stored object and store what comes of it; answer 200.
+    """Apply `edit` to the stored object, then validate, admit and store the result.
 
-    `edit` returns a new object that may share sub-trees with the one it gets. `applied`: it also took care of field
-    ownership. Raises ApiError 404, 409, 422 and whatever `edit` raises.
+    `edit` returns a new object, which may share subtrees with its input. Set `applied` if it also updates
+    managedFields. Raises ApiError 404, 409 or 422.
     """
     async with api.store.locked(target.key) as record:
         if record is None:
@@ -146,7 +135,7 @@ async def update_object(
 
 @dataclass(frozen=True, slots=True)
 class _PreparedUpdate:
-    """What an edit made of a stored object."""
+    """A validated update that is ready for admission."""
 
     live: JsonObject
     obj: JsonObject
@@ -163,7 +152,7 @@ def _prepare_update(
     *,
     applied: bool,
 ) -> _PreparedUpdate:
-    """The object that comes of an edit, complete and judged. Raises ApiError and whatever `edit` raises."""
+    """Apply `edit`, then default and validate the result."""
     proposed = dict(edit(live))
     warnings = normalize_object(api, target, proposed, live, options)
     with attach_warnings(warnings):
@@ -179,7 +168,7 @@ def _prepare_update(
 def _apply_update_strategy(
     api: ApiContext, target: RequestTarget, live: JsonObject, proposed: JsonObject
 ) -> JsonObject:
-    """The proposed object with all that a client may not set as the stored one has it. Raises ApiError 400, 409."""
+    """Check the resourceVersion and restore fields that the client cannot change. Raises ApiError 400 or 409."""
     _check_version(target, live, proposed)
     copy_system_fields(target, live, proposed)
     proposed = isolate_status(target, live, proposed)
@@ -190,7 +179,7 @@ def _apply_update_strategy(
 
 
 async def store_or_delete(api: ApiContext, target: RequestTarget, obj: JsonObject) -> Record:
-    """Store an object whose key the caller holds, or delete it when it is terminating and nothing holds it back."""
+    """Store the object, or delete it if it is terminating and has no finalizers. The caller must lock its key."""
     metadata = obj["metadata"]
     finalizers = metadata.get("finalizers") or (
         obj.get("spec", {}).get("finalizers") if _is_namespace(target) else None
@@ -201,7 +190,7 @@ async def store_or_delete(api: ApiContext, target: RequestTarget, obj: JsonObjec
 
 
 def isolate_status(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> JsonObject:
-    """Let `/status` change the status only, and everything else all but the status (api-concepts, "Status")."""
+    """Keep only status changes for a write to `/status`, and discard status changes for any other write."""
     if not target.resource.has_status:
         return proposed
     if target.subresource == "status":
@@ -219,14 +208,14 @@ def isolate_status(target: RequestTarget, live: JsonObject, proposed: JsonObject
 
 
 def _check_version(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> None:
-    """Refuse a stale resourceVersion (409)."""
+    """Raise ApiError 409 if the resourceVersion is stale."""
     version = get_resource_version(proposed["metadata"])
     if version and version != live["metadata"]["resourceVersion"]:
         raise version_conflict(target.resource, target.name)
 
 
 def _check_uid(target: RequestTarget, live: JsonObject, obj: JsonObject) -> None:
-    """Refuse to replace an object by what was read from an earlier one of its name (409)."""
+    """Raise ApiError 409 if the UID differs, which means that the object was deleted and recreated."""
     metadata, stored = obj.get("metadata"), live["metadata"]["uid"]
     uid = metadata.get("uid") if isinstance(metadata, dict) else None
     if uid and uid != stored:

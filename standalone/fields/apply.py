@@ -1,17 +1,4 @@
-"""Conflicts of an apply with other managers, and how they are told.
-
-Owns the wording of the refusal. What conflicts is decided in `ownership`.
-
-Whether an applied configuration fits the shape of its kind.
-
-Owns the faults that make an apply impossible: undeclared fields, values of another type, items that cannot be told
-apart. The schema's own validation comes later and says more.
-
-Server-side apply.
-
-Owns the order of its steps: merge what is applied, drop what is no longer applied and nobody else owns, refuse
-conflicts. Entry point of this package together with `track_update`, which is for every other write.
-"""
+"""Server-side apply: type-check and merge the patch, prune fields no longer applied, and detect conflicts."""
 
 from __future__ import annotations
 
@@ -61,7 +48,7 @@ from standalone.schema.structural import StructuralSchema
 
 @dataclass(frozen=True, slots=True)
 class FieldConflict:
-    """One field another manager owns; `manager` is who, as messages show it."""
+    """A field owned by another manager. `manager` is formatted for error messages."""
 
     manager: str
     path: tuple[str, ...]
@@ -72,7 +59,7 @@ class FieldConflict:
 
 
 class ApplyConflictError(Exception):
-    """Fields owned by others would change: 409 Conflict, with a cause for each field."""
+    """An apply would change fields owned by other managers."""
 
     status_code = 409
     reason = "Conflict"
@@ -96,7 +83,7 @@ class ApplyConflictError(Exception):
 
 
 def list_conflicts(found: dict[ManagerId, FieldSet]) -> list[FieldConflict]:
-    """Return one conflict for each field, by manager and then by path."""
+    """Return one conflict per field, sorted by manager and path."""
     return [
         FieldConflict(_format_manager(manager_id), path)
         for manager_id in sorted(found)
@@ -133,7 +120,7 @@ _SCALAR_NAMES: Final = {
 
 
 def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] = ()) -> list[str]:
-    """Return what does not fit, each with its path, in document order."""
+    """Return error messages for undeclared fields, wrong types and invalid list keys, in document order."""
     if value is None:
         return []
     if isinstance(value, dict):
@@ -230,7 +217,7 @@ _MAX_ANNOTATIONS_BYTES: Final = 256 * 1024
 
 
 class ApplyError(Exception):
-    """An applied configuration that cannot be merged; `status_code` and `reason` are those of the Status to answer."""
+    """An apply patch cannot be merged. `status_code` and `reason` are used in the Status response."""
 
     def __init__(self, status_code: int, reason: str, message: str) -> None:
         self.status_code = status_code
@@ -241,7 +228,7 @@ class ApplyError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class _ApplyRequest:
-    """One apply with all that stays the same over its steps."""
+    """The inputs of one server-side apply."""
 
     merge_schema: MergeSchema
     live: dict[str, Any]
@@ -265,13 +252,14 @@ def server_side_apply(
     now: str,
     has_status: bool = True,
 ) -> dict[str, Any]:
-    """Return the object that results from applying `applied` over `live`, with its managedFields.
+    """Merge `applied` into `live` and return the result with updated managedFields.
 
-    `live` is None when the object does not exist. The result shares unchanged sub-trees with both; neither is changed.
-    It is not defaulted or validated. When nothing changes but ownership, times stay; when nothing changes at all the
-    result equals `live`. Raises ApplyConflict (409) when another manager owns a field that would change, unless
-    `force`, and ApplyError for a configuration that is not of this version, carries managedFields, or does not fit
-    the schema.
+    `live` is None if the object does not exist. The inputs are not modified, but the result shares subtrees with
+    them. It is not defaulted or validated. Timestamps in managedFields change only if a value changes.
+
+    Raises:
+        ApplyConflictError: Another manager owns a changed field and `force` is false.
+        ApplyError: The patch has the wrong version or kind, sets managedFields, or does not match the schema.
     """
     _check_apply_patch(applied, api_version, kind)
     merge_schema = get_merge_schema(schema, applied)
@@ -326,7 +314,7 @@ def _describe_object(obj: dict[str, Any]) -> str:
 
 
 def _load_managers(request: _ApplyRequest, live: dict[str, Any] | None) -> Managers:
-    """Return the managers of the stored object; fields nobody owns yet go to a manager of their own."""
+    """Decode the stored managedFields. If there are none, assign all fields to `before-first-apply`."""
     try:
         managers = decode_managed_fields(get_managed_fields(live))
     except ManagedFieldsError as error:
@@ -379,9 +367,9 @@ def _update_applier_entry(request: _ApplyRequest, managers: Managers, *, changed
 
 
 def _allowed_by_last_applied(request: _ApplyRequest, conflicts: tuple[FieldConflict, ...]) -> bool:
-    """Return whether kubectl applied the conflicting fields itself, from the client, and nobody changed them since.
+    """Return whether the conflicting fields are unchanged since kubectl's last client-side apply.
 
-    Raises ApplyConflict with the conflicts that are left when only some of them are allowed.
+    Raises ApplyConflictError for any conflicts that the last-applied annotation does not cover.
     """
     last = _parse_last_applied(request.live)
     if last is None or last.get("apiVersion") != request.api_version:
@@ -414,7 +402,7 @@ def _get_annotations(obj: dict[str, Any]) -> dict[str, Any]:
 
 
 def _with_last_applied(result: dict[str, Any], applied: dict[str, Any]) -> dict[str, Any]:
-    """Keep the annotation of client-side apply in step where it exists, so that one can go back to it."""
+    """Update an existing last-applied annotation so that the user can switch back to client-side apply."""
     annotations = _get_annotations(result)
     if not annotations.get(LAST_APPLIED):
         return result

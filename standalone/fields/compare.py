@@ -1,7 +1,4 @@
-"""What changed between two objects, as three sets of fields.
-
-Owns the comparison by shape. Equal sub-trees are skipped, so that the cost follows the size of the change.
-"""
+"""Schema-aware comparison of objects. Equal subtrees are skipped, so cost scales with the size of the change."""
 
 from __future__ import annotations
 
@@ -25,7 +22,7 @@ from standalone.schema.equality import json_equal
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Fields only the old object has, fields with another value, and fields only the new one has; disjoint."""
+    """The disjoint sets of fields that were removed, modified and added."""
 
     removed: FieldSet
     modified: FieldSet
@@ -36,7 +33,7 @@ class Comparison:
         return union(self.modified, self.added)
 
     def without(self, excluded: FieldSet) -> Comparison:
-        """Leave out `excluded` and everything below it."""
+        """Return the comparison without the `excluded` fields and their descendants."""
         if not excluded:
             return self
         return Comparison(*(recursive_difference(part, excluded) for part in (self.removed, self.modified, self.added)))
@@ -46,7 +43,7 @@ NO_CHANGES: Final = Comparison({}, {}, {})
 
 
 class _SubtreeDiff:
-    """What changed below one position; None where the position itself and all below it have no such change."""
+    """The differences within one subtree. An attribute is None if there are no changes of that type."""
 
     __slots__ = ("added", "modified", "removed")
 
@@ -80,12 +77,12 @@ def _compare(merge_schema: MergeSchema, old: Any, new: Any) -> _SubtreeDiff | No
 
 
 def _get_granular_type(merge_schema: MergeSchema, value: Any) -> type | None:
-    """Return dict or list for a value that is owned part by part, else None."""
+    """Return the container type if its elements are owned individually, or None for an atomic value."""
     return None if is_atomic(merge_schema, value) else type(value)
 
 
 def _are_comparable(old: Any, old_type: type | None, new: Any, new_type: type | None, container_type: type) -> bool:
-    """Both sides have the form, or one side has it and the other is null or empty."""
+    """Return whether each value is a granular `container_type`, an empty one, or null."""
     return all(
         left_value is container_type or value is None or (type(value) is container_type and not value)
         for value, left_value in ((old, old_type), (new, new_type))
@@ -136,7 +133,7 @@ def _compare_lists(merge_schema: MergeSchema, old: list[Any], new: list[Any]) ->
 def _compare_items(
     merge_schema: MergeSchema, element: str, old: list[Any], new: list[Any], out: tuple[FieldSet, FieldSet, FieldSet]
 ) -> None:
-    """Compare the items one element names; duplicates, which only old data can hold, are a unit together."""
+    """Compare the list items that share a key. Duplicates, possible only in old data, are treated as one value."""
     removed, modified, added = out
     if len(old) > 1 and len(new) > 1:
         if not json_equal(old, new):
@@ -170,9 +167,9 @@ def _group_by_element(
 
 
 def _drop_equal_items(old: list[Any], new: list[Any]) -> tuple[list[Any], list[Any]]:
-    """Return the items left when equal ones at the head, at the tail and at equal positions are dropped.
+    """Drop the common prefix, the common suffix and equal items at the same index.
 
-    Naming an item costs more than comparing it, and most items of a large list did not change.
+    Computing an item's key costs more than comparing it, and most items in a large list are unchanged.
     """
     shorter = min(len(old), len(new))
     head = 0

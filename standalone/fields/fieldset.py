@@ -1,17 +1,7 @@
-"""Sets of field paths, kept in the FieldsV1 form they are stored in (meta/v1 ManagedFieldsEntry).
+"""Sets of field paths in the FieldsV1 format of metadata.managedFields.
 
-A set is a dict from path element (`f:spec`, `k:{"name":"a"}`, `v:"x"`) to the set below it. An element is itself a
-member when the set below it is empty or holds `.`. Owns the algebra of such sets. Sets are values: no function here
-changes one it was given, and results share what did not change. The empty set is {}.
-
-Path elements of FieldsV1: how a list item is named, and how a path is shown to people.
-
-Owns the spelling of `f:`, `k:` and `v:` elements. Never walks objects.
-
-The set of fields a value holds.
-
-Owns the two readings of an object as a set: all of it (what a comparison adds or removes) and what an applied
-configuration claims. Never compares values.
+A set maps each path element (`f:spec`, `k:{"name":"a"}`, `v:"x"`) to a subtree. The element itself is a member if
+its subtree is empty or contains `.`. Sets share structure and must never be mutated.
 """
 
 from __future__ import annotations
@@ -29,11 +19,11 @@ FieldSet = dict[str, "FieldSet"]
 
 SELF: Final = "."
 MEMBER: Final[FieldSet] = {}
-"""What stands below an element that is a member and has no members below it; never change it."""
+"""The shared subtree of a leaf member. Do not mutate it."""
 
 
 def is_member(subtree: FieldSet) -> bool:
-    """Return whether the element with `below` under it belongs to its set."""
+    """Return whether the element at the root of `subtree` is itself in the set."""
     return not subtree or SELF in subtree
 
 
@@ -57,7 +47,7 @@ def _union_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
 
 
 def difference(left: FieldSet, right: FieldSet) -> FieldSet:
-    """Return `left` without the members of `right`; members below a removed one stay."""
+    """Return `left` without the members of `right`, keeping their descendants."""
     result: FieldSet | None = None
     for element, right_value in right.items():
         left_value = left.get(element)
@@ -75,7 +65,7 @@ def difference(left: FieldSet, right: FieldSet) -> FieldSet:
 
 
 def recursive_difference(left: FieldSet, right: FieldSet) -> FieldSet:
-    """Return `left` without the members of `right` and without everything below them."""
+    """Return `left` without the members of `right` or their descendants."""
     result: FieldSet | None = None
     for element, right_value in right.items():
         left_value = left.get(element)
@@ -110,7 +100,7 @@ def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
 
 
 def contains(superset: FieldSet, subset: FieldSet) -> bool:
-    """Return whether every member of `part` is a member of `whole`."""
+    """Return whether every member of `subset` is in `superset`."""
     if superset is subset:
         return True
     for element, subtree in subset.items():
@@ -125,7 +115,6 @@ def contains(superset: FieldSet, subset: FieldSet) -> bool:
 
 
 def has_path(fields: FieldSet, path: tuple[str, ...]) -> bool:
-    """Return whether the path is a member."""
     subtree: FieldSet | None = fields
     for element in path:
         subtree = None if subtree is None else subtree.get(element)
@@ -133,7 +122,7 @@ def has_path(fields: FieldSet, path: tuple[str, ...]) -> bool:
 
 
 def iter_paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """Yield every member path, sorted, each before those below it."""
+    """Yield member paths in sorted order, parents first."""
     for element in sorted(fields):
         if element == SELF:
             continue
@@ -170,7 +159,7 @@ def field_element(name: str) -> str:
 
 
 def item_element(merge_schema: MergeSchema, item: Any) -> str | None:
-    """Return the element that names an item of a set or map list; None for an item that cannot be named."""
+    """Return the path element for an item of a set or map list, or None if the item has no valid key."""
     if not merge_schema.keys:
         return None if isinstance(item, dict | list) or item is None else "v:" + _encode_json(item)
     if not isinstance(item, dict):
@@ -192,7 +181,7 @@ def _encode_json(value: Any) -> str:
 
 
 def format_path(path: tuple[str, ...]) -> str:
-    """Return a path the way conflicts print it: `.spec.ports[port=80,protocol="TCP"].name`."""
+    """Format a path for conflict messages, as in `.spec.ports[port=80,protocol="TCP"].name`."""
     return "".join(_format_element(element) for element in path)
 
 
@@ -218,7 +207,7 @@ def is_atomic(merge_schema: MergeSchema, value: Any) -> bool:
 
 
 def group_items(merge_schema: MergeSchema, items: list[Any]) -> Iterator[tuple[str, list[Any]]]:
-    """Yield each path element of a list once, in order, with the items it names: more than one are duplicates."""
+    """Group list items by path element, preserving order."""
     found: dict[str, list[Any]] = {}
     for item in items:
         element = item_element(merge_schema, item)
@@ -228,7 +217,7 @@ def group_items(merge_schema: MergeSchema, items: list[Any]) -> Iterator[tuple[s
 
 
 def collect_all_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
-    """Return the set below a position with every field of `value`, containers included and the position itself."""
+    """Return all fields in `value`, including containers and `value` itself."""
     if is_atomic(merge_schema, value):
         return MEMBER
     if isinstance(value, dict):
@@ -240,17 +229,17 @@ def collect_all_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
 
 
 def collect_member_fields(merge_schema: MergeSchema, value: dict[str, Any]) -> FieldSet:
-    """Return the whole of every member of a map."""
+    """Return all fields in a map, excluding the map itself."""
     return {
         "f:" + name: collect_all_fields(merge_schema.member(name) or DEDUCED, member) for name, member in value.items()
     }
 
 
 def collect_applied_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
-    """Return the set below a position that applying `value` claims.
+    """Return the fields that a manager owns after applying `value`.
 
-    Containers with a name in the schema are not claimed by what is in them, so that several managers can fill them;
-    list items and entries of free maps are, so that they disappear when no one applies them.
+    Containers declared in the schema are excluded, so that several managers can share them. List items and map
+    entries are included, so that they are pruned when no manager applies them.
     """
     if is_atomic(merge_schema, value):
         return MEMBER if value != [] or merge_schema.list_type is ListType.ATOMIC else {}
@@ -275,7 +264,7 @@ def collect_applied_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
 
 def _add_applied_field(subtree: FieldSet, element: str, merge_schema: MergeSchema, value: Any, *, owned: bool) -> None:
     if is_atomic(merge_schema, value):
-        # An empty list that is owned item by item claims nothing of its own.
+        # Applying an empty non-atomic list does not take ownership of the list.
         if owned or value != [] or merge_schema.list_type is ListType.ATOMIC:
             subtree[element] = MEMBER
         return

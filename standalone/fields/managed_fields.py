@@ -1,15 +1,4 @@
-"""Who owns which fields: metadata.managedFields decoded, and encoded again (meta/v1 ManagedFieldsEntry).
-
-Owns the identity of managers, the order of entries and the bound on their number. Never compares objects.
-
-The step apply and update share: what a change takes from the managers that own the changed fields.
-
-Owns conflicts between managers and the fields that are never owned. Never merges objects.
-
-Field ownership of creates, updates and patches: whoever changes a field owns it.
-
-Owns metadata.managedFields of every write that is not an apply. Never refuses a write.
-"""
+"""Encoding of metadata.managedFields, and ownership tracking for writes other than server-side apply."""
 
 from __future__ import annotations
 
@@ -30,7 +19,7 @@ UPDATE: Final = "Update"
 
 
 class ManagerId(NamedTuple):
-    """What makes two entries the same manager; appliers keep their identity across versions."""
+    """The identity of a field manager. `api_version` is empty for Apply, whose ownership spans versions."""
 
     manager: str
     operation: str
@@ -40,7 +29,7 @@ class ManagerId(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ManagedFieldsEntry:
-    """The fields of one manager; `time` is RFC 3339 or empty."""
+    """The fields that one manager owns. `time` is an RFC 3339 timestamp or empty."""
 
     fields: FieldSet
     api_version: str
@@ -51,7 +40,7 @@ Managers = dict[ManagerId, ManagedFieldsEntry]
 
 
 class ManagedFieldsError(ValueError):
-    """Entries that cannot be decoded; the text says what was found."""
+    """metadata.managedFields is malformed."""
 
 
 def apply_manager_id(manager: str, subresource: str) -> ManagerId:
@@ -63,7 +52,7 @@ def update_manager_id(manager: str, api_version: str, subresource: str) -> Manag
 
 
 def decode_managed_fields(entries: Any) -> Managers:
-    """Return the managers of a `managedFields` list; raise ManagedFieldsError when it is malformed."""
+    """Decode a managedFields list. Raises ManagedFieldsError if it is malformed."""
     if entries is None:
         return {}
     if not isinstance(entries, list):
@@ -96,7 +85,7 @@ def _parse_manager_id(index: int, entry: Any) -> ManagerId:
 
 
 def encode_managed_fields(managers: Managers) -> list[dict[str, Any]]:
-    """Return the list form: appliers first, then by time, manager, version and subresource."""
+    """Encode a managedFields list, sorted by operation, time, manager, version and subresource."""
     ordered = sorted(
         managers.items(),
         key=lambda pair: (pair[0].operation, pair[1].time, pair[0].manager, pair[1].api_version, pair[0].subresource),
@@ -119,7 +108,7 @@ def _encode_entry(manager_id: ManagerId, entry: ManagedFieldsEntry) -> dict[str,
 
 
 def cap_update_managers(managers: Managers) -> Managers:
-    """Merge the oldest updaters of each version into one entry until at most UPDATERS_LIMIT are left."""
+    """Merge the oldest Update entries of each API version to stay within MAX_UPDATE_MANAGERS."""
     updaters = [manager_id for manager_id in managers if manager_id.operation == UPDATE]
     surplus = len(updaters) - MAX_UPDATE_MANAGERS
     if surplus <= 0:
@@ -172,12 +161,12 @@ def get_reset_fields(subresource: str, *, has_status: bool) -> FieldSet:
 
 
 def strip_system_fields(fields: FieldSet) -> FieldSet:
-    """Leave out what identifies the object and what the server itself keeps."""
+    """Remove identity and server-managed fields, which no manager can own."""
     return difference(fields, _SYSTEM_FIELDS)
 
 
 def find_conflicts(managers: Managers, changes: Comparison, exclude: ManagerId | None) -> dict[ManagerId, FieldSet]:
-    """Return what each manager other than `but` owns of the fields that were written."""
+    """Return the added or modified fields that are owned by each manager other than `exclude`."""
     written = changes.written
     found = {
         manager_id: intersection(entry.fields, written)
@@ -190,7 +179,7 @@ def find_conflicts(managers: Managers, changes: Comparison, exclude: ManagerId |
 def release_fields(
     managers: Managers, changes: Comparison, conflicts: dict[ManagerId, FieldSet], exclude: ManagerId | None
 ) -> Managers:
-    """Return the managers after they lost the conflicting and the removed fields; those left with none are dropped."""
+    """Remove conflicting and deleted fields from each manager, dropping managers that then own nothing."""
     result: Managers = {}
     for manager_id, entry in managers.items():
         fields = entry.fields
@@ -202,7 +191,7 @@ def release_fields(
 
 
 def without_managed_fields(obj: dict[str, Any]) -> dict[str, Any]:
-    """Return the object without metadata.managedFields, sharing all the rest."""
+    """Return the object without metadata.managedFields. The result shares subtrees with `obj`."""
     metadata = obj.get("metadata")
     if not isinstance(metadata, dict) or "managedFields" not in metadata:
         return obj
@@ -215,7 +204,7 @@ def get_managed_fields(obj: dict[str, Any] | None) -> Any:
 
 
 _RESET_REQUEST: Final[list[Any]] = [{}]
-"""A client that sends this wants ownership to start anew; an empty list is no request."""
+"""The value that a client sends to clear managedFields. An empty list leaves them unchanged."""
 
 
 def track_update(
@@ -229,11 +218,10 @@ def track_update(
     now: str,
     has_status: bool = True,
 ) -> None:
-    """Set `new["metadata"]["managedFields"]`; nothing else of `new`, and nothing of `old`, is changed.
+    """Update the managedFields of `new` in place, making `manager` the owner of the changed fields.
 
-    `old` is the stored object, None on create; `now` is RFC 3339 in UTC. `has_status` says whether the kind has a status
-    subresource, whose fields then belong to requests to it alone. An entry's time changes only when its manager changed
-    something. Objects whose ownership was never tracked stay untracked until the first apply.
+    `old` is None on create. If `has_status` is set, status fields can be owned only through the status
+    subresource. An existing object without managedFields stays untracked until its first apply.
     """
     managers = _load_managers(old, new, is_subresource=bool(subresource))
     before = without_managed_fields(old or {})
@@ -261,7 +249,7 @@ def update_managers(
     excluded: FieldSet,
     now: str,
 ) -> Managers:
-    """Return the managers after `identity` turned `before` into `after`."""
+    """Return field ownership after `manager_id` changes `before` to `after`."""
     changes = compare(merge_schema, before, after).without(excluded)
     conflicts = find_conflicts(managers, changes, exclude=None)
     result = release_fields(managers, changes, conflicts, exclude=None)
@@ -275,7 +263,7 @@ def update_managers(
 
 
 def _load_managers(old: dict[str, Any] | None, new: dict[str, Any], *, is_subresource: bool) -> Managers:
-    """Ownership may be edited through the main resource; what a client drops or spoils is taken from the store."""
+    """Use the request's managedFields if they are valid and sent to the main resource, otherwise the stored ones."""
     if not is_subresource:
         requested = get_managed_fields(new)
         if requested == _RESET_REQUEST:

@@ -1,12 +1,4 @@
-"""Drops what a manager applied before and applies no longer.
-
-Owns the decision what goes: only fields this manager applied last time, does not apply now, and nobody else owns.
-
-Merges an applied configuration into an object.
-
-Owns the merge by shape: members and named items one by one, units as a whole; order of lists included. Results share
-what did not change. Removing what is no longer applied is in `removal`.
-"""
+"""The merge and prune steps of server-side apply. Results share unchanged subtrees with the inputs."""
 
 from __future__ import annotations
 
@@ -34,7 +26,7 @@ from standalone.schema.node import ListType
 def prune_unapplied(
     merge_schema: MergeSchema, merged: dict[str, Any], last: FieldSet, managers: Managers
 ) -> dict[str, Any]:
-    """Return `merged` without the fields of `last` that none of `managers`, the applier's new claims included, owns."""
+    """Remove the previously applied fields in `last` that no manager owns any longer."""
     owned: FieldSet = {}
     for entry in managers.values():
         owned = union(owned, entry.fields)
@@ -54,7 +46,7 @@ def prune_unapplied(
 
 
 def with_named_fields(merge_schema: MergeSchema, fields: FieldSet) -> FieldSet:
-    """Add the fields named in the schema that have members below them but are none themselves."""
+    """Add the schema-declared parent fields of the set's members."""
     result: FieldSet = {}
     for element, subtree in fields.items():
         if element == SELF or not subtree:
@@ -75,7 +67,7 @@ def _get_child_schema(merge_schema: MergeSchema, element: str) -> MergeSchema:
 
 
 def remove_fields(merge_schema: MergeSchema, value: Any, fields: FieldSet) -> Any:
-    """Return `value` without `fields`; containers that become empty become null, as nothing is left to own them."""
+    """Return `value` without `fields`. Containers that become empty are replaced with null."""
     if not fields:
         return value
     if is_atomic(merge_schema, value):
@@ -109,7 +101,7 @@ def _remove_items(merge_schema: MergeSchema, value: list[Any], fields: FieldSet)
 
 
 def merge(merge_schema: MergeSchema, live: Any, applied: Any) -> Any:
-    """Return `live` with `applied` over it; `live` itself when that changes nothing."""
+    """Merge `applied` into `live`, without modifying either."""
     if _is_map(merge_schema, live, applied):
         return _merge_maps(merge_schema, live or {}, applied or {})
     if _is_list(merge_schema, live, applied):
@@ -118,7 +110,7 @@ def merge(merge_schema: MergeSchema, live: Any, applied: Any) -> Any:
 
 
 def _is_map(merge_schema: MergeSchema, live: Any, applied: Any) -> bool:
-    """Return whether both sides merge member by member; null is an empty map, but two empty sides are a unit."""
+    """Return whether to merge the values key by key. Null counts as an empty map, and two empty values are atomic."""
     if merge_schema.atomic_map or not merge_schema.allows_map or not (live or applied):
         return False
     return isinstance(applied, dict | None) and isinstance(live, dict | None)
@@ -146,7 +138,7 @@ def _merge_maps(merge_schema: MergeSchema, live: dict[str, Any], applied: dict[s
 
 
 def _merge_lists(merge_schema: MergeSchema, live: list[Any], applied: list[Any]) -> list[Any]:
-    """Items of `applied` keep their order, items only in `live` stay where they stood relative to shared ones."""
+    """Merge lists by key, in the applied order. Live-only items keep their position relative to shared items."""
     desired = {element: item for item in applied if (element := item_element(merge_schema, item)) is not None}
     present: dict[str, Any] = {}
     order: list[tuple[str, Any]] = []
@@ -155,7 +147,7 @@ def _merge_lists(merge_schema: MergeSchema, live: list[Any], applied: list[Any])
         if element is None:
             continue
         order.append((element, item))
-        # Duplicates, which only old data can hold, are replaced rather than merged.
+        # Items with duplicate keys, possible only in old data, are replaced instead of merged.
         present[element] = None if element in present else item
     result = [
         _merge_item(merge_schema, element, item, desired, present) for element, item in _merge_order(order, desired)
@@ -176,7 +168,7 @@ def _merge_item(
 
 
 def _merge_order(order: list[tuple[str, Any]], desired: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield every element once, in the order of the merged list, with the live item of those that are not wanted."""
+    """Yield (element, item) in merged order. `item` is the live item, or None if the element was applied."""
     live_elements = {element for element, _ in order}
     shared = iter([element for element in desired if element in live_elements])
     next_shared = next(shared, None)

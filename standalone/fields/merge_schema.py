@@ -1,11 +1,4 @@
-"""What field tracking needs to know of a schema: which values are units, and how list items are told apart.
-
-Owns shapes and their derivation from structural schemas. Shapes of built-in kinds are in `builtin`.
-
-Shapes of the built-in kinds: which of their lists are sets or maps, which maps are units.
-
-Owns one shape for each built-in kind the embedded API serves. Never judges objects.
-"""
+"""Schemas for server-side apply, which define atomic values and list keys."""
 
 from __future__ import annotations
 
@@ -20,14 +13,13 @@ from standalone.schema.structural import StructuralSchema
 
 @dataclass(frozen=True, slots=True, eq=False)
 class MergeSchema:
-    """How values at one position are owned.
+    """The merge and ownership rules for one field.
 
-    A position may take several forms (a deduced one takes all); the form of the value at hand decides. `open` maps
-    take members that are not named fields and have no `element` shape: those are deduced.
+    A field can allow several JSON types. With `allows_unknown`, undeclared map keys use the DEDUCED schema.
     """
 
     scalar: str = ""
-    """The scalars taken: `string`, `numeric`, `boolean`, `untyped`, or none when empty."""
+    """The allowed scalar type: `string`, `numeric`, `boolean` or `untyped`. Empty if scalars are not allowed."""
     allows_map: bool = False
     fields: Mapping[str, MergeSchema] = field(default_factory=dict)
     element: MergeSchema | None = None
@@ -40,7 +32,7 @@ class MergeSchema:
     key_defaults: Mapping[str, Any] = field(default_factory=dict)
 
     def member(self, name: str) -> MergeSchema | None:
-        """Return the shape of a map's member; None when the schema does not declare it."""
+        """Return the schema for a map key, or None if the key is not allowed."""
         named = self.fields.get(name, self.element)
         return DEDUCED if named is None and self.allows_unknown else named
 
@@ -50,7 +42,7 @@ class MergeSchema:
 
 
 DEDUCED: Final = MergeSchema(scalar="untyped", allows_map=True, allows_unknown=True, allows_list=True)
-"""Nothing is known: maps are owned member by member, lists as units."""
+"""The schema for untyped data: maps are granular and lists are atomic."""
 STRING: Final = MergeSchema(scalar="string")
 NUMERIC: Final = MergeSchema(scalar="numeric")
 BOOLEAN: Final = MergeSchema(scalar="boolean")
@@ -62,12 +54,12 @@ STRING_SET: Final = MergeSchema(allows_list=True, items=STRING, list_type=ListTy
 
 
 def struct(fields: Mapping[str, MergeSchema], *, atomic: bool = False) -> MergeSchema:
-    """A map with named fields and no others."""
+    """Return a map schema that allows only the given fields."""
     return MergeSchema(allows_map=True, fields=fields, atomic_map=atomic)
 
 
 def keyed_list(items: MergeSchema, *keys: str, defaults: Mapping[str, Any] | None = None) -> MergeSchema:
-    """A list whose items are told apart by `keys`."""
+    """Return a schema for a list whose items are identified by `keys`."""
     return MergeSchema(allows_list=True, items=items, list_type=ListType.MAP, keys=keys, key_defaults=defaults or {})
 
 
@@ -109,12 +101,12 @@ _SCALARS: Final = {"string": "string", "integer": "numeric", "number": "numeric"
 
 @lru_cache(maxsize=512)
 def derive_merge_schema(schema: StructuralSchema) -> MergeSchema:
-    """Return the shape of a custom resource version; made once for each schema."""
+    """Derive the merge schema from a resource's structural schema."""
     return _derive(schema.root, preserve=False, is_resource=True)
 
 
 def build_resource_schema(fields: Mapping[str, MergeSchema]) -> MergeSchema:
-    """The shape of a whole object with the given fields beside apiVersion, kind and metadata."""
+    """Return a root schema with apiVersion, kind, metadata and the given fields."""
     return struct({**fields, **_RESOURCE_FIELDS})
 
 
@@ -150,12 +142,12 @@ def _key_defaults(node: SchemaNode) -> Mapping[str, Any]:
 
 
 def _open_struct(fields: Mapping[str, MergeSchema]) -> MergeSchema:
-    """A map some of whose fields are owned in a particular way; all others are deduced."""
+    """Return a map schema that also allows undeclared fields."""
     return MergeSchema(allows_map=True, fields=fields, allows_unknown=True)
 
 
 _OPEN_STRUCT: Final = _open_struct({})
-"""A struct whose members are all plain; declared so that what is in it does not claim the struct itself."""
+"""Declaring a struct prevents the managers of its fields from also owning the struct itself."""
 _ATOMIC_STRUCT: Final = MergeSchema(allows_map=True, atomic_map=True, allows_unknown=True)
 _BY_TYPE: Final = keyed_list(_OPEN_STRUCT, "type")
 _CLIENT_CONFIG: Final = _open_struct({"service": _OPEN_STRUCT})
@@ -222,7 +214,7 @@ _FALLBACK_SCHEMA: Final = _open_resource({})
 
 
 def get_merge_schema(schema: StructuralSchema | None, obj: Mapping[str, Any]) -> MergeSchema:
-    """Return the shape of an object's kind: from its schema, else built in, else deduced but for its metadata."""
+    """Return the merge schema for `obj`, using built-in definitions if there is no structural schema."""
     if schema is not None:
         return derive_merge_schema(schema)
     group, slash, _ = str(obj.get("apiVersion") or "").partition("/")

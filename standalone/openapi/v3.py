@@ -17,19 +17,18 @@ _INT_OR_STRING = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
 
 _API_VERSION = {
     "type": "string",
-    "description": "The versioned schema that this object follows, as GROUP/VERSION; plain VERSION in the core group.",
+    "description": "The API version of this object: GROUP/VERSION, or VERSION for the core group.",
 }
 _KIND = {"type": "string", "description": "The type of this object, in CamelCase. It cannot be changed."}
 _ANY_CONTENT: Mapping[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
 
 def schema_ref(name: str) -> dict[str, str]:
-    """A `$ref` to a component by its full name."""
     return {"$ref": f"#/components/schemas/{name}"}
 
 
 def component_name(resource: Resource, kind: str) -> str:
-    """The name of a kind's component, e.g. `com.example.stable.v1.CronTab`; unique over all groups and versions."""
+    """Return a kind's unique component name, such as `com.example.stable.v1.CronTab`."""
     group = resource.group
     if resource.custom:
         prefix = ".".join(reversed(group.split(".")))
@@ -41,7 +40,7 @@ def component_name(resource: Resource, kind: str) -> str:
 
 
 def build_components(resource: Resource) -> dict[str, dict[str, Any]]:
-    """The components of one resource: its kind, and its list kind when it can be listed."""
+    """Build the schema components for a resource's kind and, if it supports list, its list kind."""
     name = component_name(resource, resource.kind)
     components = {name: _build_kind_schema(resource)}
     if "list" in resource.verbs:
@@ -50,12 +49,12 @@ def build_components(resource: Resource) -> dict[str, dict[str, Any]]:
 
 
 def meta_components() -> Mapping[str, Mapping[str, Any]]:
-    """The types of meta.k8s.io/v1 that every document refers to, by full component name."""
+    """Return the shared meta.k8s.io/v1 schemas by component name."""
     return load_document(META_DOCUMENT)
 
 
 def get_root_schema(resource: Resource) -> Mapping[str, Any]:
-    """The resource's own root schema; ours for a built-in kind that carries none, and any content when nobody knows."""
+    """Return the resource's schema, falling back to the built-in schema and then to one that allows anything."""
     if resource.schema is not None:
         return resource.schema
     described = None if resource.custom else get_builtin_schema(resource.group, resource.version, resource.kind)
@@ -63,7 +62,7 @@ def get_root_schema(resource: Resource) -> Mapping[str, Any]:
 
 
 def _with_int_or_string(schema: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Built-in kinds refer to the shared type, by which clients print its name; custom kinds keep the extension."""
+    """Replace x-kubernetes-int-or-string with a reference to IntOrString, which `kubectl explain` displays."""
     if schema.get("x-kubernetes-int-or-string"):
         return {"description": schema.get("description", ""), "allOf": [schema_ref(_INT_OR_STRING)]}
     result = dict(schema)
@@ -86,7 +85,7 @@ def _build_kind_schema(resource: Resource) -> dict[str, Any]:
 
 
 def _build_list_schema(resource: Resource, item: str) -> dict[str, Any]:
-    items = {"type": "array", "description": f"The {resource.plural} of this page.", "items": schema_ref(item)}
+    items = {"type": "array", "description": f"List of {resource.plural}.", "items": schema_ref(item)}
     properties = {
         "apiVersion": _API_VERSION,
         "items": items,
@@ -103,7 +102,7 @@ def _build_list_schema(resource: Resource, item: str) -> dict[str, Any]:
 
 
 def _build_metadata_schema(description: str, meta_type: str) -> dict[str, Any]:
-    """A described reference: `$ref` may have no siblings in OpenAPI 3.0, so it stands inside `allOf`."""
+    """Build a reference with a description. It needs `allOf` because OpenAPI 3.0 ignores siblings of `$ref`."""
     return {"description": description, "allOf": [schema_ref(META_PREFIX + meta_type)]}
 
 
@@ -138,12 +137,12 @@ def build_paths(resource: Resource) -> dict[str, dict[str, Any]]:
     return {f"{path}/{{name}}": {"patch": {**operation, "requestBody": {"content": {name: {} for name in types}}}}}
 
 
-_FORMAT_VERSION = "2"
-"""Part of every hash: clients cache documents by hash for good, so it changes when the builders change."""
+_FORMAT_VERSION = "3"
+"""Increment this when the generated output changes: clients cache documents by hash indefinitely."""
 
 
 def v3_index(resources: Sequence[Resource]) -> dict[str, Any]:
-    """The index of `GET /openapi/v3`: where each group version's document is, with a hash that allows caching."""
+    """Build the response to `GET /openapi/v3`, which lists a cacheable URL for each group version."""
     paths = {}
     for group_version in sorted({resource.api_version for resource in resources}):
         path = _group_version_path(group_version)
@@ -153,7 +152,7 @@ def v3_index(resources: Sequence[Resource]) -> dict[str, Any]:
 
 
 def v3_hash(group_version: str, resources: Sequence[Resource]) -> str:
-    """The hash of a group version's document: equal hashes mean equal documents."""
+    """Return a hash that changes whenever the group version's document changes."""
     identity = [
         [item.kind, item.list_kind, item.plural, item.namespaced, item.has_status, item.verbs, get_root_schema(item)]
         for item in _select_resources(group_version, resources)
@@ -164,7 +163,7 @@ def v3_hash(group_version: str, resources: Sequence[Resource]) -> str:
 
 
 def v3_document(group_version: str, resources: Sequence[Resource]) -> dict[str, Any] | None:
-    """The document of `GET /openapi/v3/apis/GROUP/VERSION` (or `/api/v1`), or None when nothing has that version."""
+    """Build the OpenAPI document for a group version, or return None if it is not served."""
     members = _select_resources(group_version, resources)
     return build_document(members) if members else None
 

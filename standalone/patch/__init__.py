@@ -1,7 +1,6 @@
-"""Patches of objects: JSON patch (RFC 6902), JSON merge patch (RFC 7386) and Kubernetes' strategic merge patch.
+"""JSON Patch (RFC 6902), JSON Merge Patch (RFC 7386) and Kubernetes strategic merge patch.
 
-Owns turning a document and a patch into a new document. Results share unchanged sub-trees with the document they came
-from, so a small patch of a large object stays cheap; nothing given is ever changed.
+Inputs are never modified. Results share unchanged subtrees with them, so small patches are cheap.
 """
 
 from standalone.patch.errors import PatchError

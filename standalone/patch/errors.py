@@ -1,13 +1,10 @@
-"""The refusal of a patch, with what a Status object needs.
-
-Owns the codes and reasons; the wording is each patch format's own.
-"""
+"""Patch errors and their HTTP status codes."""
 
 from __future__ import annotations
 
 
 class PatchError(Exception):
-    """A patch that cannot be applied; `status_code` and `reason` are those of the Status kube-apiserver answers."""
+    """A patch cannot be applied. `status_code` and `reason` match kube-apiserver's response."""
 
     def __init__(self, status_code: int, reason: str, message: str) -> None:
         self.status_code = status_code
@@ -17,20 +14,20 @@ class PatchError(Exception):
 
 
 def malformed(message: str) -> PatchError:
-    """The patch is not of its format: 400."""
+    """Build the error for a patch with invalid syntax."""
     return PatchError(400, "BadRequest", message)
 
 
 def inapplicable(message: str) -> PatchError:
-    """The patch is well formed but does not fit the document: 422."""
+    """Build the error for a well-formed patch that does not apply to the document."""
     return PatchError(422, "Invalid", f"the server rejected our request due to an error in our request: {message}")
 
 
 def too_large(message: str) -> PatchError:
-    """The patch holds or makes more than the server is willing to process: 413."""
+    """Build the error for a patch that exceeds a size limit."""
     return PatchError(413, "RequestEntityTooLarge", message)
 
 
 def unsupported(message: str) -> PatchError:
-    """The kind does not take patches of this format: 415."""
+    """Build the error for a patch type that the resource does not support."""
     return PatchError(415, "UnsupportedMediaType", message)

@@ -1,7 +1,7 @@
-"""JSON patch (RFC 6902), with kube-apiserver's limits and its leniencies.
+"""JSON Patch (RFC 6902), with kube-apiserver's limits and deviations.
 
-Owns the six operations. Leniencies kept for equality with kube-apiserver: `replace` of a member that is not there adds
-it, `test` takes an absent member for null, and array indexes may count from the end.
+As in kube-apiserver, `replace` adds a missing key, `test` treats a missing key as null, and array indexes can be
+negative.
 """
 
 from __future__ import annotations
@@ -25,10 +25,9 @@ Container = dict[str, Any] | list[Any]
 
 
 def json_patch(document: dict[str, Any], operations: Any) -> dict[str, Any]:
-    """Return `document` after all `operations`; the document itself stays as it is.
+    """Apply all operations atomically and return the new document.
 
-    Raises PatchError: 400 for a malformed patch, 413 past the limits, 422 for an operation that does not apply or a
-    test that fails. Either all operations take effect or none.
+    Raises PatchError: 400 if the patch is malformed, 413 if it is too large, or 422 if an operation fails.
     """
     steps = _parse(operations)
     editor = _Patcher(document)
@@ -67,7 +66,7 @@ def _validate_operation(index: int, operation: Any) -> None:
 
 
 class _Patcher:
-    """Applies operations to a copy that is made only along the edited paths."""
+    """A copy-on-write editor for one document."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         self.root: Any = document
@@ -111,7 +110,7 @@ class _Patcher:
         return value
 
     def _resolve_parent(self, path: str, operation: str) -> tuple[Container, str]:
-        """Return the container that holds the last key of `path`, made ours to change, and that key."""
+        """Return a writable copy of the parent container of `path`, and the path's last key."""
         keys = _split_pointer(path)
         self.root = container = self._copy_on_write(self.root, path, operation)
         for key in keys[:-1]:
@@ -198,5 +197,5 @@ def _missing_path_error(path: str, operation: str) -> Exception:
 
 
 def _equal_numbers(left: Any, right: Any) -> bool:
-    """RFC 6902 section 4.6: numbers are equal when their values are numerically equal."""
+    """Compare integers and floats numerically (RFC 6902 section 4.6)."""
     return type(left) in (int, float) and type(right) in (int, float) and bool(left == right)

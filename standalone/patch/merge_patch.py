@@ -8,12 +8,12 @@ from standalone.patch.errors import malformed
 
 
 def merge_patch(document: dict[str, Any], patch: Any) -> dict[str, Any]:
-    """Return `document` with `patch` merged in; null removes a member, lists replace lists.
+    """Return `document` with `patch` merged in. Null removes a key, and lists are replaced.
 
-    Raises PatchError (400) when the patch is not an object: an API object cannot be replaced by anything else.
+    Raises PatchError 400 if the patch is not a JSON object.
     """
     if not isinstance(patch, dict):
-        raise malformed(f"error decoding patch: a merge patch must be an object, found {_describe_type(patch)}")
+        raise malformed(f"error decoding patch: a merge patch must be an object, got {_describe_type(patch)}")
     return _merge(document, patch)
 
 

@@ -1,16 +1,6 @@
-"""Which lists of built-in kinds strategic merge patch merges, and by which key.
+"""Strategic merge patch for built-in kinds.
 
-Owns the tables that Kubernetes' types carry as `patchStrategy` and `patchMergeKey`. Never patches.
-
-Lists of a strategic merge patch: merged by key or by value, and put in order.
-
-Owns the directives inside lists and the order of merged lists: items of the patch in the patch's order, all others
-where they stood relative to them. Never merges maps: it is given the function that does.
-
-Strategic merge patch: a merge patch that merges the lists it knows keys for, and takes directives.
-
-Owns the merge of maps and its directives (`$patch`, `$retainKeys`, `$setElementOrder/…`, `$deleteFromPrimitiveList/…`).
-Lists are merged in `strategic_list`. Only built-in kinds take this format.
+Supports the `$patch`, `$retainKeys`, `$setElementOrder` and `$deleteFromPrimitiveList` directives.
 """
 
 from __future__ import annotations
@@ -25,7 +15,7 @@ from standalone.resource import Resource
 
 @dataclass(frozen=True, slots=True)
 class ListStrategy:
-    """A list that is merged: by `key` for maps, by value when `key` is empty."""
+    """The merge strategy of a list. `key` is the patchMergeKey, or empty for a list of scalars."""
 
     key: str
     items: PatchMeta
@@ -33,7 +23,7 @@ class ListStrategy:
 
 @dataclass(frozen=True, slots=True)
 class PatchMeta:
-    """The merged lists of one map, and the maps in it that have such lists."""
+    """Merge strategies for an object's lists and nested objects."""
 
     lists: Mapping[str, ListStrategy] = field(default_factory=dict)
     maps: Mapping[str, PatchMeta] = field(default_factory=dict)
@@ -63,7 +53,7 @@ _KINDS: Final[Mapping[tuple[str, str], PatchMeta]] = {
 
 
 def get_patch_meta(resource: Resource) -> PatchMeta:
-    """Return the merged lists of a kind, those of its metadata included."""
+    """Return the list merge strategies for a kind, including its metadata."""
     own = _KINDS.get((resource.group, resource.kind), NO_MERGED_LISTS)
     return PatchMeta(own.lists, {**own.maps, "metadata": _METADATA})
 
@@ -75,7 +65,7 @@ MergeMaps = Callable[[JsonObject, JsonObject, PatchMeta], JsonObject]
 
 
 def merge_items(original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps) -> list[Any]:
-    """Return the merged list. Raises PatchError 422 for an item without its key or of another type."""
+    """Merge two lists. Raises PatchError 422 if an item lacks its merge key or the item types differ."""
     if not original and not patch:
         return original
     kinds = {dict if isinstance(item, dict) else list if isinstance(item, list) else None for item in original + patch}
@@ -107,7 +97,7 @@ def _merge_maps_by_key(
 
 
 def _apply_list_directives(original: list[Any], patch: list[Any], key: str) -> tuple[list[Any], list[Any]]:
-    """Carry out `$patch: delete` and `$patch: replace` items; return what is left of both lists."""
+    """Apply `$patch: delete` and `$patch: replace` items, and return the remaining original and patch items."""
     retained = original
     patch_items = [item for item in patch if _DIRECTIVE not in item]
     replaces = False
@@ -119,7 +109,7 @@ def _apply_list_directives(original: list[Any], patch: list[Any], key: str) -> t
         elif directive == "replace":
             replaces = True
         elif _DIRECTIVE in item:
-            raise malformed(f"unknown patch type: {directive}; a list item takes `$patch: replace` or `$patch: delete`")
+            raise malformed(f"unknown patch type: {directive}; $patch must be replace or delete")
     return (patch_items, []) if replaces else (retained, patch_items)
 
 
@@ -130,10 +120,7 @@ def _get_merge_key(item: JsonObject, key: str) -> Any:
 
 
 def order_items(merged: list[Any], order: Sequence[Any], server_order: Sequence[Any], key: str) -> list[Any]:
-    """Sort the items named in `order` by it, the others by `server_order`, and weave the two together.
-
-    An item not in `order` comes before the first ordered item that stood after it on the server.
-    """
+    """Sort items by `order`, interleaving unlisted items according to their position in `server_order`."""
     positions = {_item_key(item, key): position for position, item in reversed(list(enumerate(order)))}
     server_positions = {_item_key(item, key): position for position, item in reversed(list(enumerate(server_order)))}
     ordered = [item for item in merged if _item_key(item, key) in positions]
@@ -178,10 +165,9 @@ _DELETE_VALUES: Final = "$deleteFromPrimitiveList/"
 
 
 def strategic_merge_patch(document: JsonObject, patch: Any, resource: Resource) -> JsonObject:
-    """Return `document` with `patch` merged in by the rules of its kind.
+    """Return `document` with the strategic merge patch applied.
 
-    Raises PatchError: 400 for a malformed patch, 415 for custom resources, whose lists have no known merge keys, 422
-    for list items without their key.
+    Raises PatchError: 400 if the patch is malformed, 415 for a custom resource, or 422 for a missing merge key.
     """
     if resource.custom:
         raise unsupported(
@@ -214,7 +200,7 @@ def _apply_map_directive(patch: JsonObject) -> JsonObject:
         return {name: value for name, value in patch.items() if name != _DIRECTIVE}
     if directive == "delete":
         return {}
-    raise malformed(f"unknown patch type: {directive}; a map takes `$patch: replace` or `$patch: delete`")
+    raise malformed(f"unknown patch type: {directive}; $patch must be replace or delete")
 
 
 def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
@@ -242,7 +228,7 @@ def _set_member(result: JsonObject, name: str, value: Any, fields: PatchMeta) ->
 
 
 def _replace_member(result: JsonObject, name: str, value: Any, *, replaces_list: bool) -> None:
-    """A list that replaces a list is taken word for word; anything else is taken without directives and nulls."""
+    """Replace a field. Directives and nulls are stripped unless one list is replacing another."""
     if replaces_list:
         result[name] = value
     elif isinstance(value, dict) and _DIRECTIVE in value:
@@ -252,7 +238,7 @@ def _replace_member(result: JsonObject, name: str, value: Any, *, replaces_list:
 
 
 def strip_directives(value: Any) -> Any:
-    """Return a patch's value where there is nothing to merge it with: without directives and null members."""
+    """Recursively remove patch directives and null fields from a value."""
     if isinstance(value, dict):
         return {
             name: strip_directives(member)
@@ -271,7 +257,7 @@ def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: A
         raise malformed("invalid patch format of setElementOrder list")
     current = result.get(name)
     if not isinstance(current, list | None):
-        raise malformed(f"expected a list in {name}, but found something else")
+        raise malformed(f"$setElementOrder requires {name} to be a list")
     if current is None and patch_items is None:
         return
     strategy = fields.lists.get(name)

@@ -1,4 +1,1 @@
-"""How objects become cells: JSONPath, ages, and the columns of the built-in kinds.
-
-Owns what a cell says. Never builds the table around it.
-"""
+"""Server-side table output for `kubectl get`."""

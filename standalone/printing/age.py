@@ -1,7 +1,4 @@
-"""Timestamps as people read them: how long ago, in at most two units.
-
-Owns the wording of ages, which is kubectl's. Never reads a clock: the moment to count from is an argument.
-"""
+"""Human-readable ages in kubectl's format."""
 
 from __future__ import annotations
 
@@ -18,7 +15,7 @@ _YEAR_S = 365 * _DAY_S
 
 
 def format_age(timestamp: Any, now: datetime) -> str:
-    """The time from an RFC 3339 `timestamp` to `now`; `<unknown>` when it is absent, `<invalid>` when it is no time."""
+    """Format the age of an RFC 3339 timestamp. Return `<unknown>` if it is unset or `<invalid>` if it is malformed."""
     if timestamp in (None, ""):
         return UNKNOWN
     instant = parse_time(timestamp)
@@ -26,7 +23,7 @@ def format_age(timestamp: Any, now: datetime) -> str:
 
 
 def parse_time(timestamp: Any) -> datetime | None:
-    """The moment that an RFC 3339 text names, or None when it names none."""
+    """Parse an RFC 3339 timestamp, or return None if it is invalid."""
     if not isinstance(timestamp, str):
         return None
     try:
@@ -37,7 +34,7 @@ def parse_time(timestamp: Any) -> datetime | None:
 
 
 def format_duration(seconds: int) -> str:
-    """A length of time: exact while it is short, rounded down to one unit as it grows. A little skew counts as zero."""
+    """Format a duration with at most two units, tolerating one second of clock skew."""
     if seconds < -1:
         return INVALID
     if seconds < 2 * _MINUTE_S:

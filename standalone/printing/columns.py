@@ -1,15 +1,4 @@
-"""A printed column: its heading and the function that fills its cells, with the ways to read objects of any shape.
-
-Owns the reading: stored objects of built-in kinds may lack any field, so nothing here raises on a missing one.
-
-The columns of events, for the core and the events.k8s.io form alike.
-
-Owns which of the two forms' fields, old and new, a cell is read from.
-
-The columns of the built-in kinds: what `kubectl get` shows of a Secret, a Service or an Event.
-
-Owns the cells of kinds that no CustomResourceDefinition describes. They never show a Secret's values.
-"""
+"""Table columns for built-in kinds. Cells tolerate missing fields and never show Secret values."""
 
 from __future__ import annotations
 
@@ -28,7 +17,7 @@ CellFunction = Callable[[Object, datetime], Any]
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A column with the function that fills it; `priority` above zero shows it in wide output only."""
+    """A table column. Columns with a `priority` above zero appear only in wide output."""
 
     name: str
     type: str
@@ -39,7 +28,7 @@ class Column:
 
 
 def nested_map(obj: Object, *path: str) -> Mapping[str, Any]:
-    """The object at a path of field names; an empty one when any part is absent or null."""
+    """Return the mapping at `path`, or an empty mapping if there is none."""
     node: Any = obj
     for name in path:
         node = node.get(name) if isinstance(node, Mapping) else None
@@ -47,7 +36,7 @@ def nested_map(obj: Object, *path: str) -> Mapping[str, Any]:
 
 
 def nested_list(obj: Object, *path: str) -> list[Mapping[str, Any]]:
-    """The objects in the list at a path; none when there is no list."""
+    """Return the mappings in the list at `path`, or an empty list if there is none."""
     *parents, last = path
     value = nested_map(obj, *parents).get(last)
     return [item for item in value if isinstance(item, Mapping)] if isinstance(value, list) else []
@@ -66,7 +55,7 @@ AGE = Column("Age", "string", "The time since the object was created.", _format_
 
 
 def field_cell(*path: str, default: Any = "") -> CellFunction:
-    """A cell that shows the value at a path as it is."""
+    """Return a cell function that shows the value at `path`."""
     *parents, last = path
 
     def read(obj: Object, _now: datetime) -> Any:
@@ -77,18 +66,18 @@ def field_cell(*path: str, default: Any = "") -> CellFunction:
 
 
 def string_list(obj: Object, name: str) -> list[str]:
-    """The list in a field as texts; none when there is no list."""
+    """Return a list field's items as strings, or an empty list if it is missing."""
     value = obj.get(name)
     return [str(item) for item in value] if isinstance(value, list) else []
 
 
 def count_cell(*fields: str) -> CellFunction:
-    """A cell that shows how many entries some fields hold together."""
+    """Return a cell function that shows the total number of entries in `fields`."""
     return lambda obj, _now: sum(len(obj[item]) for item in fields if isinstance(obj.get(item), Mapping | list))
 
 
 def _get_involved_object(obj: Object) -> Mapping[str, Any]:
-    """The object an event is about; the core and the events.k8s.io form name it differently, as other fields too."""
+    """Return the object reference of a core or events.k8s.io Event."""
     return nested_map(obj, "involvedObject") or nested_map(obj, "regarding")
 
 
@@ -133,13 +122,13 @@ def _format_sub_object(obj: Object, _now: datetime) -> str:
 EVENT_COLUMNS = (
     Column("Last Seen", "string", "The time since the event was last seen.", _format_last_seen),
     Column("Type", "string", "Normal or Warning.", field_cell("type")),
-    Column("Reason", "string", "Why, in one word.", field_cell("reason")),
-    Column("Object", "string", "What the event is about.", _format_event_object),
-    Column("Subobject", "string", "The part of the object.", _format_sub_object, priority=1),
-    Column("Source", "string", "Who reported it.", _format_event_source, priority=1),
-    Column("Message", "string", "What happened.", _format_message),
+    Column("Reason", "string", "Machine-readable reason for the event.", field_cell("reason")),
+    Column("Object", "string", "The object that the event concerns.", _format_event_object),
+    Column("Subobject", "string", "Field path within the object.", _format_sub_object, priority=1),
+    Column("Source", "string", "The reporting component.", _format_event_source, priority=1),
+    Column("Message", "string", "Description of the event.", _format_message),
     Column("First Seen", "string", "The time since the event was first seen.", _format_first_seen, priority=1),
-    Column("Count", "string", "How often it was seen.", _event_count, priority=1),
+    Column("Count", "string", "Number of occurrences.", _event_count, priority=1),
     Column("Name", "string", "The event's name.", NAME.cell, format="name", priority=1),
 )
 
@@ -221,57 +210,57 @@ BUILTIN_COLUMNS: Mapping[tuple[str, str], tuple[Column, ...]] = {
     ),
     ("", "Secret"): (
         NAME,
-        Column("Type", "string", "What the data is.", field_cell("type", default="Opaque")),
-        Column("Data", "string", "How many values it holds.", count_cell("data")),
+        Column("Type", "string", "The Secret type.", field_cell("type", default="Opaque")),
+        Column("Data", "string", "Number of data keys.", count_cell("data")),
         AGE,
     ),
     ("", "ConfigMap"): (
         NAME,
-        Column("Data", "string", "How many values it holds.", count_cell("data", "binaryData")),
+        Column("Data", "string", "Number of data keys.", count_cell("data", "binaryData")),
         AGE,
     ),
     ("", "Service"): (
         NAME,
-        Column("Type", "string", "How the service is reached.", field_cell("spec", "type", default="ClusterIP")),
-        Column("Cluster-IP", "string", "Its address in the cluster.", field_cell("spec", "clusterIP", default=NONE)),
-        Column("External-IP", "string", "Its addresses outside.", _format_external_ip),
-        Column("Port(s)", "string", "Its ports.", _format_service_ports),
+        Column("Type", "string", "The Service type.", field_cell("spec", "type", default="ClusterIP")),
+        Column("Cluster-IP", "string", "The in-cluster IP address.", field_cell("spec", "clusterIP", default=NONE)),
+        Column("External-IP", "string", "External addresses of the Service.", _format_external_ip),
+        Column("Port(s)", "string", "Ports that the Service exposes.", _format_service_ports),
         AGE,
-        Column("Selector", "string", "The labels of the pods behind it.", _format_selector, priority=1),
+        Column("Selector", "string", "Label selector for backend Pods.", _format_selector, priority=1),
     ),
     ("", "Event"): EVENT_COLUMNS,
     ("events.k8s.io", "Event"): EVENT_COLUMNS,
     ("coordination.k8s.io", "Lease"): (
         NAME,
-        Column("Holder", "string", "Who holds it.", field_cell("spec", "holderIdentity")),
+        Column("Holder", "string", "Who holds it.", field_cell("spec", "The current Lease holder.")),
         AGE,
     ),
     ("discovery.k8s.io", "EndpointSlice"): (
         NAME,
-        Column("AddressType", "string", "The type of its addresses.", field_cell("addressType")),
-        Column("Ports", "string", "The ports of its endpoints.", _format_slice_ports),
-        Column("Endpoints", "string", "Its first addresses.", _format_slice_endpoints),
+        Column("AddressType", "string", "IPv4, IPv6 or FQDN.", field_cell("addressType")),
+        Column("Ports", "string", "Ports that the endpoints expose.", _format_slice_ports),
+        Column("Endpoints", "string", "The first three endpoint addresses.", _format_slice_endpoints),
         AGE,
     ),
     ("apiextensions.k8s.io", "CustomResourceDefinition"): (
         NAME,
         Column("Scope", "string", "Namespaced or Cluster.", field_cell("spec", "scope")),
         Column("Versions", "string", "The versions that are served.", _format_versions),
-        Column("Created At", "date", "When it was created.", field_cell("metadata", "creationTimestamp")),
+        Column("Created At", "date", "Creation time of the CRD.", field_cell("metadata", "creationTimestamp")),
         Column("Group", "string", "The group of the resource.", field_cell("spec", "group"), priority=1),
         Column("Kind", "string", "The kind of the resource.", field_cell("spec", "names", "kind"), priority=1),
-        Column("ShortNames", "string", "Short forms for command lines.", _format_short_names, priority=1),
+        Column("ShortNames", "string", "Short aliases for the resource.", _format_short_names, priority=1),
         Column("Established", "boolean", "Whether the resource is served.", _is_established, priority=1),
     ),
     ("apiregistration.k8s.io", "APIService"): (
         NAME,
-        Column("Service", "string", "The service behind it.", _format_api_service),
-        Column("Available", "string", "Whether it can be reached.", _format_available),
+        Column("Service", "string", "The Service that serves the API.", _format_api_service),
+        Column("Available", "string", "Status of the Available condition.", _format_available),
         AGE,
     ),
     ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration"): (
         NAME,
-        Column("Webhooks", "integer", "How many webhooks it names.", count_cell("webhooks")),
+        Column("Webhooks", "integer", "Number of webhooks.", count_cell("webhooks")),
         AGE,
     ),
 }

@@ -1,12 +1,4 @@
-"""One cell: a value found by a printer column, as the column's type wants it shown.
-
-Owns the conversions of the column types `string`, `integer`, `number`, `boolean` and `date`. A value of another type
-than its column's is an empty cell, as in Kubernetes.
-
-Server-side printing: objects as a `Table` of meta.k8s.io/v1, for clients that ask with `as=Table`.
-
-Owns columns and rows. Never decides which objects are shown, and never stores anything.
-"""
+"""Conversion of objects to a meta.k8s.io/v1 Table."""
 
 from __future__ import annotations
 
@@ -23,7 +15,7 @@ from standalone.schema import go_format
 
 
 def format_cell(column_type: str, value: Any, now: datetime) -> Any:
-    """The cell for `value` in a column of `column_type`; None is an empty cell."""
+    """Convert a value for a printer column. As in Kubernetes, a type mismatch gives an empty cell (None)."""
     if column_type == "string":
         return format_value(value)
     if column_type == "date":
@@ -33,12 +25,12 @@ def format_cell(column_type: str, value: Any, now: datetime) -> Any:
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
     if column_type == "integer" or (column_type == "number" and value == int(value)):
-        return int(value)  # a whole number has no point in JSON
+        return int(value)  # Go encodes whole numbers without a decimal point.
     return value if column_type == "number" else None
 
 
 def format_value(value: Any) -> str:
-    """A value as text: lists and objects as JSON with sorted keys, numbers in their shortest form."""
+    """Format a value for a string column, using JSON for lists and objects."""
     match value:
         case None:
             return "<no value>"
@@ -55,7 +47,7 @@ def format_value(value: Any) -> str:
 IncludeObject = Literal["Metadata", "Object", "None"]
 
 INCLUDE_OBJECT_POLICIES: tuple[IncludeObject, ...] = ("Metadata", "Object", "None")
-"""What the query parameter `includeObject` may say; absent or empty means Metadata."""
+"""Valid values of the includeObject query parameter. The default is Metadata."""
 
 
 def build_table(
@@ -67,10 +59,9 @@ def build_table(
     with_columns: bool = True,
     now: datetime | None = None,
 ) -> dict[str, Any]:
-    """The Table of `objects`, with the given list metadata (resourceVersion, continue, remainingItemCount).
+    """Build a Table with one row per object.
 
-    `with_columns=False` leaves the column definitions out, as the second and later events of a watch do.
-    Ages count from `now`, the present moment unless given.
+    `with_columns=False` omits the column definitions. Ages are relative to `now`, by default the current time.
     """
     columns = _get_columns(resource)
     document: dict[str, Any] = {
@@ -90,13 +81,12 @@ def build_rows(
     include_object: IncludeObject = "Metadata",
     now: datetime | None = None,
 ) -> list[dict[str, Any]]:
-    """The rows of a Table alone."""
     columns, instant = _get_columns(resource), now or datetime.now(UTC)
     return [_build_row(columns, obj, include_object, instant) for obj in objects]
 
 
 def partial_metadata(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """An object reduced to its metadata: PartialObjectMetadata of meta.k8s.io/v1."""
+    """Convert an object to meta.k8s.io/v1 PartialObjectMetadata."""
     return {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj.get("metadata", {})}
 
 
@@ -147,4 +137,4 @@ def _compile_printer_column(column: PrinterColumn) -> Column:
 
 
 def _empty_cell(_obj: Mapping[str, Any], _now: datetime) -> None:
-    """The cell of a path that cannot be read: Kubernetes takes any definition whose paths begin with a dot."""
+    """Return an empty cell, for a stored CRD column whose JSONPath is unsupported."""

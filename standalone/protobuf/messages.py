@@ -16,6 +16,7 @@ from standalone.protobuf.wire import (
     json_object,
     map_entry,
     message,
+    require_bytes,
     seconds_time,
     string,
 )
@@ -214,7 +215,7 @@ _ACCESS_REVIEW_SPEC = {
     1: Field("resourceAttributes", message(_RESOURCE_ATTRIBUTES), optional=True),
     2: Field("nonResourceAttributes", message({1: Field("path", string), 2: Field("verb", string)}), optional=True),
 }
-# The status of a review is the server's answer: what a client may have put there is not read.
+# The server computes a review's status, so the client's value is not decoded.
 SELF_SUBJECT_ACCESS_REVIEW = {1: METADATA, 2: Field("spec", message(_ACCESS_REVIEW_SPEC))}
 SELF_SUBJECT_RULES_REVIEW = {1: METADATA, 2: Field("spec", message({1: Field("namespace", string)}))}
 SELF_SUBJECT_REVIEW = {1: METADATA}
@@ -226,15 +227,9 @@ _TYPE_META = {1: Field("apiVersion", string), 2: Field("kind", string)}
 _TYPE, _RAW, _ENCODING, _CONTENT_TYPE = "typeMeta", "raw", "contentEncoding", "contentType"
 
 
-def _require_bytes(value: int | bytes) -> bytes:
-    if isinstance(value, int):
-        raise ValueError(f"expected bytes, found the number {value}")
-    return value
-
-
 _UNKNOWN: MessageDescriptor = {
     1: Field(_TYPE, message(_TYPE_META)),
-    2: Field(_RAW, _require_bytes, optional=True),
+    2: Field(_RAW, require_bytes, optional=True),
     3: Field(_ENCODING, string),
     4: Field(_CONTENT_TYPE, string),
 }
@@ -252,19 +247,18 @@ _KINDS: Mapping[tuple[str, str], MessageDescriptor] = {
 
 
 def decode(body: bytes) -> dict[str, Any]:
-    """The JSON-shaped object in a request body, with apiVersion and kind as the envelope names them.
+    """Decode a Kubernetes protobuf body into its JSON form.
 
-    Raises ValueError when the body is no such envelope, names a kind that has no description here, or is damaged; the
-    text says what was found.
+    Raises ValueError if the body is malformed or its kind is unsupported.
     """
     if not body.startswith(MAGIC):
-        raise ValueError(f"protobuf body: expected it to start with {MAGIC!r}, found {body[: len(MAGIC)]!r}")
+        raise ValueError(f"protobuf body: must start with {MAGIC!r}, got {body[: len(MAGIC)]!r}")
     envelope = _decode_part("envelope", _UNKNOWN, body[len(MAGIC) :])
     type_meta = envelope.get(_TYPE, {})
     api_version, kind = type_meta.get("apiVersion", ""), type_meta.get("kind", "")
     if encoding := envelope.get(_ENCODING):
         raise ValueError(f"protobuf body: content encoding {encoding!r} is not supported")
-    # DeleteOptions belong to every group version: clients name the one of the object that is to go.
+    # Clients send DeleteOptions with the apiVersion of the object being deleted.
     descriptor = DELETE_OPTIONS if kind == "DeleteOptions" else _KINDS.get((api_version, kind))
     if descriptor is None:
         raise ValueError(f"protobuf body: no decoder for {api_version}, kind {kind!r}; send it as application/json")

@@ -1,11 +1,4 @@
-"""The protocol buffer wire format: a message as a sequence of numbered fields.
-
-Owns varints, lengths and field keys. Never knows what a field means.
-
-Message descriptions, and the one walk that turns wire fields into a JSON-shaped object by them.
-
-Owns what JSON form each protobuf type takes. Fields that a description does not name are skipped, as Kubernetes does.
-"""
+"""A minimal protobuf decoder that produces JSON values and skips unknown fields."""
 
 from __future__ import annotations
 
@@ -20,7 +13,7 @@ import orjson
 
 
 class WireType(IntEnum):
-    """How a field's value is laid out; the two group types are obsolete and refused."""
+    """The protobuf wire types, excluding the deprecated group types."""
 
     VARINT = 0
     FIXED64 = 1
@@ -33,9 +26,9 @@ _FIXED_BYTES = {WireType.FIXED64: 8, WireType.FIXED32: 4}
 
 
 def iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """The fields of a message in order: number, and a raw varint as int or anything else as bytes.
+    """Yield (field number, value) pairs. Varints are ints and all other values are bytes.
 
-    Raises ValueError when the message ends inside a field or uses a wire type that nobody sends.
+    Raises ValueError if the message is truncated or uses an unsupported wire type.
     """
     position, end = 0, len(data)
     while position < end:
@@ -54,13 +47,13 @@ def iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
         else:
             raise ValueError(f"field {number}: wire type {wire_type} is not supported")
         if position + size > end:
-            raise ValueError(f"field {number}: {size} bytes announced, {end - position} left")
+            raise ValueError(f"field {number}: length is {size} bytes, but only {end - position} remain")
         yield number, data[position : position + size]
         position += size
 
 
 def to_int64(value: int) -> int:
-    """A varint as the two's complement 64-bit number that int32 and int64 fields hold."""
+    """Interpret an unsigned varint as a signed 64-bit integer."""
     return value - (1 << 64) if value >= 1 << 63 else value
 
 
@@ -68,12 +61,12 @@ def _read_varint(data: bytes, position: int) -> tuple[int, int]:
     value = 0
     for count in range(_MAX_VARINT_BYTES):
         if position + count >= len(data):
-            raise ValueError("the message ends inside a number")
+            raise ValueError("truncated varint")
         byte = data[position + count]
         value |= (byte & 0x7F) << (7 * count)
         if byte < 0x80:
             return value & ((1 << 64) - 1), position + count + 1
-    raise ValueError(f"the number at byte {position} is longer than {_MAX_VARINT_BYTES} bytes")
+    raise ValueError(f"the varint at byte {position} is longer than {_MAX_VARINT_BYTES} bytes")
 
 
 Converter = Callable[[int | bytes], Any]
@@ -81,10 +74,9 @@ Converter = Callable[[int | bytes], Any]
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One field: its JSON name, how its value is converted, and how often it may come.
+    """A protobuf field's JSON name, converter and cardinality.
 
-    `optional` marks what the client can leave unset: when it comes, even a zero or an empty message says something.
-    All other singular fields are always sent, so there a zero means unset.
+    Zero values are dropped unless the field is `optional`, because Go always encodes non-pointer fields.
     """
 
     name: str
@@ -98,7 +90,7 @@ MessageDescriptor = Mapping[int, Field]
 
 
 def decode_message(descriptor: MessageDescriptor, body: bytes) -> dict[str, Any]:
-    """The JSON-shaped object of a message; raises ValueError that names the field path at fault."""
+    """Decode a message into its JSON form. Raises ValueError with the path of the invalid field."""
     result: dict[str, Any] = {}
     for number, raw in iter_fields(body):
         field = descriptor.get(number)
@@ -118,25 +110,25 @@ def decode_message(descriptor: MessageDescriptor, body: bytes) -> dict[str, Any]
 
 
 def message(descriptor: MessageDescriptor) -> Converter:
-    """The conversion of a nested message."""
-    return lambda raw: decode_message(descriptor, _require_bytes(raw))
+    """Return a converter for a nested message."""
+    return lambda raw: decode_message(descriptor, require_bytes(raw))
 
 
 def string(raw: int | bytes) -> str:
     try:
-        return _require_bytes(raw).decode()
+        return require_bytes(raw).decode()
     except UnicodeDecodeError:
         raise ValueError("expected UTF-8 text") from None
 
 
 def base64_bytes(raw: int | bytes) -> str:
-    """`bytes` fields are base64 in JSON."""
-    return base64.b64encode(_require_bytes(raw)).decode()
+    """Convert a `bytes` field to base64, its JSON representation."""
+    return base64.b64encode(require_bytes(raw)).decode()
 
 
 def integer(raw: int | bytes) -> int:
     if isinstance(raw, bytes):
-        raise ValueError(f"expected a number, found {len(raw)} bytes")
+        raise ValueError(f"expected a number, got {len(raw)} bytes")
     return to_int64(raw)
 
 
@@ -145,38 +137,38 @@ def boolean(raw: int | bytes) -> bool:
 
 
 def map_entry(value: Converter) -> Callable[[int | bytes], tuple[str, Any]]:
-    """A map comes as repeated pairs of key (1) and value (2); an absent part is the empty one."""
+    """Return a converter for a map entry. A missing key or value is treated as empty."""
 
     def convert(raw: int | bytes) -> tuple[str, Any]:
-        parts = dict(iter_fields(_require_bytes(raw)))
+        parts = dict(iter_fields(require_bytes(raw)))
         return string(parts.get(1, b"")), value(parts.get(2, b""))
 
     return convert
 
 
 def seconds_time(raw: int | bytes) -> str | None:
-    """`Time`: RFC 3339 with whole seconds; an empty message is the zero time, which JSON writes as null."""
+    """Convert a meta/v1 Time to RFC 3339, or to None for the zero time."""
     instant = _decode_timestamp(raw)
     return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S}Z"
 
 
 def int_or_string(raw: int | bytes) -> int | str:
-    """`IntOrString`: type (1) says which of intVal (2) and strVal (3) counts."""
-    parts = dict(iter_fields(_require_bytes(raw)))
+    """Convert an IntOrString, whose type (field 1) selects intVal (2) or strVal (3)."""
+    parts = dict(iter_fields(require_bytes(raw)))
     return string(parts.get(3, b"")) if parts.get(1, 0) == 1 else integer(parts.get(2, 0))
 
 
 def json_object(raw: int | bytes) -> Any:
-    """`FieldsV1`: JSON text inside a message."""
-    text = dict(iter_fields(_require_bytes(raw))).get(1, b"")
+    """Decode the JSON embedded in a FieldsV1 message."""
+    text = dict(iter_fields(require_bytes(raw))).get(1, b"")
     try:
-        return orjson.loads(_require_bytes(text)) if text else None
+        return orjson.loads(require_bytes(text)) if text else None
     except orjson.JSONDecodeError as error:
         raise ValueError(f"expected JSON, {error}") from None
 
 
 def _decode_timestamp(raw: int | bytes) -> datetime | None:
-    parts = dict(iter_fields(_require_bytes(raw)))
+    parts = dict(iter_fields(require_bytes(raw)))
     if not parts:
         return None
     seconds, nanos = integer(parts.get(1, 0)), integer(parts.get(2, 0))
@@ -186,7 +178,7 @@ def _decode_timestamp(raw: int | bytes) -> datetime | None:
         raise ValueError(f"{seconds} s is outside the years 1 to 9999") from None
 
 
-def _require_bytes(raw: int | bytes) -> bytes:
+def require_bytes(raw: int | bytes) -> bytes:
     if isinstance(raw, int):
-        raise ValueError(f"expected bytes, found the number {raw}")
+        raise ValueError(f"expected bytes, got the number {raw}")
     return raw

@@ -1,7 +1,4 @@
-"""Exact equality of JSON values, cheap when nothing changed.
-
-Owns the comparison that lets validation and field tracking skip unchanged sub-trees. Never reports what differs.
-"""
+"""Fast, type-strict equality for JSON values."""
 
 from __future__ import annotations
 
@@ -13,9 +10,9 @@ _CONTAINERS = (dict, list)
 
 
 def json_equal(left: Any, right: Any) -> bool:
-    """Return whether two JSON values are equal in type and content; `1`, `1.0` and `true` are three values.
+    """Return whether two JSON values are equal, treating `1`, `1.0` and `true` as different.
 
-    Python's own `==` runs at C speed but takes `True` for `1`, so equal containers are confirmed by their encoding.
+    Python's `==` is fast but considers those equal, so containers are also compared in encoded form.
     """
     if left is right:
         return True
@@ -30,12 +27,12 @@ def json_equal(left: Any, right: Any) -> bool:
 def _encodings_equal(left: Any, right: Any) -> bool:
     try:
         return orjson.dumps(left) == orjson.dumps(right)
-    except TypeError:  # an integer past 64 bits: only the slow walk can tell
+    except TypeError:  # orjson cannot encode integers wider than 64 bits.
         return False
 
 
 def _deep_equal(left: Any, right: Any) -> bool:
-    """Decide for values that are `==` but encode differently: another key order, or a boolean beside a number."""
+    """Compare recursively. This slow path handles equal values whose keys are in a different order."""
     if left is right:
         return True
     if type(left) is not type(right):

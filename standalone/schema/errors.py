@@ -1,11 +1,4 @@
-"""One objection to one field, worded as Kubernetes words it (apimachinery field errors).
-
-Owns the kinds and the message text. Never collects, sorts or judges faults.
-
-Field paths as linked steps, so that descending costs one small tuple and text is made only for a fault.
-
-Owns the two spellings Kubernetes uses for one path. Never walks objects.
-"""
+"""Field validation errors and field paths, formatted like those of k8s.io/apimachinery."""
 
 from __future__ import annotations
 
@@ -18,7 +11,7 @@ from standalone.schema import go_format
 
 
 class FieldErrorType(Enum):
-    """The `reason` of a Status cause; Kubernetes' names for what is wrong with a field."""
+    """The `reason` of a StatusCause."""
 
     REQUIRED = "FieldValueRequired"
     DUPLICATE = "FieldValueDuplicate"
@@ -31,7 +24,7 @@ class FieldErrorType(Enum):
 
 
 class Omitted(Enum):
-    """Stands for a value that is too large to be worth repeating in a message."""
+    """A placeholder for a value that is left out of the error message."""
 
     OMITTED = "omitted"
 
@@ -56,17 +49,17 @@ BLOCKING_ERROR_TYPES: Final = frozenset(
         FieldErrorType.TYPE_INVALID,
     }
 )
-"""Kinds after which validation rules are not evaluated: the rules could not trust the object's shape."""
+"""Error types that prevent CEL rules from running, because the object may not have the expected structure."""
 
 UNSUPPORTED: Final = "not supported by the embedded API"
 
 NO_FIELD: Final = "<nil>"
-"""The path Kubernetes prints when a fault belongs to the object as a whole."""
+"""The path that Kubernetes prints for an error that has no field."""
 
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """A fault at `field` (`spec.recordSets[0].ttl`); `value` is what was found, `detail` what is allowed."""
+    """A validation error for `value` at a path such as `spec.recordSets[0].ttl`."""
 
     kind: FieldErrorType
     field: str
@@ -79,7 +72,7 @@ class FieldError:
 
     @property
     def body(self) -> str:
-        """The message without the field path, as a Status cause carries it."""
+        """The message without the field path."""
         text = _TITLES[self.kind]
         if self.kind not in _WITHOUT_VALUE and self.value is not Omitted.OMITTED:
             text = f"{text}: {_format_value(self.value)}"
@@ -87,7 +80,7 @@ class FieldError:
 
     @property
     def cause(self) -> dict[str, str]:
-        """The entry of a Status' `details.causes` (meta/v1 StatusCause)."""
+        """The error as a meta/v1 StatusCause."""
         return {"reason": self.kind.value, "message": self.body, "field": self.field}
 
 
@@ -102,7 +95,7 @@ def _format_value(value: Any) -> str:
 
 
 class SchemaError(Exception):
-    """A schema that is not structural; `faults` names every offending place in it."""
+    """A CRD schema is invalid or unsupported. `errors` lists every problem."""
 
     def __init__(self, errors: Iterable[FieldError]) -> None:
         self.errors = tuple(errors)
@@ -130,7 +123,7 @@ def duplicate(field: str, value: Any) -> FieldError:
 
 
 def not_supported(field: str, value: Any, allowed: Iterable[str]) -> FieldError:
-    """`allowed` are listed in the order given; an empty list leaves the hint out."""
+    """Build an "Unsupported value" error that lists the `allowed` values, if any."""
     quoted = ", ".join(go_format.quote(choice) for choice in allowed)
     return FieldError(FieldErrorType.NOT_SUPPORTED, field, value, f"supported values: {quoted}" if quoted else "")
 
@@ -147,7 +140,7 @@ def too_many(field: str, found: int, limit: int) -> FieldError:
 
 
 class FieldPath(NamedTuple):
-    """One step below `parent`; the root is None. `is_key` marks an entry of a map, a string `step` else is a field."""
+    """A field path as a linked list, which is cheap to extend. The root is None, and `is_key` marks a map key."""
 
     parent: FieldPath | None
     step: str | int
@@ -155,7 +148,7 @@ class FieldPath(NamedTuple):
 
 
 def format_path(path: FieldPath | None) -> str:
-    """Return `spec.tags[0].name`, with map entries as fields: the spelling inside OpenAPI validation messages."""
+    """Format a path with dotted map keys (`spec.labels.app`), as OpenAPI validation errors do."""
     return "".join(
         f"[{step.step}]" if isinstance(step.step, int) else f".{step.step}" if step.parent else step.step
         for step in _iter_steps(path)
@@ -163,7 +156,7 @@ def format_path(path: FieldPath | None) -> str:
 
 
 def format_path_with_keys(path: FieldPath | None) -> str:
-    """Return `spec.tags[0].labels[app]`: the spelling of fault fields outside OpenAPI validation; `<nil>` for the root."""
+    """Format a path with bracketed map keys (`spec.labels[app]`). The root is `<nil>`."""
     if path is None:
         return "<nil>"
     return "".join(

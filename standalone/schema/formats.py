@@ -15,7 +15,7 @@ class Pattern:
     __slots__ = ("_compiled", "text")
 
     def __init__(self, text: str) -> None:
-        """Raise ValueError with RE2's own words when `text` is not a valid expression."""
+        """Compile `text`. Raises ValueError if it is not valid RE2 syntax."""
         options = re2.Options()
         options.log_errors = False
         try:
@@ -46,7 +46,7 @@ def matches_format(name: str, text: str) -> bool:
 
 
 def _is_ipv4(text: str) -> bool:
-    """Leading zeros are tolerated, and so is an IPv4 address inside an IPv6 one, as Kubernetes does."""
+    """Check for an IPv4 address. Like Kubernetes, this accepts leading zeros and IPv4 embedded in IPv6."""
     return "." in text and _is_address(text)
 
 

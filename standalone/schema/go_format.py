@@ -1,7 +1,4 @@
-"""Text in the form Go prints it, because API clients and people read these exact messages.
-
-Owns the renderings of values inside messages (`%v`, `%q` and encoding/json). Never decides what a message says.
-"""
+"""Go-compatible value formatting, so that error messages match those of kube-apiserver."""
 
 from __future__ import annotations
 
@@ -65,7 +62,7 @@ def format_json(value: Any) -> str:
 
 
 def _normalize_numbers(value: Any) -> Any:
-    """Write whole floats without a fraction, as Go does, and integers past 64 bits as the floats Go holds them in."""
+    """Convert whole floats to integers and integers outside int64 to floats, as Go does."""
     if isinstance(value, dict):
         return {key: _normalize_numbers(item) for key, item in value.items()}
     if isinstance(value, list):

@@ -1,17 +1,4 @@
-"""The parsed form of one schema: a tree of frozen nodes.
-
-Owns the shape and the facts derived from it once (what lies below a node, which values need no look). Parsing is in
-`parse`, the passes over objects are in `prune`, `default`, `check` and `uniqueness`.
-
-Finds the earlier value that a part of an updated object continues.
-
-Owns Kubernetes' rules of correlation: members by name, items of map lists by their keys, nothing inside other lists.
-Never compares the values.
-
-OpenAPI type names of JSON values, and whether a value is of a schema's type.
-
-Owns the equivalences Kubernetes grants (whole floats are integers, integers are numbers). Never words faults.
-"""
+"""The parsed schema tree, JSON type checks, and correlation of old and new values on update."""
 
 from __future__ import annotations
 
@@ -32,7 +19,7 @@ class ListType(Enum):
 
 
 class Absent(Enum):
-    """Marks what is not there, where None would be a value."""
+    """A sentinel for a missing value, as distinct from JSON null."""
 
     ABSENT = "absent"
 
@@ -42,7 +29,7 @@ ABSENT: Final = Absent.ABSENT
 
 @dataclass(frozen=True, slots=True)
 class ValueConstraints:
-    """Value validations of one node; None means the schema sets no such limit."""
+    """The range, length and pattern constraints of a schema node. None means unconstrained."""
 
     maximum: float | None = None
     minimum: float | None = None
@@ -57,7 +44,7 @@ class ValueConstraints:
 
 @dataclass(frozen=True, slots=True)
 class ValidationRule:
-    """One entry of `x-kubernetes-validations`, as written."""
+    """An uncompiled entry of `x-kubernetes-validations`."""
 
     rule: str
     message: str = ""
@@ -65,9 +52,9 @@ class ValidationRule:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SchemaNode:
-    """A schema position. `types` is empty where any type is allowed; int-or-string has two.
+    """A node in a structural schema. An empty `types` allows any type.
 
-    Nodes are equal only to themselves, so that they can key caches.
+    Nodes compare by identity, so they can be used as cache keys.
     """
 
     types: tuple[str, ...] = ()
@@ -89,7 +76,7 @@ class SchemaNode:
     atomic_map: bool = False
     rules: tuple[ValidationRule, ...] = ()
     unconstrained_type: type | None = None
-    """The Python type whose values this node accepts without a further look; None when there is more to check."""
+    """A Python type whose values are always valid here, which lets validation skip them."""
     has_nested_defaults: bool = False
     has_keyed_lists: bool = False
     has_nested_rules: bool = False
@@ -104,12 +91,12 @@ class SchemaNode:
 
 
 def correlate_property(old: Any, name: str, member: Any) -> Any:
-    """Return the earlier member, or ABSENT."""
+    """Return a property's value in the old object, or ABSENT."""
     return old.get(name, ABSENT) if type(old) is dict and member is not None else ABSENT
 
 
 def correlate_items(node: SchemaNode, value: Sequence[Any], old: Any) -> list[Any] | None:
-    """Return one earlier item or ABSENT for each item of `value`; None when no item has a predecessor."""
+    """Return the old item with the same key, or ABSENT, for each item. Return None if there is no old map list."""
     if node.list_type is not ListType.MAP or not isinstance(old, list) or not old:
         return None
     by_key: dict[Any, Any] = {}
@@ -121,10 +108,7 @@ def correlate_items(node: SchemaNode, value: Sequence[Any], old: Any) -> list[An
 
 
 def map_key(node: SchemaNode, item: Any) -> Any:
-    """Return a hashable identity of a map-list item; None when the item cannot have one.
-
-    Booleans and numbers are told apart. An item that lacks one of its keys is nobody's successor.
-    """
+    """Return a hashable key for a map list item, or None if a key field is missing or not a scalar."""
     if type(item) is not dict:
         return None
     values = [item.get(key) for key in node.list_map_keys]
@@ -146,7 +130,7 @@ _TYPE_NAMES: Final[Mapping[type, str]] = {
 
 
 def json_type(value: Any) -> str:
-    """Return the type name of a value that is not None; an integer past 64 bits is a number, as Go decodes it."""
+    """Return the OpenAPI type of a non-null value. As in Go, an integer outside int64 is a `number`."""
     name = _TYPE_NAMES[type(value)]
     return "number" if name == "integer" and value not in INT64 else name
 
@@ -162,5 +146,5 @@ def matches_type(node: SchemaNode, value: Any, kind: str) -> bool:
         return True
     if node.format and kind not in ("string", "array"):
         return node.format == NATIVE_FORMATS.get(kind, "")
-    # A format speaks for the type of strings and arrays: what they hold is the format check's to judge.
+    # Strings and arrays with a format are left to the format check.
     return bool(node.format) and "number" not in types and "integer" not in types

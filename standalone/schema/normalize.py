@@ -1,11 +1,4 @@
-"""Drops fields a structural schema does not know, in place, and says which.
-
-Owns pruning, including what `x-kubernetes-preserve-unknown-fields` keeps. Never validates.
-
-Fills in defaults and drops nulls the schema does not admit, in place, as Kubernetes does while decoding.
-
-Owns the two walks over an object. Never validates: a default that violates the schema is refused with the schema.
-"""
+"""In-place pruning and defaulting of objects against a structural schema."""
 
 from __future__ import annotations
 
@@ -20,9 +13,9 @@ _EMPTY_SCHEMA: Final = SchemaNode()
 
 
 def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> list[str]:
-    """Prune a whole object and return the paths of what was dropped, sorted, as fieldValidation reports them.
+    """Remove unknown fields from `obj` and return their sorted paths.
 
-    `old`, when given, is an object already pruned by the same schema: sub-trees equal to it are left alone.
+    Subtrees that equal those of `old`, which must already be pruned, are skipped.
     """
     dropped: list[str] = []
     previous = old if isinstance(old, dict) else {}
@@ -31,7 +24,7 @@ def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> li
 
 
 def prune_value(node: SchemaNode, value: Any) -> None:
-    """Prune a value at some position of a schema, in place."""
+    """Remove unknown fields from a nested value in place."""
     _prune(node, value, ABSENT, "", [])
 
 
@@ -77,10 +70,9 @@ def _join_path(path: str, name: str) -> str:
 
 
 def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
-    """Set what is missing below `value`.
+    """Set defaults and drop nulls from non-nullable fields, in place.
 
-    `old`, when given, is an object already defaulted by the same schema: sub-trees equal to it are left alone, so the
-    cost follows the size of the change.
+    Subtrees that equal those of `old`, which must already be defaulted, are skipped.
     """
     if old is not ABSENT and json_equal(value, old):
         return

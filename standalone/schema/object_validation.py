@@ -39,10 +39,10 @@ _INT32: Final = range(-(1 << 31), 1 << 31)
 
 
 def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
-    """Append what is wrong with `value`.
+    """Validate `value` and append any errors to `errors`.
 
-    `old` is the correlated earlier value, or ABSENT: an unchanged sub-tree is not judged again (ratcheting), so that
-    objects stored under an older schema can still be updated and a small edit in a large object stays cheap.
+    Subtrees that are unchanged from `old` are skipped (validation ratcheting). This keeps small updates cheap,
+    and lets clients update objects that were stored under an older schema.
     """
     if old is not ABSENT and json_equal(value, old):
         return
@@ -66,7 +66,7 @@ def check_value(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, 
 
 
 def validate_value(node: SchemaNode, value: Any, path: FieldPath | None) -> list[FieldError]:
-    """Return what is wrong with `value` on its own, without regard to an earlier one."""
+    """Return the validation errors for `value`, without ratcheting."""
     errors: list[FieldError] = []
     check_value(node, value, ABSENT, path, errors)
     return errors
@@ -143,7 +143,7 @@ def _check_number(node: SchemaNode, value: float, path: FieldPath | None, errors
 
 
 def _coerce_bound(limit: float, value: float) -> float:
-    """Integers are compared with the limit cut to an integer, floats with the limit as a float, as Kubernetes does."""
+    """Convert a bound to the value's numeric type, as Kubernetes does before comparing them."""
     return int(limit) if isinstance(value, int) and value in INT64 else float(limit)
 
 
@@ -202,10 +202,7 @@ def _invalid(path: FieldPath | None, value: Any, detail: str) -> FieldError:
 
 
 def check_uniqueness(node: SchemaNode, value: Any, old: Any, path: FieldPath | None, errors: list[FieldError]) -> None:
-    """Append a fault for the second appearance of each item or key.
-
-    `old` is the value at the same place before the update, or ABSENT; equal sub-trees are skipped.
-    """
+    """Append an error for each duplicate in a set or map list, skipping subtrees that are unchanged from `old`."""
     if not node.has_keyed_lists or (old is not ABSENT and json_equal(value, old)):
         return
     if isinstance(value, list):

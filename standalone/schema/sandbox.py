@@ -1,7 +1,6 @@
-"""Rules that may take long are evaluated in a process of their own, which can be ended.
+"""Evaluation of expensive CEL rules in a subprocess with time and memory limits.
 
-Owns which rules those are, that process, and how long it may take. The engine counts the turns of loops, but not what
-one turn costs, and lets nobody else in this process go on meanwhile.
+The CEL runtime limits loop iterations but not their cost, and it holds the GIL, so a thread is not enough.
 """
 
 from __future__ import annotations
@@ -33,9 +32,9 @@ MAX_MEMORY_BYTES: Final = 1024 * 1024 * 1024
 
 
 def validate_rules(tree: RuleNode, obj: Any, old: Any) -> list[FieldError]:
-    """Return a fault for each rule that does not hold, and one when it takes too long to find out.
+    """Return an error for each failed rule, or a single error if evaluation exceeds its budget.
 
-    `old` is the object before the update, or ABSENT. Blocks; call it beside an event loop when `tree.may_take_long`.
+    `old` is the stored object, or ABSENT. This blocks, so call it in a thread if `tree.is_expensive`.
     """
     if not tree.is_expensive or _encoded_size(obj) + _encoded_size(old) <= tree.max_inline_bytes:
         return list(evaluate_rules(tree, obj, old))
@@ -48,7 +47,7 @@ def _encoded_size(value: Any) -> int:
 
 
 class _Worker:
-    """The process: started when it is first needed, ended when a question takes too long."""
+    """The evaluation subprocess, which starts on first use and is killed on timeout."""
 
     def __init__(self) -> None:
         self._lock = Lock()
@@ -56,7 +55,7 @@ class _Worker:
         self._connection: Connection | None = None
 
     def evaluate(self, tree: RuleNode, obj: Any, old: Any) -> list[FieldError] | None:
-        """Return what the process finds; None when it took longer or more memory than it may."""
+        """Return the validation errors, or None if the subprocess exceeds its time or memory limit."""
         request = (_serialize_schema(tree), obj, old)
         with self._lock:
             was_running = self._process is not None
@@ -66,13 +65,13 @@ class _Worker:
                 except (EOFError, ConnectionError):
                     if not was_running:
                         raise
-                    self.stop()  # somebody may have ended it for reasons of his own: that is not to this question's blame
+                    self.stop()  # The subprocess may have been killed while idle, so retry once.
                     return self._send_request(request)
             except (TimeoutError, EOFError, ConnectionError):
                 self.stop()
                 return None
             except BaseException:
-                self.stop()  # the next answer would be to this question
+                self.stop()  # Otherwise the next request would receive this one's response.
                 raise
 
     def stop(self) -> None:
@@ -88,13 +87,13 @@ class _Worker:
         if self._connection is None:
             self._process, self._connection = _start_process()
         self._connection.send(request)
-        _receive(self._connection, START_TIMEOUT_S)  # it has compiled the rules
+        _receive(self._connection, START_TIMEOUT_S)  # Wait for compilation, which is not part of the budget.
         errors: list[FieldError] = _receive(self._connection, BUDGET_S)
         return errors
 
 
 def _start_process() -> tuple[subprocess.Popen[bytes], Connection]:
-    """Start the process, which finds the same modules as this one, and is no concern of a terminal's Ctrl-C."""
+    """Start the subprocess in its own process group, so that it does not receive the terminal's Ctrl-C."""
     parent_end, child_end = Pipe()
     with child_end:
         process = subprocess.Popen(
@@ -109,7 +108,7 @@ def _start_process() -> tuple[subprocess.Popen[bytes], Connection]:
 
 
 def _receive(connection: Connection, timeout_s: float) -> Any:
-    """Wait for an answer. Raises TimeoutError, EOFError and ConnectionError."""
+    """Wait for a message. Raises TimeoutError, EOFError or ConnectionError."""
     if not connection.poll(timeout_s):
         raise TimeoutError
     return connection.recv()
@@ -130,9 +129,9 @@ def _compile_schema(schema: bytes) -> RuleNode:
 
 
 def _serve(connection: Connection) -> None:
-    """Answer questions until nobody asks any more, or one takes too much memory.
+    """Handle requests until the connection closes or memory runs out.
 
-    Who asked may be gone while a rule is evaluated, which then has its end, too.
+    The alarm stops a long evaluation even if the parent process has died.
     """
     resource.setrlimit(resource.RLIMIT_AS, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     with suppress(EOFError, ConnectionError, MemoryError):

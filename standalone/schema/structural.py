@@ -28,12 +28,12 @@ from standalone.schema.sandbox import validate_rules
 from standalone.schema.schema_validation import validate_schema
 
 _UNCONSTRAINED_TYPES: Final = {"string": str, "boolean": bool}
-"""Types every Python value of which is acceptable; integers are not here because of their 64-bit bound."""
+"""Types that need only a type check. Integers are excluded because they also need a range check."""
 _INT_OR_STRING: Final = ("integer", "string")
 
 
 def parse_node(schema: Mapping[str, Any]) -> SchemaNode:
-    """Return the node of one schema position with everything below it."""
+    """Recursively parse an OpenAPI schema, without validating it."""
     int_or_string = bool(schema.get("x-kubernetes-int-or-string"))
     types = _INT_OR_STRING if int_or_string else ((schema["type"],) if schema.get("type") else ())
     additional = schema.get("additionalProperties")
@@ -72,7 +72,7 @@ def _parse_each(schemas: Sequence[Mapping[str, Any]] | None) -> tuple[SchemaNode
 
 
 def _with_derived_flags(node: SchemaNode) -> SchemaNode:
-    """Add what the passes over objects ask of everything below a node."""
+    """Precompute the flags that let defaulting and validation skip subtrees."""
     children = [child for _, child in node.children()]
     junctors = node.any_of or node.one_of or node.not_
     unconditional = not (node.limits or node.rules or node.format or node.enum or junctors) and len(node.types) == 1
@@ -102,7 +102,7 @@ def _parse_limits(schema: Mapping[str, Any]) -> ValueConstraints | None:
 
 
 def validate_defaults(root: SchemaNode, path: str) -> list[FieldError]:
-    """Return what every default of a schema at `path` violates, rules aside."""
+    """Validate each default value against its schema, without evaluating CEL rules."""
     errors = [] if root.default is ABSENT else _validate_default(root, f"{path}.default")
     return errors + [error for step, child in root.children() for error in validate_defaults(child, f"{path}.{step}")]
 
@@ -134,7 +134,7 @@ _SKIPPED_DETAIL = (
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StructuralSchema:
-    """A parsed `openAPIV3Schema`; immutable and safe to share; equal only to itself."""
+    """A parsed, immutable openAPIV3Schema."""
 
     root: SchemaNode
     rules: RuleNode | None = None
@@ -142,15 +142,17 @@ class StructuralSchema:
 
     @classmethod
     def parse(cls, openapi: Mapping[str, Any], field: str = "openAPIV3Schema") -> StructuralSchema:
-        """Parse and judge a schema; `field` is its own path inside the CustomResourceDefinition.
+        """Parse and validate a schema, caching the result. Raises SchemaError.
 
-        Raises SchemaError that lists every fault when the schema is not structural. What was parsed lately is not parsed again.
+        `field` is the schema's path within the CRD, used in error messages.
         """
         content = orjson.dumps(openapi)
         found = _schema_cache.get(content)
         if found is None:
             found = cls._parse(openapi, field)
-            for oldest in tuple(_schema_cache)[: 1 - _MAX_CACHED_SCHEMAS]:  # a copy: other threads parse, too
+            for oldest in tuple(_schema_cache)[
+                : 1 - _MAX_CACHED_SCHEMAS
+            ]:  # Copy the keys: other threads use the cache.
                 _schema_cache.pop(oldest, None)
             _schema_cache[content] = found
         return found
@@ -177,28 +179,21 @@ class StructuralSchema:
 
     @property
     def is_expensive(self) -> bool:
-        """Whether `validate` may have to wait for rules that are evaluated apart."""
+        """Whether `validate` may block on the CEL subprocess."""
         return self.rules is not None and self.rules.is_expensive
 
     def default(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> None:
-        """Fill in defaults in place, and drop nulls where the schema does not admit them.
-
-        `old` is the stored object, already defaulted: sub-trees equal to it are skipped.
-        """
+        """Set defaults and drop disallowed nulls in place, skipping subtrees that are unchanged from `old`."""
         apply_defaults(self.root, obj, ABSENT if old is None else old)
 
     def prune(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[str]:
-        """Drop unknown fields in place and return their paths, sorted: `spec.tags[0].nmae`.
-
-        `old` is the stored object, already pruned: sub-trees equal to it are skipped.
-        """
+        """Remove unknown fields in place and return their sorted paths, skipping subtrees unchanged from `old`."""
         return [] if self.unsupported else prune_object(self.root, obj, ABSENT if old is None else old)
 
     def validate(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[FieldError]:
-        """Return every fault of an object that is pruned and defaulted; empty when it is valid.
+        """Return the validation errors for a pruned and defaulted object.
 
-        With `old` the object is judged as an update: what did not change is not judged again (ratcheting), and rules
-        see `oldSelf`. Neither object is changed.
+        On update, unchanged values are not revalidated (ratcheting), and CEL rules see `old` as `oldSelf`.
         """
         if self.unsupported and (old is None or not json_equal(obj | {"metadata": None}, old | {"metadata": None})):
             return [forbidden(NO_FIELD, f"update this kind's CustomResourceDefinition first: {self.unsupported}")]
@@ -211,7 +206,7 @@ class StructuralSchema:
         return _deduplicate(errors)
 
     def _validate_uniqueness(self, obj: dict[str, Any], old: dict[str, Any] | None) -> list[FieldError]:
-        """Duplicates count as an update's fault only when the stored object had none."""
+        """Report duplicate list items, unless the stored object already had duplicates."""
         errors: list[FieldError] = []
         check_uniqueness(self.root, obj, ABSENT if old is None else old, None, errors)
         if errors and old is not None:
@@ -223,7 +218,7 @@ class StructuralSchema:
 
 _MAX_CACHED_SCHEMAS: Final = 64
 _schema_cache: Final[dict[bytes, StructuralSchema]] = {}
-"""Who judges a definition parses its schema; who serves it then finds it here."""
+"""Lets the registry reuse a schema that was parsed during CRD validation."""
 
 
 def _deduplicate(errors: list[FieldError]) -> list[FieldError]:
@@ -233,7 +228,7 @@ def _deduplicate(errors: list[FieldError]) -> list[FieldError]:
 
 
 def _report_skipped_rules(errors: list[FieldError]) -> list[FieldError]:
-    """Rules cannot trust the shape of an object with such faults; one more fault says that they were not asked."""
+    """Return an error stating that CEL rules were skipped, if any of `errors` prevents them from running."""
     if any(error.kind in BLOCKING_ERROR_TYPES for error in errors):
         return [FieldError(FieldErrorType.INVALID, NO_FIELD, None, _SKIPPED_DETAIL)]
     return []

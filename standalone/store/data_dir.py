@@ -1,9 +1,4 @@
-"""The data directory: that it can be written, and that this process alone uses it.
-
-Owns the lock file. Never touches the database inside.
-
-Creates and repairs files that only their owner may access.
-"""
+"""Locking and file permissions for the data directory."""
 
 from __future__ import annotations
 
@@ -19,7 +14,7 @@ LOCK_NAME = "lock"
 
 
 class DataDir:
-    """A directory held for this process from `open` to `close`. The kernel releases it when the process dies."""
+    """An exclusively locked data directory. The kernel releases the lock if the process dies."""
 
     def __init__(self, path: Path, lock_fd: int) -> None:
         self.path = path
@@ -44,13 +39,13 @@ class DataDir:
             raise DataDirInUseError(
                 f"data directory {path} is in use by process {holder}; stop it or choose another --data-dir"
             ) from error
-        with suppress(OSError):  # it is only for a message, and a full disk can still be read
+        with suppress(OSError):  # The PID is only informational, and a full disk must not prevent startup.
             os.ftruncate(lock_fd, 0)
             os.pwrite(lock_fd, f"{os.getpid()}\n".encode(), 0)
         return cls(path, lock_fd)
 
     def close(self) -> None:
-        """Give the directory back."""
+        """Release the lock."""
         os.close(self._lock_fd)
 
 

@@ -1,13 +1,4 @@
-"""The SQLite file: the events with the bodies they brought, which event is current for each object, the format version.
-
-Owns every SQL statement. One transaction per batch, durable when `commit` returns (WAL, synchronous=FULL).
-Never decides what to write and never keeps objects in memory.
-
-The thread that makes changes durable: everything that queued up while it was busy goes into one transaction.
-
-Owns the database while it runs. Never assigns versions and never changes what readers see: it reports each batch
-back to the event loop.
-"""
+"""SQLite persistence with group commit on a dedicated thread."""
 
 from __future__ import annotations
 
@@ -30,9 +21,9 @@ from standalone.store.record import Event, EventType, Key, Record, decode
 
 FORMAT_VERSION = 1
 FILE_NAME = "objects.sqlite"
-LOCK_TIMEOUT_S = 1.0  # this process alone uses the file; only a person with sqlite3 can be in the way
-MAX_JOURNAL_BYTES = 16 * 1024 * 1024  # what a large transaction leaves of its journal
-APPLICATION_ID = 0x646E7361  # "dnsa": tells our files from any other SQLite file
+LOCK_TIMEOUT_S = 1.0  # Only external tools, such as the sqlite3 shell, contend for the lock.
+MAX_JOURNAL_BYTES = 16 * 1024 * 1024  # The WAL is truncated to this size after a checkpoint.
+APPLICATION_ID = 0x646E7361  # "dnsa", which identifies the file as a dns-api database.
 
 _SCHEMA = """
 CREATE TABLE objects (
@@ -48,8 +39,8 @@ CREATE TABLE events (
 CREATE TABLE meta (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
 """
 
-# Statements are built for a few fixed row counts: one call into SQLite for many rows. Each call gives up the
-# interpreter lock and, beside a busy event loop, waits milliseconds to get it back.
+# Multi-row statements reduce the number of SQLite calls. Each call releases the GIL, and reacquiring it takes
+# milliseconds when the event loop is busy.
 _ROW_COUNTS = (256, 64, 16, 4, 1)
 
 
@@ -83,10 +74,7 @@ _APPEND = {
 
 @dataclass(frozen=True, slots=True)
 class StoredState:
-    """What a store file holds: the last version ever committed, the present objects in no order, and the history.
-
-    The history is complete above `horizon`.
-    """
+    """The database contents: latest resource version, current objects, and all events after `compacted_version`."""
 
     version: int
     compacted_version: int
@@ -95,7 +83,7 @@ class StoredState:
 
 
 class Database:
-    """An open store file. Not thread-safe: used by one thread at a time."""
+    """An open SQLite database. Only one thread may use it at a time."""
 
     def __init__(self, connection: sqlite3.Connection, path: Path) -> None:
         self._connection = connection
@@ -126,7 +114,7 @@ class Database:
         self._connection.close()
 
     def load(self) -> StoredState:
-        """Everything that is stored. The history and the present share their records. Raises DataDirUnusableError."""
+        """Load all objects and events. Raises DataDirUnusableError if the database is corrupt."""
         try:
             return self._load()
         except (sqlite3.Error, ValueError, LookupError, TypeError, AttributeError) as error:
@@ -146,18 +134,18 @@ class Database:
             if version > compacted_version:
                 events.append(Event(EventType(event_type), record, records.get(previous_version)))
         if missing := current - records.keys():
-            raise ValueError(f"{len(missing)} objects have lost what is in them")
+            raise ValueError(f"the data for {len(missing)} objects is missing")
         return StoredState(
             self._read_meta("version"), compacted_version, [records[version] for version in current], events
         )
 
     def commit(self, events: Sequence[Event]) -> None:
-        """Make all changes durable in one transaction, or none: then sqlite3.Error is raised.
+        """Durably write events, which must have distinct keys, in one transaction.
 
-        A file that was removed or replaced keeps nothing of what is written to it. No two changes of one batch concern the same key.
+        Raises sqlite3.Error on failure, including when the file has been removed or replaced.
         """
         if _get_file_id(self._path) != self._file_id:
-            raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; bring it back or start anew")
+            raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; restore it or restart dns-api")
         written = [event.record for event in events if event.type is not EventType.DELETED]
         removed = [event.record.key for event in events if event.type is EventType.DELETED]
         with self._transaction() as connection:
@@ -169,9 +157,9 @@ class Database:
             )
 
     def compact(self, compacted_version: int) -> None:
-        """Forget events up to `horizon`, but keep current objects and states that a later event names as previous.
+        """Delete events up to `compacted_version`, except those that current objects or later events refer to.
 
-        Raises sqlite3.Error when nothing could be forgotten.
+        Raises sqlite3.Error on failure.
         """
         with self._transaction() as connection:
             connection.execute("UPDATE meta SET value = ? WHERE name = 'horizon'", (compacted_version,))
@@ -183,7 +171,7 @@ class Database:
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """All that is done inside, durable at the end, or none of it: the next transaction finds no half of this one."""
+        """Commit on success and roll back on any exception."""
         connection = self._connection
         connection.execute("BEGIN IMMEDIATE")
         try:
@@ -207,7 +195,7 @@ class Database:
 
 
 def _get_file_id(path: Path) -> tuple[int, int] | None:
-    """Which file is at the path; None when there is none."""
+    """Return the file's device and inode numbers, or None if it is inaccessible."""
     try:
         found = path.stat()
     except OSError:
@@ -227,27 +215,23 @@ def _event_row(event: Event) -> tuple[object, ...]:
 
 
 def _check_not_damaged(path: Path) -> None:
-    """Refuse what is left of a store: a file without content, or a journal without its file, is not an empty store."""
+    """Detect signs of a lost database, which SQLite would otherwise silently replace with an empty one."""
     journal = path.with_name(f"{path.name}-wal")
     if path.is_symlink() and not path.exists():
         raise DataDirUnusableError(
-            f"{path} leads to {path.readlink()}, where nothing is; bring that back or remove the link"
+            f"{path} is a broken symlink to {path.readlink()}; restore the target or remove the link"
         )
     if path.exists() and not path.stat().st_size:
-        raise DataDirUnusableError(
-            f"{path} has lost its content: a store is never 0 bytes long; {_recovery_hint(path)}"
-        )
+        raise DataDirUnusableError(f"{path} is corrupt: the file is empty; {_recovery_hint(path)}")
     if not path.exists() and journal.exists() and journal.stat().st_size:
-        raise DataDirUnusableError(
-            f"{path} is missing, but its journal {journal.name} is there; {_recovery_hint(path)}"
-        )
+        raise DataDirUnusableError(f"{path} is missing, but its journal {journal.name} exists; {_recovery_hint(path)}")
 
 
 def _create_database(path: Path) -> None:
-    """Make an empty store; the file gets its name when it is complete, so that a crash leaves none or all of it.
+    """Atomically create an empty database.
 
-    It begins at the microseconds since 1970, and nobody writes as fast as those pass: a client which knew an earlier store in
-    its place asks for a version from before its history, and is told so, instead of missing what is new.
+    Resource versions start at the Unix time in microseconds, above any version of an earlier database. A client
+    that resumes an old watch therefore gets 410 Gone instead of missing changes.
     """
     first = max(1, time.time_ns() // 1_000)
     new = path.with_name(f"{path.name}.new")
@@ -272,21 +256,21 @@ def _create_database(path: Path) -> None:
 
 
 def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:
-    """Set the connection up, and check that the file is ours and of our format."""
+    """Set pragmas, and verify the application ID and format version."""
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute(f"PRAGMA journal_size_limit = {MAX_JOURNAL_BYTES}")
-    connection.execute("PRAGMA secure_delete = FAST")  # else compaction writes every forgotten page once more
+    connection.execute("PRAGMA secure_delete = FAST")  # Avoids rewriting each page that compaction frees.
     (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (tables,) = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
     if not application_id and not tables:
-        raise DataDirUnusableError(f"{path} has lost its content: a store has tables; {_recovery_hint(path)}")
+        raise DataDirUnusableError(f"{path} is corrupt: it has no tables; {_recovery_hint(path)}")
     if application_id != APPLICATION_ID:
-        raise DataDirUnusableError(f"{path} is an SQLite file of another program; choose another --data-dir")
+        raise DataDirUnusableError(f"{path} is another program's SQLite database; choose another --data-dir")
     found = _read_meta(connection, "format")
     if found != FORMAT_VERSION:
         raise DataDirVersionError(
-            f"data directory {path.parent} has format {found}, this program reads format {FORMAT_VERSION}; "
+            f"data directory {path.parent} has format {found}, but this release requires format {FORMAT_VERSION}; "
             "run the version of dns-api that wrote it, or start with an empty --data-dir and apply the manifests again"
         )
 
@@ -294,12 +278,12 @@ def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:
 def _read_meta(connection: sqlite3.Connection, name: str) -> int:
     row = connection.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
     if row is None:
-        raise ValueError(f"its {name} is not noted")
+        raise ValueError(f"the meta table has no {name!r} row")
     return int(row[0])
 
 
 def _build_unusable_error(path: Path, error: Exception) -> DataDirUnusableError:
-    """Tell a file that cannot be used now from one that is damaged, which no permission mends."""
+    """Build an error whose hint distinguishes access problems from corruption."""
     hint = get_error_hint(error) or (
         "make it readable and writable or choose another --data-dir"
         if isinstance(error, sqlite3.OperationalError | OSError)
@@ -309,9 +293,9 @@ def _build_unusable_error(path: Path, error: Exception) -> DataDirUnusableError:
 
 
 def _recovery_hint(path: Path) -> str:
-    """What to do about a file that is no store any more. Its journal would be read into whatever takes its place."""
+    """Return recovery instructions. The WAL must be moved too, or SQLite would replay it into the replacement."""
     names = f"{path.name}, {path.name}-wal and {path.name}-shm"
-    return f"move {names} away, then put an undamaged copy in its place or apply the manifests again"
+    return f"move {names} elsewhere, then restore a backup or apply the manifests again"
 
 
 log = structlog.get_logger()
@@ -322,7 +306,7 @@ MAX_BATCH = 1_000
 
 
 class Committer:
-    """Group commit. `settled` is called on the event loop, once per batch, in the order of submission."""
+    """A thread that commits queued events in batches, and calls `on_commit` on the event loop after each batch."""
 
     def __init__(self, database: Database, loop: asyncio.AbstractEventLoop, on_commit: CommitCallback) -> None:
         self._database = database
@@ -334,18 +318,18 @@ class Committer:
         self._thread.start()
 
     def submit(self, event: Event) -> None:
-        """Queue a change; changes become durable in this order."""
+        """Queue an event. Events are committed in submission order."""
         self._queue.put(event)
 
     def compact(self, compacted_version: int) -> None:
-        """Queue the removal of events up to `horizon`, after everything submitted so far."""
+        """Queue a compaction up to `compacted_version`, to run after the pending commits."""
         self._queue.put(compacted_version)
 
     async def close(self) -> None:
-        """Commit what is queued and end the thread; the outcomes have been reported when this returns."""
+        """Commit the queued events, stop the thread and wait for the remaining callbacks."""
         self._queue.put(None)
         await asyncio.to_thread(self._thread.join)
-        await asyncio.sleep(0)  # the last outcome was handed to the loop before the thread ended
+        await asyncio.sleep(0)  # Let the last on_commit callback run.
 
     def _run(self) -> None:
         while True:
@@ -358,7 +342,7 @@ class Committer:
                 return
 
     def _next_batch(self) -> tuple[list[Event], int | None]:
-        """Wait for work; return the changes that queued up and, when one ended the batch, a horizon to compact to."""
+        """Wait for work, then return the queued events and the compaction request that follows them, if any."""
         batch: list[Event] = []
         item = self._queue.get()
         while isinstance(item, Event):
@@ -377,7 +361,7 @@ class Committer:
         failure = None
         try:
             self._database.commit(batch)
-        except Exception as error:  # noqa: BLE001 - the thread's edge: these writers are told, and the next may work
+        except Exception as error:  # noqa: BLE001 - fail this batch, but keep the thread running
             failure = CommitError.from_exception(error)
             self._record_failure(failure, error)
         else:
@@ -385,20 +369,20 @@ class Committer:
         self._loop.call_soon_threadsafe(self._on_commit, batch, failure)
 
     def _record_failure(self, failure: CommitError, error: Exception) -> None:
-        """Log the first of a row only: clients try again and again."""
+        """Log a failed commit. Consecutive SQLite errors are logged only once, because clients keep retrying."""
         if not isinstance(error, sqlite3.Error):
             log.error("commit failed", exc_info=error)
         elif not self._failing:
-            log.error("commits fail; nothing is changed until they work again", error=str(failure))
+            log.error("database commit failed; writes are rejected until it recovers", error=str(failure))
         self._failing = True
 
     def _record_success(self) -> None:
         if self._failing:
-            log.warning("commits work again")
+            log.warning("database commits recovered")
         self._failing = False
 
     def _compact(self, compacted_version: int) -> None:
         try:
             self._database.compact(compacted_version)
         except sqlite3.Error as error:
-            log.warning("compaction failed; the history on disk stays longer", error=str(error))
+            log.warning("failed to compact event history", error=str(error))

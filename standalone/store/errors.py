@@ -1,14 +1,4 @@
-"""What can be wrong with a data directory or a write, each with a message that says what to do about it.
-
-StoreError
-|- DataDirError              the directory cannot be used; nothing was changed
-|  |- DataDirUnusableError   missing permission, not a directory, not one of ours
-|  |- DataDirInUseError      another process holds it
-|  `- DataDirVersionError    written by another version of this program
-|- CommitError               a commit did not reach the disk; nothing of it is visible
-|- VersionTooOldError        the history no longer reaches back to the version asked for
-`- ObjectTooLargeError       the encoded object is over the limit
-"""
+"""Exceptions raised by the object store."""
 
 from __future__ import annotations
 
@@ -16,7 +6,7 @@ from typing import Final
 
 
 class StoreError(Exception):
-    """Anything the store refuses or fails at."""
+    """The base class for store errors."""
 
 
 class DataDirError(StoreError):
@@ -24,7 +14,7 @@ class DataDirError(StoreError):
 
 
 class DataDirUnusableError(DataDirError):
-    """The directory cannot be created, written or read as a store."""
+    """The data directory is inaccessible or its contents are invalid."""
 
 
 class DataDirInUseError(DataDirError):
@@ -32,20 +22,20 @@ class DataDirInUseError(DataDirError):
 
 
 class DataDirVersionError(DataDirError):
-    """The directory was written in a format this program does not read."""
+    """The data directory has an unsupported format version."""
 
 
 _ERROR_HINTS: Final = {
-    "SQLITE_FULL": "make room on the disk of the data directory",
-    "SQLITE_BUSY": "close the program that holds the file in the data directory",
+    "SQLITE_FULL": "free up disk space for the data directory",
+    "SQLITE_BUSY": "close the program that has locked the database",
     "SQLITE_READONLY": "make the data directory writable",
-    "SQLITE_IOERR": "look after the disk of the data directory",
+    "SQLITE_IOERR": "check the data directory's disk for errors",
 }
 
 
 def get_error_hint(error: Exception) -> str:
-    """What is to be done about a failure of the disk; "" when nothing is known."""
-    name = getattr(error, "sqlite_errorname", "")  # the module's own refusals have none
+    """Return a suggested fix for an SQLite error, or "" if there is none."""
+    name = getattr(error, "sqlite_errorname", "")  # Only set on errors from the SQLite library.
     return next((text for code, text in _ERROR_HINTS.items() if name.startswith(code)), "")
 
 
@@ -54,22 +44,22 @@ class CommitError(StoreError):
 
     @classmethod
     def from_exception(cls, error: Exception) -> CommitError:
-        """Return what a failed transaction means to whoever wanted the change."""
+        """Wrap a database error, adding a suggested fix if one is known."""
         hint = get_error_hint(error)
         return cls(f"the change could not be written to disk: {error}{hint and f'; {hint}'}")
 
 
 class VersionTooOldError(StoreError):
-    """A version older than the kept history was asked for; `oldest` is the first that can be continued from."""
+    """The requested resource version has been compacted. `oldest` is the earliest available version."""
 
     def __init__(self, requested: int, oldest: int) -> None:
-        super().__init__(f"resource version {requested} is older than the kept history, which begins at {oldest}")
+        super().__init__(f"resource version {requested} has been compacted; the oldest available version is {oldest}")
         self.requested = requested
         self.oldest = oldest
 
 
 class ObjectTooLargeError(StoreError):
-    """An encoded object exceeds the limit that etcd, and so Kubernetes, sets."""
+    """An encoded object exceeds the size limit."""
 
     def __init__(self, size_bytes: int, limit_bytes: int) -> None:
         super().__init__(f"object of {size_bytes} bytes is over the limit of {limit_bytes} bytes")

@@ -1,16 +1,4 @@
-"""How much the store takes and keeps.
-
-Owns the numbers; the modules that hold them say what happens beyond.
-
-The recent changes in order, so that a watch can resume and a list can be read as of an earlier version.
-
-Owns the bound: a count and a number of bytes; the older of what exceeds it is forgotten. Never touches the disk.
-
-One watcher's bounded queue of events.
-
-Owns the bound: a watcher that does not keep up is cut off, so that it costs no memory; it resumes from the version it
-saw last. Never filters beyond group, plural and namespace.
-"""
+"""Store limits, the in-memory event history, and per-watcher event queues."""
 
 from __future__ import annotations
 
@@ -25,23 +13,23 @@ from standalone.store.record import Event
 
 @dataclass(frozen=True, slots=True)
 class StoreLimits:
-    """Sizes in bytes of encoded objects, counts of events."""
+    """Limits on object size and history retention. Sizes refer to encoded JSON."""
 
     object_bytes: int = 1_572_864
-    """etcd's default request limit, 1.5 MiB: what works here works there."""
+    """Matches etcd's default request limit (1.5 MiB), so that objects also fit in a real cluster."""
     history_events: int = 20_000
     history_bytes: int = 24 * 1024 * 1024
-    """How far back a watch can resume, whichever of the two is reached first."""
+    """The oldest events are evicted when either history limit is exceeded."""
     compact_every_events: int = 2_000
     compact_every_bytes: int = 8 * 1024 * 1024
-    """How often the history on disk is cut to the one in memory, whichever of the two is reached first."""
+    """The database is compacted when either threshold is reached."""
 
 
 DEFAULT_LIMITS = StoreLimits()
 
 
 class EventHistory:
-    """Events above `horizon`, oldest first. Everything at or below it is unknown."""
+    """The events after `compacted_version`, used to resume watches and to list at earlier versions."""
 
     def __init__(self, compacted_version: int, limits: StoreLimits) -> None:
         self.compacted_version = compacted_version
@@ -50,7 +38,7 @@ class EventHistory:
         self._bytes = 0
 
     def append(self, event: Event) -> None:
-        """Add the newest event and forget what no longer fits."""
+        """Add an event, evicting the oldest events if a limit is exceeded."""
         self._events.append(event)
         self._bytes += event.size_bytes
         while len(self._events) > self._limits.history_events or self._bytes > self._limits.history_bytes:
@@ -59,13 +47,13 @@ class EventHistory:
             self.compacted_version = oldest.version
 
     def since(self, version: int) -> list[Event]:
-        """The events after `version`, oldest first. Raises VersionTooOldError when some of them are gone."""
+        """Return the events after `version`, oldest first. Raises VersionTooOldError if any were evicted."""
         newest_first = list(self.reversed_since(version))
         newest_first.reverse()
         return newest_first
 
     def reversed_since(self, version: int) -> Iterator[Event]:
-        """The events after `version`, newest first. Raises VersionTooOldError at once when some of them are gone."""
+        """Iterate over the events after `version`, newest first. Raises VersionTooOldError before iteration starts."""
         if version < self.compacted_version:
             raise VersionTooOldError(version, self.compacted_version)
         return self._newest_first(version)
@@ -82,7 +70,7 @@ MAX_QUEUED_BYTES = 48 * 1024 * 1024
 
 
 class Subscription:
-    """Events of one (group, plural), all namespaces or one, from the moment of subscribing."""
+    """A bounded event queue for one watcher. An empty `namespace` selects all namespaces."""
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
@@ -93,7 +81,7 @@ class Subscription:
         self._waiter: asyncio.Future[None] | None = None
 
     def offer(self, event: Event) -> None:
-        """Queue an event of interest, or cut the watcher off when its queue is full."""
+        """Queue the event if its namespace matches. Close the subscription if the queue is full."""
         if self.namespace and event.record.key.namespace != self.namespace:
             return
         if self._closed:
@@ -107,7 +95,7 @@ class Subscription:
         self._wake()
 
     def close(self) -> None:
-        """End the subscription; the watcher's next `take` returns nothing."""
+        """Close the subscription and discard queued events."""
         self._closed = True
         self._queue.clear()
         self._wake()
@@ -117,7 +105,7 @@ class Subscription:
         return self._closed
 
     async def next_batch(self, timeout_s: float) -> list[Event]:
-        """Wait for events and return all that queued up; empty after the timeout or when closed."""
+        """Wait for and return all queued events. Return an empty list on timeout or close."""
         if not self._queue and not self._closed:
             self._waiter = asyncio.get_running_loop().create_future()
             await asyncio.wait([self._waiter], timeout=timeout_s)

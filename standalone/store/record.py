@@ -1,7 +1,4 @@
-"""What the store keeps and what it announces: keys, records and events, all plain values.
-
-Owns the JSON encoding of a stored object. Never interprets a kind.
-"""
+"""Keys, records and events of the object store."""
 
 from __future__ import annotations
 
@@ -16,7 +13,7 @@ _NO_LABELS: Mapping[str, str] = {}
 
 
 class Key(NamedTuple):
-    """Where an object lives: the group and plural it is stored under, its namespace ("" when cluster-scoped), its name."""
+    """An object's storage key. `namespace` is empty for cluster-scoped objects."""
 
     group: str
     plural: str
@@ -25,7 +22,7 @@ class Key(NamedTuple):
 
 
 class EventType(StrEnum):
-    """The three kinds of change, in the words of the watch protocol."""
+    """The type of a watch event."""
 
     ADDED = "ADDED"
     MODIFIED = "MODIFIED"
@@ -34,7 +31,7 @@ class EventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One stored object at one resource version: its JSON bytes and the few facts that are asked for without decoding."""
+    """An object's JSON at one resource version, with frequently used metadata extracted."""
 
     key: Key
     version: int
@@ -47,14 +44,14 @@ class Record:
     terminating: bool
 
     def object(self) -> dict[str, Any]:
-        """Decode a fresh copy; the caller may change it."""
+        """Decode a new copy of the object, which the caller may modify."""
         decoded: dict[str, Any] = orjson.loads(self.body)
         return decoded
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """A change in its place in the order. A deletion's record is the object's last state."""
+    """A change to one object. For a deletion, `record` is the object's final state."""
 
     type: EventType
     record: Record
@@ -70,7 +67,7 @@ class Event:
 
 
 def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) -> Record:
-    """Read the facts a record carries out of a decoded object whose encoding is `body`."""
+    """Build a Record from an object and its encoded JSON."""
     metadata: Mapping[str, Any] = obj.get("metadata") or {}
     owners = metadata.get("ownerReferences") or ()
     return Record(
@@ -87,15 +84,12 @@ def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) ->
 
 
 def encode_at(key: Key, version: int, obj: dict[str, Any]) -> Record:
-    """Stamp `metadata.resourceVersion` into `obj` and encode it.
-
-    The stamp is why encoding waits until a change has its place in the order.
-    """
+    """Set `metadata.resourceVersion` on `obj` and encode it as a Record."""
     obj["metadata"]["resourceVersion"] = str(version)
-    body = bytes(memoryview(orjson.dumps(obj)))  # an exact copy: the encoder's own result keeps its spare room
+    body = bytes(memoryview(orjson.dumps(obj)))  # Copy to release orjson's over-allocated buffer.
     return build_record(key, version, obj, body)
 
 
 def decode(key: Key, version: int, body: bytes) -> Record:
-    """Rebuild a record from what the disk holds."""
+    """Build a Record from stored JSON."""
     return build_record(key, version, orjson.loads(body), body)

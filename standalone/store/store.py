@@ -1,15 +1,6 @@
-"""One asynchronous lock per key, kept only while somebody holds it or waits.
+"""The object store, which serves reads from memory and commits writes in resource version order.
 
-Owns nothing else.
-
-The records of one kind in memory, by namespace and name.
-
-Owns lookup and listing order. Never knows versions or events.
-
-The store: reads from memory, writes in one order, events to whoever listens.
-
-Owns the order of changes, the locks that make read-modify-write correct, and the invariant that nothing is visible
-before it is durable. Used from one event loop only. Never judges an object.
+A change becomes visible only after it is durable. Except for `get`, use the store from a single event loop.
 """
 
 from __future__ import annotations
@@ -33,7 +24,7 @@ from standalone.store.record import Event, EventType, Key, Record, encode_at
 
 
 class KeyLocks:
-    """Locks that come into being on first use and vanish with their last user."""
+    """Per-key locks, created on demand and discarded when unused."""
 
     def __init__(self) -> None:
         self._locks: dict[Key, tuple[asyncio.Lock, int]] = {}
@@ -61,7 +52,7 @@ class _Namespace:
 
     records: dict[str, Record] = field(default_factory=dict)
     order: list[str] | None = None
-    """The sorted names, from the first listing on."""
+    """Sorted names, computed by the first list call and maintained afterwards."""
 
     def put(self, record: Record) -> None:
         name = record.key.name
@@ -82,7 +73,7 @@ class _Namespace:
 
 
 class ResourceTable:
-    """A mapping from key to record that lists one namespace without walking the others."""
+    """The records of one resource, indexed by namespace and name."""
 
     def __init__(self) -> None:
         self._namespaces: dict[str, _Namespace] = {}
@@ -95,7 +86,6 @@ class ResourceTable:
         return namespace.records.get(key.name) if namespace is not None else None
 
     def has(self, namespace: str) -> bool:
-        """Whether the namespace holds any record."""
         return namespace in self._namespaces
 
     def put(self, record: Record) -> None:
@@ -108,7 +98,7 @@ class ResourceTable:
             del self._namespaces[key.namespace]
 
     def list(self, namespace: str, after: tuple[str, str] = ("", "")) -> list[Record]:
-        """One namespace or, for "", all of them, beyond the namespace and name `after`; sorted by namespace, then name."""
+        """Return the sorted records that follow (namespace, name) `after`. An empty `namespace` selects all."""
         first, name = after
         names = [namespace] if namespace in self._namespaces else [] if namespace else sorted(self._namespaces)
         return [
@@ -125,13 +115,13 @@ Listener = Callable[[Event], None]
 
 
 class Store:
-    """All objects of the API. Make one with `open`, end it with `close`."""
+    """The persistent store for all API objects. Create it with `Store.open`."""
 
     def __init__(self, directory: DataDir, database: Database, loaded: StoredState, limits: StoreLimits) -> None:
         self.version = loaded.version
-        """The version of the last change that readers can see."""
+        """The resource version of the latest committed change."""
         self.writes: Counter[tuple[str, str]] = Counter()
-        """Committed changes by (group, plural) since the start."""
+        """The number of committed writes since startup, by (group, plural)."""
         self._directory = directory
         self._database = database
         self._history = EventHistory(loaded.compacted_version, limits)
@@ -157,7 +147,7 @@ class Store:
         path: Path,
         limits: StoreLimits = DEFAULT_LIMITS,
     ) -> Store:
-        """Take the data directory and load every object. Raises a DataDirError with what to do about it."""
+        """Lock the data directory and load all objects. Raises DataDirError."""
         with ExitStack() as on_failure:
             directory = DataDir.open(path)
             on_failure.callback(directory.close)
@@ -168,7 +158,7 @@ class Store:
         return store
 
     async def close(self) -> None:
-        """Commit what was accepted, end every subscription and give the directory back."""
+        """Close subscriptions, commit pending writes and unlock the data directory."""
         for subscriptions in self._subscriptions.values():
             for subscription in subscriptions:
                 subscription.close()
@@ -179,18 +169,18 @@ class Store:
     # Reads
 
     def get(self, key: Key) -> Record | None:
-        """May be asked from any thread; so it makes no table where there is none."""
+        """Return the record for `key`, or None. This is thread-safe because it never inserts into `_tables`."""
         table = self._tables.get((key.group, key.plural))
         return table.get(key) if table is not None else None
 
     def records(self, group: str, plural: str, namespace: str = "", after: tuple[str, str] = ("", "")) -> list[Record]:
-        """The records of one namespace or all (""), sorted by namespace and name, beyond those of `after`."""
+        """Return the sorted records that follow (namespace, name) `after`. An empty `namespace` selects all."""
         return self._tables[group, plural].list(namespace, after)
 
     def records_at(
         self, group: str, plural: str, namespace: str, version: int, after: tuple[str, str] = ("", "")
     ) -> list[Record]:
-        """The records as they were at `version`. Raises VersionTooOldError when the history does not reach back."""
+        """Return the records as of `version`. Raises VersionTooOldError if that version has been compacted."""
         previous_records: dict[Key, Record | None] = {}
         for event in self._history.reversed_since(version):
             key = event.record.key
@@ -202,25 +192,23 @@ class Store:
         records += [
             record for _, record in sorted(previous_records.items(), key=lambda entry: entry[0]) if record is not None
         ]
-        records.sort(key=lambda record: record.key)  # two sorted runs, which are merged
+        records.sort(key=lambda record: record.key)  # Linear time: the list consists of two sorted runs.
         return records
 
     def list_namespace(self, namespace: str) -> Iterator[Record]:
-        """Every record of one namespace, whatever its kind."""
+        """Yield the records of all kinds in a namespace."""
         for table in self._tables.values():
             yield from table.list(namespace)
 
     def is_namespace_empty(self, namespace: str) -> bool:
-        """Whether nothing of any kind is in the namespace."""
         return not any(table.has(namespace) for table in self._tables.values())
 
     def list_dependents(self, uid: str) -> list[Record]:
-        """The records whose ownerReferences name `uid`."""
+        """Return the records that have an ownerReference to `uid`."""
         found = (self.get(key) for key in sorted(self._dependents.get(uid, ())))
         return [record for record in found if record is not None]
 
     def all(self) -> Iterator[Record]:
-        """Every record of every kind."""
         for table in self._tables.values():
             yield from table.list("")
 
@@ -231,14 +219,14 @@ class Store:
 
     @asynccontextmanager
     async def locked(self, key: Key) -> AsyncIterator[Record | None]:
-        """Hold the key from read to commit; yields what is stored now."""
+        """Lock `key` for a read-modify-write and yield its current record."""
         async with self._locks.acquire(key):
             yield self.get(key)
 
     async def put(self, key: Key, obj: dict[str, Any]) -> Record:
-        """Create or replace the object under `key`, which the caller holds; return it when durable and visible.
+        """Create or replace an object and wait for the commit. The caller must lock `key`.
 
-        Stamps `metadata.resourceVersion` into `obj`. Raises ObjectTooLargeError or CommitError.
+        Sets `metadata.resourceVersion` on `obj`. Raises ObjectTooLargeError or CommitError.
         """
         previous = self.get(key)
         record = encode_at(key, self._next_version, obj)
@@ -248,7 +236,7 @@ class Store:
         return await self._submit(Event(event_type, record, previous))
 
     async def remove(self, key: Key, last_state: dict[str, Any]) -> Record:
-        """Delete the object under `key`, which the caller holds; watchers see `last_state` at the version of the deletion."""
+        """Delete an object, sending `last_state` to watchers. The caller must lock `key`."""
         record = encode_at(key, self._next_version, last_state)
         return await self._submit(Event(EventType.DELETED, record, self.get(key)))
 
@@ -267,22 +255,19 @@ class Store:
         try:
             return await asyncio.shield(future)
         except asyncio.CancelledError:
-            await asyncio.wait([future])  # the caller's lock must not open before the change is visible
+            await asyncio.wait([future])  # Keep the caller's lock until the change is visible.
             raise
 
     # Events
 
     def add_listener(self, listener: Listener) -> None:
-        """Call `listener` with every event of every kind, in order, at the moment it becomes visible. It must not block."""
+        """Register a callback that receives every committed event in order. It must not block."""
         self._listeners.append(listener)
 
     def subscribe(
         self, group: str, plural: str, namespace: str, after_version: int
     ) -> tuple[list[Event], Subscription]:
-        """The events after `after_version` so far, and a subscription to those that follow without a gap.
-
-        Raises VersionTooOldError.
-        """
+        """Return past events after `after_version` and a subscription to future ones. Raises VersionTooOldError."""
         backlog = [
             event
             for event in self._history.since(after_version)
@@ -298,7 +283,7 @@ class Store:
         self._subscriptions[group, plural].remove(subscription)
 
     def _on_commit(self, batch: Sequence[Event], failure: CommitError | None) -> None:
-        """Make a durable batch visible in order, or fail all of it; then let its writers go on."""
+        """Publish a batch if it was committed, then report the outcome to the waiting writers."""
         for event in batch:
             if failure is None:
                 self._apply(event)
@@ -340,7 +325,7 @@ class Store:
         for listener in self._listeners:
             try:
                 listener(event)
-            except Exception:  # a listener is foreign here: the writers behind it must still be answered
+            except Exception:  # A listener bug must not leave writers waiting.
                 log.exception("listener failed", key=tuple(event.record.key), version=event.version)
 
     def _index(self, record: Record) -> None:

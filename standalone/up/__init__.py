@@ -1,5 +1,4 @@
-"""`dns-api up`: API server, manager and name server in one process.
+"""`dns-api up`: the API server, controller manager and name server in one process.
 
-They talk to one another over the API's own port, exactly as they would in a cluster; this package only starts them, installs what
-an installation needs and applies the manifests it was given.
+The components communicate through the Kubernetes API, as they do in a cluster.
 """

@@ -1,4 +1,4 @@
-"""What `dns-api up` is told at its start. Never reads flags or files."""
+"""Configuration and fixed object names for `dns-api up`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What `dns-api up` prints: where everything listens, what was applied, and one query to try."""
+"""Console output of `dns-api up`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAX_DISPLAYED_FAILURES: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class SampleQuery:
-    """A record set to ask for, the claim behind it and its Zone."""
+    """An example DNS query, with the RecordSet and Zone that answer it."""
 
     fqdn: Fqdn
     rtype: str
@@ -28,13 +28,12 @@ class SampleQuery:
 
 
 class UpConsole:
-    """Writes to one stream, in whole lines."""
+    """A printer for startup progress and apply results."""
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
 
     def print_starting(self, text: str) -> None:
-        """Say what is being done."""
         self._print_line(f"==> {text}")
 
     def print_ready(
@@ -46,7 +45,7 @@ class UpConsole:
         problems: Sequence[ApplyFailure],
         sample: SampleQuery | None,
     ) -> None:
-        """Say that everything runs, and what to try; `shown` is a record set to ask for."""
+        """Print the listen addresses, apply results and example commands."""
         self._print_line("dns-api is up.")
         self._print_line(f"  API         {api_url}")
         for address in dns:
@@ -61,11 +60,10 @@ class UpConsole:
         self._print_line("Stop with Ctrl-C.")
 
     def print_reapplied(self, applied: int, problems: Sequence[ApplyFailure]) -> None:
-        """Say what came of files that changed."""
+        """Print the result of applying changed manifest files."""
         self._print_apply_result(applied, problems)
 
     def print_stopping(self) -> None:
-        """Say that the end has begun."""
         self._print_line("Stopping.")
 
     def _print_apply_result(self, count: int, problems: Sequence[ApplyFailure]) -> None:
@@ -76,19 +74,17 @@ class UpConsole:
         if len(problems) > MAX_DISPLAYED_FAILURES:
             self._print_line(f"  not applied {len(problems) - MAX_DISPLAYED_FAILURES} more")
         if problems:
-            self._print_line("              mend the file and save it: it is applied again at once")
+            self._print_line("              fix and save the file; it is reapplied automatically")
 
     def _print_line(self, text: str) -> None:
         try:
             print(text, file=self._stream, flush=True)
-        except (
-            BrokenPipeError
-        ):  # nobody reads it any more, as after `dns-api up | head`: what runs is not ended by that
+        except BrokenPipeError:  # Keep running if the reader exits, as in `dns-api up | head`.
             os.dup2(os.open(os.devnull, os.O_WRONLY), self._stream.fileno())
 
 
 def find_sample_query(applied: Sequence[ManifestDocument]) -> SampleQuery | None:
-    """Return a record set that the manifests publish, one of addresses if there is one."""
+    """Choose an example query from the applied RecordSets, preferring A and AAAA records."""
     zones = {
         (content["metadata"].get("namespace"), content["metadata"]["name"]): content["spec"]["domainName"]
         for content in (document.content for document in applied)
@@ -111,5 +107,4 @@ def find_sample_query(applied: Sequence[ManifestDocument]) -> SampleQuery | None
 
 
 def format_dig_command(server: Address, query: SampleQuery) -> str:
-    """Return the `dig` command that asks the server."""
     return f"dig @{server.host} -p {server.port} {query.fqdn} {query.rtype}"

@@ -1,9 +1,4 @@
-"""The small zone that `--demo` seeds.
-
-What an installation puts into the API before anything runs: definitions, Providers, its namespace, its name server's endpoint.
-
-Owns the order: objects of a kind are applied once its definition is established. Applying again changes nothing.
-"""
+"""Objects that `dns-api up` creates at startup: CRDs, Providers, system objects and the demo zone."""
 
 from __future__ import annotations
 
@@ -63,7 +58,10 @@ ESTABLISHED_TIMEOUT_S: Final = 30.0
 
 
 async def install(client: Client) -> None:
-    """Apply everything; raises KubeError when the API refuses, TimeoutError when a definition is not established in time."""
+    """Apply the CRDs, system namespace and built-in objects. This is idempotent.
+
+    Raises KubeError if a request fails, or TimeoutError if a CRD does not become Established.
+    """
     discovery = Discovery(client)
     rest = []
     for manifest in manifests():
@@ -113,10 +111,10 @@ async def _ensure_namespace(client: Client) -> None:
 
 async def _wait_until_established(client: Client) -> None:
     async with asyncio.timeout(ESTABLISHED_TIMEOUT_S):
-        while not all(map(_is_established, (await client.list(CRDS)).items)):  # noqa: ASYNC110 - only the API knows
+        while not all(map(_is_established, (await client.list(CRDS)).items)):  # noqa: ASYNC110 - polls the API
             await asyncio.sleep(ESTABLISHED_POLL_S)
 
 
 def _is_established(definition: Mapping[str, Any]) -> bool:
-    conditions = definition.get("status", {}).get("conditions") or ()  # null at first, as kube-apiserver says it
+    conditions = definition.get("status", {}).get("conditions") or ()  # kube-apiserver initially returns null.
     return any(item["type"] == "Established" and item["status"] == "True" for item in conditions)

@@ -1,4 +1,4 @@
-"""The kubeconfig that `dns-api up` leaves in its data directory."""
+"""Generation of the kubeconfig for the embedded API server."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ KUBECONFIG_CONTEXT: Final = "dns-api"
 
 
 def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token: str | None = None) -> None:
-    """Write a kubeconfig for one API server, readable by its owner only; the file appears whole or not at all."""
+    """Atomically write a kubeconfig that only its owner can read."""
     cluster: dict[str, Any] = {"server": url}
     if ca_pem is not None:
         cluster["certificate-authority-data"] = base64.b64encode(ca_pem).decode("ascii")

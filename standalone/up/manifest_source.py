@@ -1,7 +1,6 @@
-"""The manifests that `-f` names: read, applied in order, applied again when a file changes.
+"""Loading, applying and watching the manifests passed to `dns-api up -f`.
 
-A manifest that is broken or refused is reported with its file and position and keeps nobody else back. Removing a file deletes
-nothing.
+An invalid manifest does not block other files. Deleting a file does not delete its objects.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ DEFAULT_NAMESPACE: Final = "default"
 
 @dataclass(frozen=True, slots=True)
 class ManifestDocument:
-    """One manifest and where it stands."""
+    """A manifest with its file path and 1-based document number."""
 
     path: Path
     number: int
@@ -54,7 +53,7 @@ ResultCallback = Callable[[int, Sequence[ApplyFailure]], None]
 
 
 class ManifestSource:
-    """Applies what stands in files and folders."""
+    """A set of manifest files and directories to apply and watch."""
 
     def __init__(self, client: Client, paths: Sequence[Path]) -> None:
         self._client = client
@@ -63,12 +62,12 @@ class ManifestSource:
         self._seen: dict[Path, FileVersion] = {}
 
     async def apply_all(self) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
-        """Apply every manifest; returns those that were applied and the problems with the others."""
+        """Apply all manifests and return the applied documents and the failures."""
         self._seen = self._stat_files()
         return await self._apply_files(list(self._seen))
 
     async def watch(self, report: ResultCallback) -> None:
-        """Apply each file that changed or appeared since `apply_all`, until cancelled; `report` gets what came of it."""
+        """Poll for new or changed files until cancelled, applying them and passing the results to `report`."""
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
             current = await asyncio.to_thread(self._stat_files)
@@ -102,7 +101,7 @@ class ManifestSource:
     async def apply_documents(
         self, documents: Iterable[ManifestDocument]
     ) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
-        """Apply manifests, those that others need first; returns what was applied and the problems with the others."""
+        """Apply documents in dependency order and return the applied documents and the failures."""
         applied: list[ManifestDocument] = []
         problems: list[ApplyFailure] = []
         for document in sorted(documents, key=_apply_priority):
@@ -126,11 +125,11 @@ class ManifestSource:
 
 
 class ManifestError(ValueError):
-    """A file that holds no manifests; the message says what is wrong where."""
+    """A manifest file is unreadable or invalid."""
 
 
 def list_manifest_files(paths: Sequence[Path]) -> list[Path]:
-    """Return the manifest files that paths name: a file itself, a folder's YAML and JSON files, sorted, not deeper."""
+    """Expand each directory in `paths` to its sorted YAML and JSON files, without recursing."""
     found: list[Path] = []
     for path in paths:
         if path.is_dir():
@@ -141,20 +140,20 @@ def list_manifest_files(paths: Sequence[Path]) -> list[Path]:
 
 
 def read_manifests(path: Path) -> list[ManifestDocument]:
-    """Return the manifests of a file, those of a List one by one. Raises ManifestError."""
+    """Parse a manifest file, expanding List objects into their items. Raises ManifestError."""
     try:
         text = path.read_text(encoding="utf-8")
         contents = list(yaml.safe_load_all(text))
     except OSError as error:
         raise ManifestError(f"cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:
-        raise ManifestError(f"is not UTF-8 text (octet {error.start})") from error
+        raise ManifestError(f"invalid UTF-8 at byte {error.start}") from error
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         where = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
-        raise ManifestError(f"is not YAML: {where}{error.problem}") from error
+        raise ManifestError(f"invalid YAML: {where}{error.problem}") from error
     except yaml.YAMLError as error:
-        raise ManifestError(f"is not YAML: {error}") from error
+        raise ManifestError(f"invalid YAML: {error}") from error
     return [
         ManifestDocument(path, number, manifest)
         for number, content in enumerate(contents, 1)
@@ -165,7 +164,7 @@ def read_manifests(path: Path) -> list[ManifestDocument]:
 
 def _expand_document(content: Any, number: int) -> Iterator[dict[str, Any]]:
     if not isinstance(content, dict):
-        raise ManifestError(f"document {number} is a {type(content).__name__}, a manifest is a mapping")
+        raise ManifestError(f"document {number} must be a mapping, got {type(content).__name__}")
     if content.get("kind") == "List" and isinstance(content.get("items"), list):
         for item in content["items"]:
             yield from _expand_document(item, number)

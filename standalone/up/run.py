@@ -1,9 +1,6 @@
-"""Waits until what `dns-api up` tells people to try really works. Patience has an end: a claim may never be Programmed.
+"""Startup and shutdown of `dns-api up`.
 
-Starts and stops the parts of `dns-api up` in their order.
-
-Owns that order and what is printed. Start: API server, definitions, admission, manager, name server, manifests. Stop: the reverse, the name
-server answering to the last.
+The order is API server, CRDs, manager, name server, manifests. Shutdown runs in reverse.
 """
 
 from __future__ import annotations
@@ -37,11 +34,11 @@ READY_POLL_INTERVAL_S: Final = 0.05
 
 
 async def wait_until_programmed(client: Client, sample: SampleQuery) -> None:
-    """Wait until the example and its Zone are Programmed, or patience ends."""
+    """Wait up to READY_TIMEOUT_S for the example RecordSet and its Zone to become Programmed."""
     try:
         async with asyncio.timeout(READY_TIMEOUT_S):
             for ref, key in ((RECORD_SETS, sample.record_set), (ZONES, sample.zone)):
-                while not await _is_programmed(client, ref, key):  # noqa: ASYNC110 - only the API knows
+                while not await _is_programmed(client, ref, key):  # noqa: ASYNC110 - polls the API
                     await asyncio.sleep(READY_POLL_INTERVAL_S)
     except TimeoutError:
         return
@@ -63,14 +60,13 @@ async def _is_programmed(client: Client, ref: ResourceRef, key: ObjectKey) -> bo
 
 WEBHOOK_NAME: Final = "validate.dns.appthrust.io"
 LEASE_DURATION_S: Final = 900.0
-"""Nobody else competes for the Lease of a data directory, and each renewal is a write to its disk."""
+"""The Lease is long because there is only one candidate and each renewal writes to disk."""
 
 
 async def up(config: UpConfig, console: UpConsole) -> None:
     """Run until SIGINT or SIGTERM. SIGHUP reloads the name server's files.
 
-    Raises DataDirError or ListenError, with a message that says what to do, when a part cannot start; a first start then leaves no
-    kubeconfig behind.
+    Raises DataDirError or ListenError if a component cannot start. A newly created kubeconfig is then removed.
     """
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -88,7 +84,7 @@ async def up(config: UpConfig, console: UpConsole) -> None:
 
 @asynccontextmanager
 async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[NameServer]:
-    """Have everything run for as long as the context is entered."""
+    """Start all components on entry and stop them on exit."""
     async with AsyncExitStack() as stack:
         console.print_starting(f"API server on {config.data_dir}")
         api = await stack.enter_async_context(ApiServer(config.data_dir, *config.api))
@@ -118,8 +114,9 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
 
 
 async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, config: UpConfig) -> None:
-    """Run the manager and let its admission judge every write from the moment its caches are complete."""
-    # The data directory's lock keeps other processes out, so the name may stay: after a crash the Lease is ours at once.
+    """Register the manager's admission webhooks, start it and wait for its caches to sync."""
+    # A fixed identity is safe because the data directory is locked. It lets the manager reacquire the Lease
+    # immediately after a crash.
     manager_config = ManagerConfig(
         SERVER_NAME, SYSTEM_NAMESPACE, config.providers, apps=config.apps, lease_duration_s=LEASE_DURATION_S
     )
@@ -135,7 +132,7 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
 
 
 def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> None:
-    """Answer questions to the conversion APIs in this process, as an API server would have the manager's webhook server do."""
+    """Serve the conversion APIs in process. In a cluster, the manager serves them as aggregated APIs."""
     for item in conversions:
         ref = item.conversion.resource
         api.register_virtual_resource(ref.group, ref.version, ref.plural, ref.kind, item.schema(), item.handle)
@@ -160,7 +157,7 @@ def _build_demo_documents() -> list[ManifestDocument]:
 
 @asynccontextmanager
 async def _run_in_background(work: Coroutine[Any, Any, None]) -> AsyncIterator[None]:
-    """Run `work` until the context is left; should it fail before, whoever stands in the context is cancelled."""
+    """Run `work` until the context exits. If `work` fails, the enclosing task is cancelled."""
     async with asyncio.TaskGroup() as tasks:
         task = tasks.create_task(work)
         try:

@@ -1,6 +1,6 @@
-"""What every backend keeps: the tests to hold one to.
+"""Contract tests for ownership backends.
 
-Subclass `BackendContract` in a test module and give it a fixture `backend`: an empty zone, a fresh one for each test.
+Subclass `BackendContract` and provide a `backend` fixture for a zone with no ownership records.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ def sample_entries(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry,
 
 
 class BackendContract:
-    """The contract."""
+    """Tests that every Backend implementation must pass."""
 
-    async def test_what_is_absent_is_read_as_nothing(self, backend: Backend) -> None:
+    async def test_missing_name_reads_as_empty(self, backend: Backend) -> None:
         assert list(await backend.read_txt(Fqdn(f"absent.{backend.zone}"))) == []
         assert list(await backend.list_states((PROD,))) == []
 
-    async def test_the_longest_value_is_kept_to_the_octet(self, backend: Backend) -> None:
+    async def test_maximum_size_value_round_trips(self, backend: Backend) -> None:
         name = owner_state_name(backend.zone, PROD)
         value = b"dnsweaver-state=v1:" + b"Az09-_" * 600
         value = value[: backend.txt_value_bytes]
@@ -44,7 +44,7 @@ class BackendContract:
         assert list(await backend.read_txt(name)) == [value]
         assert [(text.name, text.value) for text in await backend.list_states((PROD,))] == [(name, value)]
 
-    async def test_values_stand_side_by_side(self, backend: Backend) -> None:
+    async def test_name_stores_multiple_values(self, backend: Backend) -> None:
         name = shared_state_name(backend.zone)
         await backend.add_txt(name, b"one", ())
         await backend.add_txt(name, b"two", (b"one",))
@@ -54,7 +54,7 @@ class BackendContract:
         await backend.delete_txt(name, b"two")
         assert list(await backend.read_txt(name)) == []
 
-    async def test_adding_and_deleting_again_changes_nothing(self, backend: Backend) -> None:
+    async def test_add_and_delete_are_idempotent(self, backend: Backend) -> None:
         name = shared_state_name(backend.zone)
         await backend.add_txt(name, b"one", ())
         await backend.add_txt(name, b"one", ())
@@ -65,8 +65,8 @@ class BackendContract:
         await backend.delete_txt(name, b"one")
         assert list(await backend.read_txt(name)) == []
 
-    async def test_a_value_of_others_is_never_lost_to_an_addition(self, backend: Backend) -> None:
-        """Whoever does not know of it is told, or adds beside it."""
+    async def test_add_never_overwrites_concurrent_value(self, backend: Backend) -> None:
+        """A write based on a stale read must either conflict or keep both values."""
         name = shared_state_name(backend.zone)
         await backend.add_txt(name, b"theirs", ())
         try:
@@ -76,7 +76,7 @@ class BackendContract:
         else:
             assert sorted(await backend.read_txt(name)) == [b"ours", b"theirs"]
 
-    async def test_letters_quotes_and_backslashes_are_kept(self, backend: Backend) -> None:
+    async def test_unicode_quotes_and_backslashes_round_trip(self, backend: Backend) -> None:
         name = Fqdn(f"_dnsweaver.www.{backend.zone}")
         value = 'heritage=dnsweaver,note="a\\b"; é'.encode()
         await backend.add_txt(name, value, ())
@@ -85,7 +85,7 @@ class BackendContract:
         await backend.delete_txt(name, value)
         assert list(await backend.list_markers()) == []
 
-    async def test_owners_publish_withdraw_and_are_asked(self, backend: Backend) -> None:
+    async def test_lookup_reflects_added_and_removed_entries(self, backend: Backend) -> None:
         await Publisher(backend, PROD).add(sample_entries(backend, PROD, 60))
         await Publisher(backend, TEST).add(sample_entries(backend, TEST, 5))
         commit = await Publisher(backend, PROD).remove(sample_entries(backend, PROD, 50))
@@ -96,7 +96,7 @@ class BackendContract:
         assert view.lookup(Fqdn(f"host-001.{backend.zone}"), MemberType.TXT).other_owners == (TEST,)
         assert view.lookup(Fqdn(f"host-020.{backend.zone}"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED
 
-    async def test_markers_come_and_go(self, backend: Backend) -> None:
+    async def test_markers_can_be_migrated_and_restored(self, backend: Backend) -> None:
         wild = build_entry(PROD, Fqdn(f"*.apps.{backend.zone}"), Member(MemberType.CNAME, "ingress.example.net"))
         entries = (wild, *sample_entries(backend, PROD, 4))
         for entry in entries:
@@ -109,7 +109,7 @@ class BackendContract:
         assert list(await backend.list_states((PROD,))) == []
         assert {text.value for text in await backend.list_markers()} == {entry.value.encode() for entry in entries}
 
-    async def test_nothing_longer_than_the_limit_is_written(self, backend: Backend) -> None:
+    async def test_published_values_respect_size_limit(self, backend: Backend) -> None:
         commit = await Publisher(backend, PROD).publish(sample_entries(backend, PROD, 150))
         assert commit.snapshot is not None
         for page in commit.snapshot.pages:

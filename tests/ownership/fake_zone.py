@@ -1,4 +1,4 @@
-"""A zone in memory whose every call can be interleaved with others, cut off, or left without an answer."""
+"""An in-memory ownership backend that supports failure injection and step-by-step execution."""
 
 from __future__ import annotations
 
@@ -21,32 +21,32 @@ ZONE = Fqdn("example.com")
 
 
 class CallOutcome(Enum):
-    """What becomes of a call."""
+    """The simulated outcome of a backend call."""
 
     DONE = "done"
-    LOST = "done, and the answer is lost"
-    UNSENT = "not done, and no answer comes"
-    CONFLICT = "not done for a conflict that nobody has explained"
-    LATE = "done some calls later, and no answer comes"
+    LOST = "applied, response lost"
+    UNSENT = "request lost"
+    CONFLICT = "spurious conflict"
+    LATE = "applied late, response lost"
 
 
 @types.coroutine
 def yield_control() -> Generator[None, None, None]:
-    """Let whoever drives the coroutine run something else, or end it here."""
+    """Suspend the coroutine so that the test can run other work or abandon it."""
     yield
 
 
 @dataclass
 class FakeZone:
-    """What is stored, and how many calls there were."""
+    """A zone's TXT records and a count of backend calls."""
 
     texts: dict[Fqdn, set[bytes]] = field(default_factory=lambda: defaultdict(set))
     calls: int = 0
     in_flight: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
-    """Writes that happen by themselves once there have been so many calls."""
+    """Delayed writes, each with the call count at which it takes effect."""
 
     def apply_delayed_writes(self) -> None:
-        """Let those writes happen whose time has come."""
+        """Apply the delayed writes that are due."""
         for due in [each for each in self.in_flight if each[0] <= self.calls]:
             self.in_flight.remove(due)
             with contextlib.suppress(ConflictError):
@@ -64,7 +64,7 @@ class FakeZone:
 
 @dataclass
 class FakeBackend:
-    """A backend of a fake zone; `fate` decides over the call of a number, which counts from 0."""
+    """A backend for a FakeZone. `outcome` maps each zero-based call number to its simulated outcome."""
 
     content: FakeZone = field(default_factory=FakeZone)
     enumerates: bool = True
@@ -89,10 +89,10 @@ class FakeBackend:
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         def add() -> None:
-            there = self.content.texts[name]
-            if self.conditional and value not in there and there != set(seen):
+            current = self.content.texts[name]
+            if self.conditional and value not in current and current != set(seen):
                 raise ConflictError(f"{name} has other values")
-            there.add(value)
+            current.add(value)
 
         await self._write(add)
 
@@ -108,21 +108,21 @@ class FakeBackend:
         found = read()
         await yield_control()
         if self._next() is not CallOutcome.DONE:
-            raise UnavailableError("no answer to a read")
+            raise UnavailableError("read timed out")
         return found
 
     async def _write(self, write: Callable[[], None]) -> None:
         await yield_control()
-        fate = self._next()
-        if fate is CallOutcome.LATE:
+        outcome = self._next()
+        if outcome is CallOutcome.LATE:
             self.content.in_flight.append((self.content.calls + self.delay, write))
-        if fate in {CallOutcome.DONE, CallOutcome.LOST}:
+        if outcome in {CallOutcome.DONE, CallOutcome.LOST}:
             write()
         await yield_control()
-        if fate is CallOutcome.CONFLICT:
-            raise ConflictError("nobody knows why")
-        if fate is not CallOutcome.DONE:
-            raise OutcomeUnknownError("no answer to a write")
+        if outcome is CallOutcome.CONFLICT:
+            raise ConflictError("simulated conflict")
+        if outcome is not CallOutcome.DONE:
+            raise OutcomeUnknownError("write timed out")
 
     def _next(self) -> CallOutcome:
         self.content.apply_delayed_writes()
@@ -131,7 +131,7 @@ class FakeBackend:
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run to the end."""
+    """Run a coroutine to completion without an event loop."""
     while True:
         try:
             coroutine.send(None)
@@ -140,9 +140,9 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
             return value
 
 
-def run_until(coroutine: Coroutine[Any, Any, object], turns: int) -> bool:
-    """Run so many turns and then leave it where it is; returns whether it has ended before."""
-    for _ in range(turns):
+def run_until(coroutine: Coroutine[Any, Any, object], steps: int) -> bool:
+    """Advance a coroutine by at most `steps` suspensions and return whether it finished."""
+    for _ in range(steps):
         try:
             coroutine.send(None)
         except StopIteration:

@@ -1,4 +1,4 @@
-"""Snapshots put together by hand: a few lines of the standard library, nothing of the codec that they test."""
+"""Reference snapshots built with the standard library, independently of the codec under test."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def sha(value: bytes) -> str:
 def gzip(
     content: bytes, *, flags: int = 0, mtime: int = 0, system: int = 255, rest: bytes = b"", crc: int = 0
 ) -> bytes:
-    """A gzip member; `crc` spoils the checksum, `rest` follows the member."""
+    """Build a gzip member. `crc` is XORed into the checksum and `rest` is appended."""
     stream = zlib.compressobj(9, zlib.DEFLATED, -15)
     head = bytes([0x1F, 0x8B, 8, flags]) + mtime.to_bytes(4, "little") + bytes([2, system])
     tail = (zlib.crc32(content) ^ crc).to_bytes(4, "little") + (len(content) % 2**32).to_bytes(4, "little")
@@ -48,7 +48,7 @@ def page(pairs: Sequence[Pair], **changes: Any) -> bytes:
 def manifest(
     owner: str, revision: int, previous: bytes, pages: Sequence[bytes], entries: int, /, **changes: Any
 ) -> bytes:
-    """`changes` replaces fields, or adds some; None leaves one out."""
+    """Build a manifest value. `changes` overrides or adds fields, and None omits one."""
     content = {
         "version": 1,
         "owner": owner,

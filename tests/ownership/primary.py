@@ -1,4 +1,4 @@
-"""BIND and Knot as primaries that take updates signed with a key, on free ports of the loopback, and a link that loses answers."""
+"""BIND and Knot primaries that accept TSIG-signed updates on loopback, and a lossy TCP proxy."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ KINDS: dict[str, Callable[[Path, Role, int], Daemon]] = {"bind": Bind, "knot": K
 
 @dataclass(frozen=True, slots=True)
 class Primary:
-    """A primary server that runs."""
+    """A running primary server."""
 
     port: int
     daemon: Daemon
@@ -109,7 +109,7 @@ class Primary:
         return Rfc2136Backend(ZONE, HOST, self.port if port is None else port, key)
 
     async def query(self, name: str, kind: str = "TXT") -> list[bytes]:
-        """The TXT values of a name by a plain query, without a signature."""
+        """Return a name's TXT values using an unsigned query."""
         reply = await dns.asyncquery.tcp(dns.message.make_query(name, kind), HOST, 5.0, self.port)
         return [b"".join(rdata.strings) for rrset in reply.answer for rdata in rrset]
 
@@ -137,7 +137,7 @@ async def _until_served(daemon: Daemon) -> None:
 
 
 class LossyProxy:
-    """Passes messages on to a server and loses what `loses` chooses: answers, or requests before they arrive."""
+    """A DNS proxy that drops the requests or replies that `loses` selects."""
 
     def __init__(self, port: int, loses: Callable[[bytes], str | None]) -> None:
         self._port = port
@@ -147,16 +147,16 @@ class LossyProxy:
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             request = await _message(reader)
-            fate = self._loses(request)
-            if fate != "request":
+            dropped = self._loses(request)
+            if dropped != "request":
                 server_reader, server_writer = await asyncio.open_connection(HOST, self._port)
                 server_writer.write(len(request).to_bytes(2, "big") + request)
                 reply = await _message(server_reader)
                 server_writer.close()
-                if fate is None:
+                if dropped is None:
                     writer.write(len(reply).to_bytes(2, "big") + reply)
                     await writer.drain()
-            self.lost += fate is not None
+            self.lost += dropped is not None
         except (OSError, EOFError):
             pass
         finally:

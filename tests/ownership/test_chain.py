@@ -1,4 +1,4 @@
-"""Which manifest holds when several are visible, and which ones never hold."""
+"""Tests for selecting the current manifest from a revision history."""
 
 from __future__ import annotations
 
@@ -15,49 +15,58 @@ from ownership.state import BrokenChain, BrokenChainReason, Chain, select_chain,
 from tests.ownership import golden
 
 
-def follow(previous: EncodedManifest | None, note: str = "", step: int = 1) -> EncodedManifest:
-    """The next revision; `note` tells rivals apart."""
+def next_manifest(previous: EncodedManifest | None, note: str = "", step: int = 1) -> EncodedManifest:
+    """Build the next revision. `note` distinguishes competing manifests."""
     pages = (Digest(golden.sha(note.encode())),) if note else ()
     revision = (previous.manifest.revision if previous else 0) + step
     parent = previous.digest if previous else Digest("")
     return encode_manifest(Manifest(OwnerID("prod"), revision, parent, pages, len(pages)))
 
 
-ONE = follow(None)
-TWO = follow(ONE)
-THREE = follow(TWO)
+ONE = next_manifest(None)
+TWO = next_manifest(ONE)
+THREE = next_manifest(TWO)
 
 BROKEN = {
-    "two children": ([ONE, follow(ONE, "a"), follow(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
-    "two children whose parent is gone": ([follow(ONE, "a"), follow(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
-    "two children of different revisions": ([ONE, TWO, follow(ONE, "a", step=2)], BrokenChainReason.COMPETING_CHILDREN),
-    "two beginnings": ([follow(None, "a"), follow(None, "b")], BrokenChainReason.UNRELATED_HISTORIES),
-    "two histories of one age": (
-        [follow(follow(None, "a")), follow(follow(None, "b"))],
+    "two children": ([ONE, next_manifest(ONE, "a"), next_manifest(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
+    "two children whose parent is gone": (
+        [next_manifest(ONE, "a"), next_manifest(ONE, "b")],
+        BrokenChainReason.COMPETING_CHILDREN,
+    ),
+    "two children of different revisions": (
+        [ONE, TWO, next_manifest(ONE, "a", step=2)],
+        BrokenChainReason.COMPETING_CHILDREN,
+    ),
+    "two first revisions": (
+        [next_manifest(None, "a"), next_manifest(None, "b")],
         BrokenChainReason.UNRELATED_HISTORIES,
     ),
-    "a second revision of another first one": ([follow(None, "a"), TWO], BrokenChainReason.UNRELATED_HISTORIES),
+    "two histories at the same revision": (
+        [next_manifest(next_manifest(None, "a")), next_manifest(next_manifest(None, "b"))],
+        BrokenChainReason.UNRELATED_HISTORIES,
+    ),
+    "predecessor digest mismatch": ([next_manifest(None, "a"), TWO], BrokenChainReason.UNRELATED_HISTORIES),
     "a revision missing": ([ONE, THREE], BrokenChainReason.REVISION_GAP),
-    "a leap": ([ONE, follow(ONE, step=2)], BrokenChainReason.REVISION_GAP),
-    "far apart": ([ONE, follow(follow(THREE))], BrokenChainReason.REVISION_GAP),
-    "a child no newer than its parent": ([TWO, follow(TWO, "a", step=0)], BrokenChainReason.REVISION_GAP),
+    "skipped revision number": ([ONE, next_manifest(ONE, step=2)], BrokenChainReason.REVISION_GAP),
+    "several revisions missing": ([ONE, next_manifest(next_manifest(THREE))], BrokenChainReason.REVISION_GAP),
+    "a child no newer than its parent": ([TWO, next_manifest(TWO, "a", step=0)], BrokenChainReason.REVISION_GAP),
 }
 
 
-@pytest.mark.parametrize(("manifests", "fault"), BROKEN.values(), ids=BROKEN)
-def test_what_is_no_single_history_is_ambiguous(manifests: list[EncodedManifest], fault: BrokenChainReason) -> None:
+@pytest.mark.parametrize(("manifests", "reason"), BROKEN.values(), ids=BROKEN)
+def test_forked_or_incomplete_history_is_ambiguous(manifests: list[EncodedManifest], reason: BrokenChainReason) -> None:
     for order in permutations(manifests):
         found = select_chain(order)
         assert isinstance(found, BrokenChain)
-        assert found.reason is fault
+        assert found.reason is reason
         assert "revision" in found.detail
 
 
-def test_nothing_is_no_chain() -> None:
+def test_select_chain_returns_none_without_manifests() -> None:
     assert select_chain([]) is None
 
 
-def test_a_manifest_alone_holds_whatever_its_revision() -> None:
+def test_single_manifest_is_selected_at_any_revision() -> None:
     assert select_chain([THREE]) == Chain(THREE)
 
 
@@ -66,17 +75,17 @@ def test_predecessors_come_oldest_first() -> None:
     assert select_chain([THREE, TWO]) == Chain(THREE, (TWO,))
 
 
-def test_pages_that_the_selected_snapshot_uses_are_not_unused() -> None:
+def test_unused_pages_excludes_pages_of_current_snapshot() -> None:
     one, second, third = map(decode_manifest, golden.CHAIN)
     assert unused_pages(one, third) == (golden.sha(golden.ONE_PAGE),)
     assert unused_pages(one, second) == ()
 
 
 @given(st.integers(1, 12), st.data())
-def test_any_end_of_a_history_holds_and_any_hole_in_it_does_not(length: int, data: st.DataObject) -> None:
+def test_chain_is_valid_only_when_revisions_are_consecutive(length: int, data: st.DataObject) -> None:
     history: list[EncodedManifest] = []
     for _ in range(length):
-        history.append(follow(history[-1] if history else None))
+        history.append(next_manifest(history[-1] if history else None))
     visible = data.draw(st.sets(st.integers(0, length - 1), min_size=1))
     found = select_chain(data.draw(st.permutations([history[at] for at in visible])))
     if len(visible) == max(visible) - min(visible) + 1:

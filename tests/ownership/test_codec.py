@@ -1,4 +1,4 @@
-"""Whatever is encoded is decoded as the same, the same way each time, and no octet can change unnoticed."""
+"""Round-trip, determinism, integrity and size limit tests for the snapshot codec."""
 
 from __future__ import annotations
 
@@ -67,19 +67,19 @@ def snapshots(draw: st.DrawFn) -> Snapshot:
 
 
 @given(snapshots())
-def test_a_snapshot_is_read_back_as_it_was(snapshot: Snapshot) -> None:
+def test_snapshot_round_trips(snapshot: Snapshot) -> None:
     assert decoded(snapshot) == snapshot
 
 
 @given(OWNERS, FQDNS, MEMBERS, METADATA)
-def test_a_claim_keeps_every_field(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: dict[str, str]) -> None:
+def test_entry_preserves_all_fields(owner: OwnerID, fqdn: Fqdn, member: Member, metadata: dict[str, str]) -> None:
     entry = build_entry(owner, fqdn, member, metadata)
     assert (entry.owner, entry.fqdn, entry.marker.member) == (owner, fqdn, member)
     assert dict(entry.marker.metadata) == metadata
 
 
 @given(OWNERS, st.integers(1, 2**63 - 1), st.binary(min_size=32, max_size=32), st.integers(0, 20))
-def test_a_manifest_is_read_back_as_it_was(owner: OwnerID, revision: int, previous: bytes, pages: int) -> None:
+def test_manifest_round_trips(owner: OwnerID, revision: int, previous: bytes, pages: int) -> None:
     digests = tuple(Digest(golden.sha(bytes([number]))) for number in range(pages))
     manifest = Manifest(owner, revision, Digest(previous.hex() if revision > 1 else ""), digests, 7 * pages)
     sealed = encode_manifest(manifest)
@@ -88,7 +88,7 @@ def test_a_manifest_is_read_back_as_it_was(owner: OwnerID, revision: int, previo
 
 
 @given(snapshots(), st.data())
-def test_no_octet_of_a_page_can_change(snapshot: Snapshot, data: st.DataObject) -> None:
+def test_randomly_corrupted_page_is_rejected(snapshot: Snapshot, data: st.DataObject) -> None:
     if not snapshot.pages:
         return
     page = data.draw(st.sampled_from(snapshot.pages))
@@ -101,12 +101,12 @@ def test_no_octet_of_a_page_can_change(snapshot: Snapshot, data: st.DataObject) 
         assemble_snapshot(snapshot.sealed, values)
 
 
-def test_no_octet_of_a_manifest_can_change_without_its_being_another_one() -> None:
-    """It is refused, or it is another revision of the history, whose digest its successor does not name."""
+def test_corrupted_manifest_is_rejected_or_changes_digest() -> None:
+    """A different digest breaks the link from the next revision."""
     sealed = encode_manifest(decode_manifest(golden.SECOND).manifest)
-    chance = random.Random(4)
+    rng = random.Random(4)
     for at in range(len(sealed.value)):
-        for octet in {chance.randrange(256) for _ in range(12)} - {sealed.value[at]}:
+        for octet in {rng.randrange(256) for _ in range(12)} - {sealed.value[at]}:
             changed = sealed.value[:at] + bytes([octet]) + sealed.value[at + 1 :]
             try:
                 found = decode_manifest(changed)
@@ -116,7 +116,7 @@ def test_no_octet_of_a_manifest_can_change_without_its_being_another_one() -> No
             assert found.digest != sealed.digest
 
 
-def test_every_octet_of_a_page_counts() -> None:
+def test_bit_flip_at_any_page_offset_is_detected() -> None:
     sealed = decode_manifest(golden.ONE)
     digest = sealed.manifest.pages[0]
     for at in range(len(golden.ONE_PAGE)):
@@ -125,55 +125,54 @@ def test_every_octet_of_a_page_counts() -> None:
             assemble_snapshot(sealed, {digest: changed})
 
 
-def many(count: int, target: str = "ingress.example.net") -> list[Entry]:
+def make_entries(count: int, target: str = "ingress.example.net") -> list[Entry]:
     member = Member(MemberType.CNAME, target)
     return [build_entry(PROD, Fqdn(f"host-{number:05}.apps.example.com"), member) for number in range(count)]
 
 
-def test_encoding_is_the_same_in_another_process_and_another_order() -> None:
+def test_encoding_is_independent_of_process_and_entry_order() -> None:
     script = """
-from tests.ownership.test_codec import PROD, many
+from tests.ownership.test_codec import PROD, make_entries
 from ownership.codec.snapshot import next_snapshot
-print(next_snapshot(None, PROD, many(900)[::-1], 3500).sealed.digest)
+print(next_snapshot(None, PROD, make_entries(900)[::-1], 3500).sealed.digest)
 """
     command = [sys.executable, "-W", "error", "-c", script]
     done = subprocess.run(command, capture_output=True, text=True, check=True, env={"PYTHONHASHSEED": "7"})
-    assert done.stdout.strip() == next_snapshot(None, PROD, many(900), 3500).sealed.digest
+    assert done.stdout.strip() == next_snapshot(None, PROD, make_entries(900), 3500).sealed.digest
 
 
-def test_pages_are_written_without_a_trace_of_the_process() -> None:
+def test_page_has_deterministic_gzip_header() -> None:
     import base64
 
-    text = encode_page(many(3)).value.removeprefix(b"dnsweaver-page=v1:")
+    text = encode_page(make_entries(3)).value.removeprefix(b"dnsweaver-page=v1:")
     member = base64.urlsafe_b64decode(text + b"=" * (-len(text) % 4))
     assert member[:10] == b"\x1f\x8b\x08\0\0\0\0\0\x02\xff"
 
 
-def test_pages_of_the_greatest_length_are_read() -> None:
+def test_page_at_decompressed_size_limit_is_accepted() -> None:
     content = b"[" + b" " * (MAX_DECOMPRESSED_BYTES - 2) + b"]"
     assert decode_page(golden.page_of(content)).entries == ()
 
 
 @pytest.mark.parametrize(("limit", "count"), [(700, 600), (2000, 600), (3500, 600), (3800, 1400)])
-def test_nothing_that_is_written_is_longer_than_the_backend_and_readers_allow(limit: int, count: int) -> None:
-    snapshot = next_snapshot(None, PROD, many(count), limit)
+def test_encoded_values_respect_backend_and_format_limits(limit: int, count: int) -> None:
+    snapshot = next_snapshot(None, PROD, make_entries(count), limit)
     assert max(len(page.value) for page in snapshot.pages) <= min(limit, 3500)
     assert len(snapshot.sealed.value) <= limit
     assert decoded(snapshot) == snapshot
 
 
-def test_what_a_value_will_take_is_known_before() -> None:
+def test_wrapped_size_matches_encoded_length() -> None:
     assert [wrapped_size(b"p:", size) for size in range(9)] == [len(wrap(b"p:", bytes(size))) for size in range(9)]
 
 
-def test_a_page_holds_no_more_than_readers_expand() -> None:
-    """However well it compresses."""
-    snapshot = next_snapshot(None, PROD, many(80, "x" * 4000), 3500)
+def test_compressible_pages_respect_decompressed_size_limit() -> None:
+    snapshot = next_snapshot(None, PROD, make_entries(80, "x" * 4000), 3500)
     assert len(snapshot.pages) > 1
     assert decoded(snapshot) == snapshot
 
 
-def test_a_claim_that_takes_all_of_a_page_is_written() -> None:
+def test_single_entry_can_fill_a_page() -> None:
     noise = random.Random(1).randbytes(4000).hex()
     texts = (
         build_entry(PROD, Fqdn("large.example.com"), Member(MemberType.TXT, noise[:size]))
@@ -182,56 +181,56 @@ def test_a_claim_that_takes_all_of_a_page_is_written() -> None:
     large = next(each for each in texts if len(encode_page([each]).value) > 3200)
     assert next_snapshot(None, PROD, [large], 3500).entries == (large,)
     larger = next(each for each in texts if len(encode_page([each]).value) > 3500)
-    with pytest.raises(SnapshotTooLargeError, match="more than the 3500 octets of a page"):
+    with pytest.raises(SnapshotTooLargeError, match="exceeds the page size of 3500 octets"):
         next_snapshot(None, PROD, [larger], 3800)
 
 
-def test_nothing_follows_the_last_revision() -> None:
+def test_next_snapshot_fails_at_maximum_revision() -> None:
     last = encode_manifest(Manifest(PROD, 2**63 - 1, Digest("ab" * 32), (), 0))
-    with pytest.raises(SnapshotTooLargeError, match="the last revision"):
-        next_snapshot(Snapshot(last, (), ()), PROD, many(1), 3500)
+    with pytest.raises(SnapshotTooLargeError, match="the maximum revision"):
+        next_snapshot(Snapshot(last, (), ()), PROD, make_entries(1), 3500)
 
 
 @pytest.mark.slow
-def test_the_greatest_snapshot_is_written_and_read() -> None:
-    snapshot = next_snapshot(None, PROD, many(16_384), 3500)
+def test_snapshot_with_maximum_entries_round_trips() -> None:
+    snapshot = next_snapshot(None, PROD, make_entries(16_384), 3500)
     assert decoded(snapshot) == snapshot
-    with pytest.raises(SnapshotTooLargeError, match="16385 claims, allowed are 16384"):
-        next_snapshot(None, PROD, many(16_385), 3500)
+    with pytest.raises(SnapshotTooLargeError, match="16385 entries; the maximum is 16384"):
+        next_snapshot(None, PROD, make_entries(16_385), 3500)
 
 
-def test_claims_that_no_manifest_can_list_are_refused() -> None:
-    chance = random.Random(1)
+def test_snapshot_with_too_many_pages_is_rejected() -> None:
+    rng = random.Random(1)
     entries = [
         build_entry(
-            PROD, Fqdn(f"{chance.randbytes(20).hex()}.example.com"), Member(MemberType.TXT, chance.randbytes(60).hex())
+            PROD, Fqdn(f"{rng.randbytes(20).hex()}.example.com"), Member(MemberType.TXT, rng.randbytes(60).hex())
         )
         for _ in range(2_000)
     ]
-    with pytest.raises(SnapshotTooLargeError, match="more than a manifest of 3500 octets names"):
+    with pytest.raises(SnapshotTooLargeError, match="more than a manifest of 3500 octets can list"):
         next_snapshot(None, PROD, entries, 3500)
 
 
-def test_a_claim_that_no_page_can_hold_is_refused_by_name() -> None:
+def test_oversized_entry_error_includes_its_name() -> None:
     huge = build_entry(PROD, Fqdn("huge.example.com"), Member(MemberType.TXT, random.Random(1).randbytes(4000).hex()))
     with pytest.raises(SnapshotTooLargeError, match=r"_dnsweaver\.huge\.example\.com"):
-        next_snapshot(None, PROD, [*many(3), huge], 3500)
+        next_snapshot(None, PROD, [*make_entries(3), huge], 3500)
 
 
-def test_half_a_surrogate_pair_is_refused() -> None:
+def test_unpaired_surrogate_is_rejected() -> None:
     for member, metadata in ((Member(MemberType.TXT, "\ud800"), {}), (Member(MemberType.TXT, ""), {"note": "\udc00"})):
         with pytest.raises(FormatError, match="surrogate"):
             build_entry(PROD, Fqdn("www.example.com"), member, metadata)
 
 
-def test_the_claims_of_others_are_refused() -> None:
-    with pytest.raises(FormatError, match="a marker of 'prod' in a snapshot of 'test'"):
-        next_snapshot(None, OwnerID("test"), many(1), 3500)
+def test_snapshot_rejects_entries_of_another_owner() -> None:
+    with pytest.raises(FormatError, match="must belong to 'test', got 'prod'"):
+        next_snapshot(None, OwnerID("test"), make_entries(1), 3500)
 
 
 @pytest.mark.parametrize("at", [0, 700, LARGE // 2, LARGE - 1])
-def test_one_change_in_a_great_snapshot_makes_one_new_page(at: int) -> None:
-    entries = many(LARGE)
+def test_single_change_rewrites_one_page(at: int) -> None:
+    entries = make_entries(LARGE)
     before = next_snapshot(None, PROD, entries, 3500)
     changed = [
         *entries[:at],
@@ -243,8 +242,8 @@ def test_one_change_in_a_great_snapshot_makes_one_new_page(at: int) -> None:
     assert after.sealed.manifest.previous == before.sealed.digest
 
 
-def test_a_page_that_overflows_becomes_two_and_others_stay() -> None:
-    before = next_snapshot(None, PROD, many(4_000), 3500)
+def test_overflowing_page_is_split_in_two() -> None:
+    before = next_snapshot(None, PROD, make_entries(4_000), 3500)
     more = [
         build_entry(
             PROD,
@@ -257,11 +256,11 @@ def test_a_page_that_overflows_becomes_two_and_others_stay() -> None:
     assert len(after.pages) == len(before.pages) + 1
     halves = set(after.pages) - set(before.pages)
     assert len(halves) == 2
-    assert max(len(page.value) for page in halves) < 2500, "both have room"
+    assert max(len(page.value) for page in halves) < 2500, "both pages should have free space"
     assert after.entries == sorted_entries([*before.entries, *more])
 
 
-def test_the_pages_of_other_programs_stay_as_they_are() -> None:
+def test_pages_written_by_other_programs_are_reused() -> None:
     values = {Digest(golden.sha(each)): each for each in golden.MANY_PAGES}
     before = assemble_snapshot(decode_manifest(golden.MANY), values)
     after = next_snapshot(before, PROD, before.entries[:-1], 3500)
@@ -271,24 +270,24 @@ def test_the_pages_of_other_programs_stay_as_they_are() -> None:
 
 @settings(max_examples=effort(15, full=60))
 @given(st.lists(st.lists(st.integers(0, 400), max_size=12), max_size=12), st.sampled_from([400, 700, 2000]))
-def test_any_history_of_changes_keeps_every_claim(changes: list[list[int]], limit: int) -> None:
-    everything = many(401)
-    held: set[Entry] = set(everything[::9])
-    snapshot = next_snapshot(None, PROD, held, limit)
+def test_random_change_sequence_preserves_entries(changes: list[list[int]], limit: int) -> None:
+    everything = make_entries(401)
+    expected: set[Entry] = set(everything[::9])
+    snapshot = next_snapshot(None, PROD, expected, limit)
     for change in changes:
-        held ^= {everything[number] for number in change}
+        expected ^= {everything[number] for number in change}
         try:
-            snapshot = next_snapshot(snapshot, PROD, held, limit)
+            snapshot = next_snapshot(snapshot, PROD, expected, limit)
         except SnapshotTooLargeError:
             assert limit == 400
             return
-        assert snapshot.entries == sorted_entries(held)
+        assert snapshot.entries == sorted_entries(expected)
         assert decoded(snapshot) == snapshot
         assert all(len(page.value) <= limit for page in snapshot.pages)
 
 
-def test_too_many_small_pages_are_packed_anew() -> None:
-    everything = many(2_000)
+def test_fragmented_pages_are_repacked() -> None:
+    everything = make_entries(2_000)
     snapshot = next_snapshot(None, PROD, [], 1200)
     for start in range(0, 2_000, 60):
         snapshot = next_snapshot(snapshot, PROD, [*snapshot.entries, *everything[start : start + 60]], 1200)
@@ -297,7 +296,7 @@ def test_too_many_small_pages_are_packed_anew() -> None:
     assert snapshot.entries == sorted_entries(each for each in everything if each.name[18:20] != "77")
 
 
-def test_record_sets_are_claimed_record_by_record() -> None:
+def test_members_of_yields_one_member_per_record() -> None:
     bodies = RecordBodies(
         a=ABody(addresses=("192.0.2.2", "192.0.2.1")),
         mx=MXBody(records=(MXRecord(preference=10, exchange="mail.example.com"),)),
@@ -312,5 +311,5 @@ def test_record_sets_are_claimed_record_by_record() -> None:
     ]
 
 
-def test_digests_have_the_length_that_everything_relies_on() -> None:
+def test_digest_has_expected_length() -> None:
     assert len(next_snapshot(None, PROD, (), 3500).sealed.digest) == DIGEST_DIGITS

@@ -1,4 +1,4 @@
-"""`dns-api ownership` over master files and over a real server."""
+"""Tests for `dns-api ownership` with master files and a BIND server."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ async def published(path: Path) -> Path:
     return path
 
 
-def at(path: Path, *words: str) -> tuple[str, ...]:
-    return ("ownership", words[0], "--zone-file", str(path), *words[1:])
+def at(path: Path, *args: str) -> tuple[str, ...]:
+    return ("ownership", args[0], "--zone-file", str(path), *args[1:])
 
 
-def document(path: Path, *words: str, code: int = 0) -> Any:
-    result = CLI.run(*at(path, *words), "-o", "json")
+def document(path: Path, *args: str, code: int = 0) -> Any:
+    result = CLI.run(*at(path, *args), "-o", "json")
     assert result.code == code, result
     return json.loads(result.stdout)
 
@@ -58,11 +58,11 @@ def test_show_lists_owners_and_markers(published: Path) -> None:
     assert lines[0].split() == ["OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST"]
     assert [line.split()[:5] for line in lines[1:3]] == [["prod", "1", "3", "1", "0"], ["test", "1", "2", "1", "0"]]
     assert "ambiguous" in lines[3]
-    assert "it tells no record" in lines[3]
+    assert "record-version is missing" in lines[3]
     assert "marker      _dnsweaver.www.example.com" in lines[4]
 
 
-def test_show_lists_claims_of_a_name_or_all(published: Path) -> None:
+def test_show_lists_entries_by_name_or_in_full(published: Path) -> None:
     named = CLI.ok(*at(published, "show", "Host-1.example.com."))
     assert "host-1.example.com   A      prod    192.0.2.1" in named
     assert "host-1.example.com   A      test    192.0.2.1" in named
@@ -72,7 +72,7 @@ def test_show_lists_claims_of_a_name_or_all(published: Path) -> None:
     assert "t.example.com" in everything
 
 
-def test_show_as_json_tells_everything(published: Path) -> None:
+def test_show_json_includes_owners_entries_and_markers(published: Path) -> None:
     found = document(published, "show")
     assert found["zone"] == "example.com"
     assert found["mayDelete"] is True
@@ -87,18 +87,20 @@ def test_show_as_json_tells_everything(published: Path) -> None:
         "target": "a b",
         "metadata": {},
     }
-    assert found["markers"][0]["unclear"] == "it tells no record"
+    assert found["markers"][0]["unclear"] == "record-version is missing"
     assert found["faults"] == []
 
 
-def test_a_zone_without_owners_says_so(path: Path) -> None:
+def test_show_reports_zone_without_owners(path: Path) -> None:
     assert "example.com: no ownership snapshots" in CLI.ok(*at(path, "show"))
 
 
-def test_verify_tells_what_is_shared_and_fails_on_what_is_unclear(published: Path) -> None:
+def test_verify_reports_shared_records_and_fails_on_ambiguous_markers(published: Path) -> None:
     result = CLI.run(*at(published, "verify"))
     assert result.code == 1
-    assert "ambiguous: UnclearMarker: owner prod: _dnsweaver.old.example.com: it tells no record" in result.stdout
+    assert (
+        "ambiguous: UnclearMarker: owner prod: _dnsweaver.old.example.com: record-version is missing" in result.stdout
+    )
     assert "note: NotMigrated: owner prod: _dnsweaver.www.example.com is a legacy marker for type A" in result.stdout
     assert "note: Shared: owner prod: host-1.example.com A is also claimed by test" in result.stdout
     assert result.stdout.splitlines()[-1] == (
@@ -106,27 +108,30 @@ def test_verify_tells_what_is_shared_and_fails_on_what_is_unclear(published: Pat
     )
 
 
-def test_verify_tells_of_a_claim_that_no_record_can_be_meant_by(tmp_path: Path) -> None:
+def test_verify_reports_entry_with_invalid_record_data(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(TEXT.split("_dnsweaver", 1)[0])
     odd = build_entry(TEST, Fqdn("www.example.com"), Member(MemberType.A, "192.000.002.001"))
     asyncio.run(Publisher(open_zone_file(path), TEST).publish([odd]))
     result = CLI.run(*at(path, "verify"))
     assert result.code == 1
-    told = "UnclearClaim: owner test: the entry for www.example.com A has an invalid target '192.000.002.001'"
-    assert result.stdout.splitlines()[0] == f"ambiguous: {told}"
+    output = "UnclearClaim: owner test: the entry for www.example.com A has an invalid target '192.000.002.001'"
+    assert result.stdout.splitlines()[0] == f"ambiguous: {output}"
 
 
-def test_verify_is_content_with_a_tidy_zone(tmp_path: Path) -> None:
+def test_verify_succeeds_for_zone_without_ownership_records(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(TEXT.split("_dnsweaver", 1)[0])
     assert CLI.ok(*at(path, "verify")) == "example.com: no ownership snapshots; 0 ambiguous, 0 notes\n"
 
 
-def test_ambiguity_is_exit_code_1(path: Path) -> None:
-    """Two histories of one owner."""
-    rival = golden.manifest("prod", 2, golden.ONE, [], 0)
-    names = [golden.ONE.decode(), rival.decode(), golden.manifest("prod", 2, golden.ONE, [golden.ONE_PAGE], 1).decode()]
+def test_commands_exit_1_when_history_is_forked(path: Path) -> None:
+    competing = golden.manifest("prod", 2, golden.ONE, [], 0)
+    names = [
+        golden.ONE.decode(),
+        competing.decode(),
+        golden.manifest("prod", 2, golden.ONE, [golden.ONE_PAGE], 1).decode(),
+    ]
     strings = (" ".join(f'"{text[i : i + 200]}"' for i in range(0, len(text), 200)) for text in names)
     path.write_text(TEXT + "".join(f"_dnsweaver-state TXT {each}\n" for each in strings))
     shown = CLI.run(*at(path, "show"))
@@ -142,11 +147,11 @@ def test_ambiguity_is_exit_code_1(path: Path) -> None:
     assert path.read_text() == before
 
 
-def test_a_rehearsed_migration_writes_nothing_and_says_the_same(published: Path) -> None:
+def test_migrate_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
-    rehearsed = CLI.run(*at(published, "migrate", "--owner", "prod", "--dry-run"))
-    assert rehearsed.code == 1, "an unclear marker stays"
-    assert "would move 1 marker into the snapshot, 1 skipped as ambiguous" in rehearsed.stdout
+    dry_run = CLI.run(*at(published, "migrate", "--owner", "prod", "--dry-run"))
+    assert dry_run.code == 1, "an ambiguous marker remains"
+    assert "would move 1 marker into the snapshot, 1 skipped as ambiguous" in dry_run.stdout
     assert published.read_text() == before
     done = document(published, "migrate", "--owner", "prod", code=1)
     assert (done["dryRun"], done["deleted"], done["left"]) == (False, 1, None)
@@ -155,7 +160,7 @@ def test_a_rehearsed_migration_writes_nothing_and_says_the_same(published: Path)
     assert len([each for each in document(published, "show")["claims"] if each["owner"] == "prod"]) == 4
 
 
-def test_migrating_some_names_only(published: Path) -> None:
+def test_migrate_can_be_limited_to_names(published: Path) -> None:
     result = CLI.run(*at(published, "migrate", "--owner", "prod", "--name", "www.example.com"))
     assert (result.code, result.stdout.splitlines()[-1]) == (
         0,
@@ -164,15 +169,15 @@ def test_migrating_some_names_only(published: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "words", [("show", "www"), ("migrate", "--owner", "prod", "--name", "www.example.net", "--dry-run")]
+    "args", [("show", "www"), ("migrate", "--owner", "prod", "--name", "www.example.net", "--dry-run")]
 )
-def test_names_of_elsewhere_are_refused(published: Path, words: tuple[str, ...]) -> None:
-    refused = CLI.run(*at(published, *words))
-    assert refused.code == 1
-    assert "must be fully qualified and within example.com, such as www.example.com" in refused.stderr
+def test_names_outside_zone_are_rejected(published: Path, args: tuple[str, ...]) -> None:
+    result = CLI.run(*at(published, *args))
+    assert result.code == 1
+    assert "must be fully qualified and within example.com, such as www.example.com" in result.stderr
 
 
-def test_what_others_claim_moves_no_cursor(published: Path) -> None:
+def test_show_escapes_terminal_control_characters(published: Path) -> None:
     hostile = build_entry(TEST, Fqdn("h.example.com"), Member(MemberType.TXT, "\x1b[2J\nprod 1"))
     asyncio.run(Publisher(open_zone_file(published), TEST).add([hostile]))
     shown = CLI.ok(*at(published, "show", "--claims"))
@@ -180,7 +185,7 @@ def test_what_others_claim_moves_no_cursor(published: Path) -> None:
     assert "\\x1b[2J\\nprod 1" in shown
 
 
-def test_restoring_is_rehearsed_and_done(published: Path) -> None:
+def test_restore_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
     assert "would restore 3 markers" in CLI.ok(*at(published, "restore", "--owner", "prod", "--dry-run"))
     assert published.read_text() == before
@@ -189,31 +194,31 @@ def test_restoring_is_rehearsed_and_done(published: Path) -> None:
     assert published.read_text().count("_dnsweaver.host-") == 3
 
 
-def test_an_owner_is_ended_after_a_rehearsal(published: Path) -> None:
+def test_release_writes_only_without_dry_run(published: Path) -> None:
     before = published.read_text()
-    rehearsed = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
-    assert rehearsed.code == 1, "an unclear marker stays"
+    dry_run = CLI.run(*at(published, "release", "--owner", "prod", "--dry-run"))
+    assert dry_run.code == 1, "an ambiguous marker remains"
     last = "would release 3 claims and 1 marker, 1 skipped as ambiguous; DNS records are unchanged"
-    assert rehearsed.stdout.splitlines()[-1] == last
-    assert "host-2.example.com" in rehearsed.stdout
+    assert dry_run.stdout.splitlines()[-1] == last
+    assert "host-2.example.com" in dry_run.stdout
     assert published.read_text() == before
     done = document(published, "release", "--owner", "prod", code=1)
     assert (len(done["claims"]), done["deleted"], done["to"], done["left"]) == (3, 1, None, None)
     shown = document(published, "show")
     assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 0), ("test", 2)]
-    assert "nothing of the owner 'prdo', but of 'prod', 'test'" in CLI.fails(
+    assert "has no owner 'prdo'; known owners: 'prod', 'test'" in CLI.fails(
         *at(published, "release", "--owner", "prdo")
     )
 
 
-def test_an_owner_hands_its_claims_over(published: Path) -> None:
-    told = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-1]
-    assert told == "transferred 2 claims and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
+def test_release_transfers_entries_to_new_owner(published: Path) -> None:
+    output = CLI.ok(*at(published, "release", "--owner", "test", "--to", "prod")).splitlines()[-1]
+    assert output == "transferred 2 claims and 0 markers to prod, 0 skipped as ambiguous; DNS records are unchanged"
     shown = document(published, "show")
     assert [(each["owner"], each["claims"]) for each in shown["owners"]] == [("prod", 4), ("test", 0)]
 
 
-def test_wrong_command_lines_are_told(path: Path, tmp_path: Path) -> None:
+def test_invalid_arguments_exit_2(path: Path, tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     keys.write_text(KEY_LINE + KEY_LINE.replace("transfer.test", "other.test"))
     cases = {
@@ -227,20 +232,20 @@ def test_wrong_command_lines_are_told(path: Path, tmp_path: Path) -> None:
         ("migrate", "--zone-file", str(path)): "--owner",
         ("release", "--zone-file", str(path), "--owner", "a", "--to", "a"): "must differ from --owner",
     }
-    for words, message in cases.items():
-        told = CLI.fails("ownership", *words, code=2)
-        assert message in " ".join(told.replace("│", " ").split()), told
+    for args, message in cases.items():
+        output = CLI.fails("ownership", *args, code=2)
+        assert message in " ".join(output.replace("│", " ").split()), output
 
 
-def test_what_cannot_be_read_is_exit_code_1(tmp_path: Path) -> None:
+def test_unreadable_zone_file_exits_1(tmp_path: Path) -> None:
     assert "error: " in CLI.fails(*at(tmp_path / "absent", "show"))
 
 
-def test_an_owner_that_no_marker_can_carry_is_refused(path: Path) -> None:
-    assert "allowed is printable text without commas" in CLI.fails(*at(path, "restore", "--owner", "a,b"))
+def test_invalid_owner_id_is_rejected(path: Path) -> None:
+    assert "must be printable text without commas" in CLI.fails(*at(path, "restore", "--owner", "a,b"))
 
 
-async def test_a_server_is_asked_and_updated(tmp_path: Path) -> None:
+async def test_commands_work_over_dns_update(tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     keys.write_text(KEY_LINE)
     zone = TEXT.replace("4294967295", "1")

@@ -1,4 +1,4 @@
-"""The backends of this package keep the contract."""
+"""Runs the backend contract tests against each backend in the ownership package."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class TestDnsUpdate(BackendContract):
 
 
 class TestFake(BackendContract):
-    """The zone of the tests of the writer behaves as real ones do."""
+    """Contract tests for the fake backend that the publisher tests rely on."""
 
     @pytest.fixture(params=[(True, True), (False, True), (True, False)])
     def backend(self, request: pytest.FixtureRequest) -> Backend:

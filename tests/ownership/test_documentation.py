@@ -1,4 +1,4 @@
-"""The page about ownership tells what is true: its commands print what it shows, and its example is what it says it is."""
+"""Tests for the examples in the ownership format reference."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ def blocks(kind: str) -> list[str]:
 
 
 def values() -> dict[str, bytes]:
-    """The TXT values of the example by the first label of their names."""
+    """Return the example's TXT values, keyed by the first label of their names."""
     found = re.findall(r'^(_[a-z-]+)\.\S+ 300 IN TXT "(dnsweaver-\S+)"$', PAGE, re.MULTILINE)
     return {label: text.encode() for label, text in found}
 
 
-def test_the_commands_print_what_the_page_shows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_documented_commands_produce_documented_output(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (zone,) = blocks("zone")
     Path("example.com.zone").write_text(zone)
@@ -42,7 +42,7 @@ def test_the_commands_print_what_the_page_shows(tmp_path: Path, monkeypatch: pyt
             assert all(value.decode() in text for value in values().values())
 
 
-def test_the_example_is_decoded() -> None:
+def test_documented_snapshot_decodes() -> None:
     found = values()
     sealed = decode_manifest(found["_dnsweaver-state"])
     page = decode_page(found["_dw-p"])
@@ -50,8 +50,7 @@ def test_the_example_is_decoded() -> None:
     assert (entry.name, entry.value) == golden.WWW
 
 
-def test_the_example_is_decoded_without_the_codec() -> None:
-    """By what the page itself says about the bytes."""
+def test_documented_snapshot_decodes_with_standard_library() -> None:
     import base64
     import hashlib
     import zlib
@@ -76,7 +75,7 @@ def test_the_example_is_decoded_without_the_codec() -> None:
     assert f"\n_dw-p.{owner}.{manifest_json['pages'][0][:32]} 300" in PAGE
 
 
-def test_every_octet_of_the_example_counts() -> None:
+def test_documented_page_is_rejected_when_corrupted() -> None:
     found = values()
     sealed, page = decode_manifest(found["_dnsweaver-state"]), found["_dw-p"]
     digest = Digest(golden.sha(page))

@@ -1,4 +1,4 @@
-"""Vectors that were put together independently are read as what they are, and refused once they are tampered with."""
+"""Tests that decode independently built snapshots and reject malformed ones."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ def pairs(snapshot: Snapshot) -> list[golden.Pair]:
     return [(entry.name, entry.value) for entry in snapshot.entries]
 
 
-def test_an_empty_snapshot_claims_nothing() -> None:
+def test_empty_snapshot_has_no_entries() -> None:
     snapshot = read(golden.EMPTY)
     assert (snapshot.owner, snapshot.sealed.manifest.revision, snapshot.entries) == ("prod", 1, ())
 
 
-def test_one_entry_is_read() -> None:
+def test_single_entry_snapshot_decodes() -> None:
     (entry,) = read(ONE, ONE_PAGE).entries
     assert (entry.fqdn, entry.owner, entry.type) == (f"www.{ZONE}", "prod", MemberType.A)
     assert entry.marker.member.target == "192.0.2.1"
@@ -43,31 +43,31 @@ def test_many_pages_are_joined_in_order() -> None:
     assert [each.digest for each in snapshot.pages] == [sha(each) for each in golden.MANY_PAGES]
 
 
-def test_the_owner_of_old_has_no_name() -> None:
+def test_legacy_snapshot_has_empty_owner_id() -> None:
     snapshot = read(golden.LEGACY, golden.LEGACY_PAGE)
     assert snapshot.owner == ""
     assert snapshot.entries[0].value.startswith("heritage=dnsweaver,record-target=")
 
 
-def test_a_chain_of_three_selects_the_newest_in_any_order() -> None:
+def test_newest_manifest_is_selected_in_any_order() -> None:
     one, second, third = map(decode_manifest, golden.CHAIN)
     for order in ([one, second, third], [third, one, second], [second, third, one], [third, second, one, one]):
         assert select_chain(order) == Chain(third, (one, second))
     assert pairs(read(golden.THIRD, golden.SECOND_PAGE)) == [MAIL]
 
 
-def test_fields_may_come_in_any_order_and_with_spaces() -> None:
+def test_manifest_accepts_any_field_order_and_whitespace() -> None:
     content = {"entries": 0, "pages": [], "version": 1, "previous": "", "revision": 1, "owner": "prod"}
     for text in (json.dumps(content, indent=3), json.dumps(dict(reversed(content.items())))):
         assert decode_manifest(manifest_of(text.encode())).manifest == decode_manifest(golden.EMPTY).manifest
 
 
-def test_the_last_revision_is_read() -> None:
+def test_manifest_accepts_maximum_revision() -> None:
     assert decode_manifest(manifest("prod", 2**63 - 1, ONE, [], 0)).manifest.revision == 2**63 - 1
 
 
 @pytest.mark.parametrize("system", [0, 3, 255])
-def test_the_gzip_of_other_systems_is_read(system: int) -> None:
+def test_page_accepts_any_gzip_os_byte(system: int) -> None:
     assert len(decode_page(page([WWW], system=system)).entries) == 1
 
 
@@ -82,80 +82,89 @@ def item(name: str = WWW[0], value: str = WWW[1], **more: Any) -> dict[str, Any]
 TAMPERED_MANIFESTS = {
     "unknown field": (manifest("prod", 1, b"", [], 0, extra=1), "unknown field 'extra'"),
     "missing field": (manifest("prod", 1, b"", [], 0, owner=None), "field owner is missing"),
-    "version 2": (manifest("prod", 1, b"", [], 0, version=2), "manifest.version: found 2"),
-    "version as text": (manifest("prod", 1, b"", [], 0, version="1"), "found a string, allowed is an integer"),
-    "version as fraction": (manifest("prod", 1, b"", [], 0, version=1.0), "allowed are integers"),
-    "version as boolean": (manifest("prod", 1, b"", [], 0, version=True), "found a boolean"),
-    "revision 0": (manifest("prod", 0, b"", [], 0), "manifest.revision: found 0"),
-    "revision below 0": (manifest("prod", -1, b"", [], 0), "manifest.revision: found -1"),
-    "revision without end": (manifest("prod", 1, b"", [], 0, revision=10**400), "401 digits"),
-    "revision of 64 bits": (manifest("prod", 2**63, ONE, [], 0), "manifest.revision: found 9223372036854775808"),
-    "entries below 0": (manifest("prod", 1, b"", [ONE_PAGE], -1), "manifest.entries: found -1"),
+    "version 2": (manifest("prod", 1, b"", [], 0, version=2), "manifest.version: 2 is outside"),
+    "version as text": (manifest("prod", 1, b"", [], 0, version="1"), "must be an integer, got a string"),
+    "version as fraction": (manifest("prod", 1, b"", [], 0, version=1.0), "must be integers"),
+    "version as boolean": (manifest("prod", 1, b"", [], 0, version=True), "got a boolean"),
+    "revision 0": (manifest("prod", 0, b"", [], 0), "manifest.revision: 0 is outside"),
+    "revision below 0": (manifest("prod", -1, b"", [], 0), "manifest.revision: -1 is outside"),
+    "huge revision": (manifest("prod", 1, b"", [], 0, revision=10**400), "401 digits"),
+    "revision of 64 bits": (manifest("prod", 2**63, ONE, [], 0), "manifest.revision: 9223372036854775808 is outside"),
+    "entries below 0": (manifest("prod", 1, b"", [ONE_PAGE], -1), "manifest.entries: -1 is outside"),
     "second without previous": (manifest("prod", 2, b"", [], 0), "manifest.previous"),
     "first with previous": (manifest("prod", 1, ONE, [], 0), "in revision 1"),
     "short digest": (manifest("prod", 2, b"", [], 0, previous="ab" * 31), "manifest.previous"),
     "uppercase digest": (manifest("prod", 2, b"", [], 0, previous="AB" * 32), "manifest.previous"),
-    "page that is no digest": (manifest("prod", 1, b"", [], 1, pages=["x"]), "manifest.pages"),
-    "page that is a number": (manifest("prod", 1, b"", [], 1, pages=[7]), "manifest.pages: found a number"),
-    "pages that are no list": (manifest("prod", 1, b"", [], 1, pages="ab" * 32), "allowed is an array"),
-    "the same page 36 times": (manifest("prod", 1, b"", [ONE_PAGE] * 36, 36), "found a page twice"),
-    "the same page 64 times": (manifest("prod", 1, b"", [], 64, pages=list("a" * 64)), "found a page twice"),
-    "65 pages": (manifest("prod", 1, b"", [], 65, pages=list("a" * 65)), "found 65 pages, allowed are 64"),
+    "invalid page digest": (manifest("prod", 1, b"", [], 1, pages=["x"]), "manifest.pages"),
+    "page that is a number": (
+        manifest("prod", 1, b"", [], 1, pages=[7]),
+        "manifest.pages: must be a string, got a number",
+    ),
+    "non-array pages": (manifest("prod", 1, b"", [], 1, pages="ab" * 32), "must be an array"),
+    "the same page 36 times": (manifest("prod", 1, b"", [ONE_PAGE] * 36, 36), "duplicate page"),
+    "the same page 64 times": (manifest("prod", 1, b"", [], 64, pages=list("a" * 64)), "duplicate page"),
+    "65 pages": (manifest("prod", 1, b"", [], 65, pages=list("a" * 65)), "at most 64 pages, got 65"),
     "entries without pages": (manifest("prod", 1, b"", [], 3), "3 entries in 0 pages"),
     "pages without entries": (manifest("prod", 1, b"", [ONE_PAGE], 0), "0 entries in 1 pages"),
-    "too many entries": (manifest("prod", 1, b"", [ONE_PAGE], 16_385), "found 16385"),
-    "owner that is no text": (manifest("prod", 1, b"", [], 0, owner=5), "manifest.owner: found a number"),
+    "too many entries": (manifest("prod", 1, b"", [ONE_PAGE], 16_385), "16385 is outside"),
+    "non-string owner": (manifest("prod", 1, b"", [], 0, owner=5), "manifest.owner: must be a string, got a number"),
     "owner with a comma": (manifest("a,b", 1, b"", [], 0), "without commas"),
     "owner with a line feed": (manifest("a\nb", 1, b"", [], 0), "printable"),
-    "half a surrogate": (manifest("\ud800", 1, b"", [], 0), "surrogate"),
-    "no object": (manifest_of(b"[]"), "found an array, allowed is an object"),
-    "a field twice": (manifest_of(b'{"version":1,"version":1}'), "'version' twice"),
-    "no JSON": (manifest_of(b"{"), "no JSON"),
-    "NaN": (manifest_of(b'{"version":NaN}'), "found NaN"),
-    "no UTF-8": (manifest_of(b'{"owner":"\xff"}'), "not UTF-8"),
+    "unpaired surrogate": (manifest("\ud800", 1, b"", [], 0), "surrogate"),
+    "not an object": (manifest_of(b"[]"), "must be an object, got an array"),
+    "a field twice": (manifest_of(b'{"version":1,"version":1}'), "duplicate field 'version'"),
+    "invalid JSON": (manifest_of(b"{"), "invalid JSON"),
+    "NaN": (manifest_of(b'{"version":NaN}'), "NaN is not valid"),
+    "invalid UTF-8": (manifest_of(b'{"owner":"\xff"}'), "invalid UTF-8"),
     "deep JSON": (manifest_of(b"[" * 2600), "nested too deep"),
-    "octets after the JSON": (manifest_of(b"{}{}"), "no JSON"),
+    "octets after the JSON": (manifest_of(b"{}{}"), "invalid JSON"),
     "padding": (ONE + b"=", "base64url"),
     "standard base64": (golden.EMPTY[:-1] + b"/", "base64url"),
     "a space": (golden.EMPTY + b" ", "base64url"),
     "a line feed at the end": (golden.EMPTY + b"\n", "base64url"),
-    "an impossible length": (b"dnsweaver-state=v1:abcde", "impossible length"),
-    "bits that mean nothing": (b"dnsweaver-state=v1:e31", "bits that mean nothing"),
-    "version in the prefix": (golden.EMPTY.replace(b"v1:", b"v2:"), "allowed is dnsweaver-state=v1:"),
-    "the prefix of a page": (ONE_PAGE, "allowed is dnsweaver-state=v1:"),
-    "nothing": (b"", "allowed is dnsweaver-state=v1:"),
-    "one octet too many": (b"dnsweaver-state=v1:" + b"A" * 3482, "found 3501 octets"),
+    "an impossible length": (b"dnsweaver-state=v1:abcde", "invalid base64url length"),
+    "non-zero trailing bits": (b"dnsweaver-state=v1:e31", "non-zero trailing bits"),
+    "version in the prefix": (golden.EMPTY.replace(b"v1:", b"v2:"), "must start with dnsweaver-state=v1:"),
+    "the prefix of a page": (ONE_PAGE, "must start with dnsweaver-state=v1:"),
+    "empty value": (b"", "must start with dnsweaver-state=v1:"),
+    "one octet too many": (b"dnsweaver-state=v1:" + b"A" * 3482, "octets, got 3501"),
 }
 
 
 @pytest.mark.parametrize(("value", "message"), TAMPERED_MANIFESTS.values(), ids=TAMPERED_MANIFESTS)
-def test_a_manifest_that_was_tampered_with_is_refused(value: bytes, message: str) -> None:
-    with pytest.raises(FormatError) as refused:
+def test_malformed_manifest_is_rejected(value: bytes, message: str) -> None:
+    with pytest.raises(FormatError) as exc_info:
         decode_manifest(value)
-    assert message in str(refused.value)
-    assert len(str(refused.value)) < 400
+    assert message in str(exc_info.value)
+    assert len(str(exc_info.value)) < 400
 
 
 LONG_NAME = f"_dnsweaver.{'x' * 64}.{ZONE}"
 TAMPERED_PAGES = {
     "unknown field": (entries_json(item(more=1)), "unknown field 'more'"),
     "missing field": (entries_json({"name": WWW[0]}), "field value is missing"),
-    "duplicate": (page([WWW, WWW]), "twice with the same value"),
-    "out of order": (page([WWW, MAIL]), "allowed is sorted"),
-    "no list": (page_of(b"{}"), "found an object, allowed is an array"),
-    "no entry": (entries_json(7), "page[0]: found a number"),
-    "name that is null": (entries_json({"name": None, "value": WWW[1]}), "page[0].name: found null"),
-    "name without the label": (entries_json(item(f"www.{ZONE}")), "allowed is _dnsweaver."),
-    "name of nothing": (entries_json(item("_dnsweaver.")), "page[0]"),
+    "duplicate": (page([WWW, WWW]), "duplicate entry"),
+    "out of order": (page([WWW, MAIL]), "must be sorted"),
+    "not an array": (page_of(b"{}"), "must be an array, got an object"),
+    "non-object entry": (entries_json(7), "page[0]: must be an object, got a number"),
+    "name that is null": (entries_json({"name": None, "value": WWW[1]}), "page[0].name: must be a string, got null"),
+    "name without the label": (entries_json(item(f"www.{ZONE}")), "must start with _dnsweaver."),
+    "empty record name": (entries_json(item("_dnsweaver.")), "page[0]"),
     "uppercase name": (entries_json(item(WWW[0].replace("www", "WWW"))), "lowercase"),
-    "name with a dot at the end": (entries_json(item(WWW[0] + ".")), "dot at the end"),
+    "name with a trailing dot": (entries_json(item(WWW[0] + ".")), "trailing dot"),
     "name with a space": (entries_json(item(WWW[0].replace("www", "w w"))), "spaces"),
     "name with an empty label": (entries_json(item(f"_dnsweaver..{ZONE}")), "label of 0 octets"),
-    "name with a long label": (entries_json(item(LONG_NAME)), "found the name"),
+    "name with a long label": (entries_json(item(LONG_NAME)), "invalid marker name"),
     "name of 200,000 characters": (entries_json(item("_dnsweaver." + "a." * 100_000)), "200011 characters"),
-    "value of somebody else": (entries_json(item(value="v=spf1 -all")), "allowed is a marker"),
-    "value of a fork": (entries_json(item(value=WWW[1].replace("dnsweaver", "dnsweaver-fork"))), "allowed is a marker"),
-    "value without a record": (entries_json(item(value="heritage=dnsweaver,instance=prod")), "tells no record"),
+    "unrelated TXT value": (entries_json(item(value="v=spf1 -all")), "must be an ownership marker"),
+    "different heritage": (
+        entries_json(item(value=WWW[1].replace("dnsweaver", "dnsweaver-fork"))),
+        "must be an ownership marker",
+    ),
+    "value without a record": (
+        entries_json(item(value="heritage=dnsweaver,instance=prod")),
+        "record-version is missing",
+    ),
     "record of another version": (entries_json(item(value=WWW[1].replace("n=2", "n=3"))), "record-version"),
     "record of another type": (entries_json(item(value=marker("prod", "LOC", "x"))), "record-type"),
     "target with padding": (entries_json(item(value=WWW[1].replace("MTky", "MT=y"))), "record-target"),
@@ -167,27 +176,33 @@ TAMPERED_PAGES = {
     "second gzip member": (page([WWW], rest=golden.gzip(b"[]")), "octets after the gzip member"),
     "garbage after the member": (page([WWW], rest=b"x"), "1 octets after the gzip member"),
     "wrong checksum": (page([WWW], crc=1), "gzip trailer"),
-    "time in the header": (page([WWW], mtime=1), "found a time"),
+    "time in the header": (page([WWW], mtime=1), "modification time"),
     "name in the header": (page([WWW], flags=8), "gzip flags 0x08"),
-    "no gzip": (b"dnsweaver-page=v1:" + golden.b64(b"[]").encode(), "no gzip member"),
-    "short gzip": (b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]")[:12]).encode(), "cut short"),
-    "cut gzip": (b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]" * 50)[:-9]).encode(), "page: found"),
-    "no deflate": (b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"")[:10] + b"\xff" * 20).encode(), "no deflate"),
-    "the prefix of a manifest": (ONE, "allowed is dnsweaver-page=v1:"),
-    "3,501 octets": (b"dnsweaver-page=v1:" + b"A" * 3483, "found 3501 octets"),
-    "a megabyte": (b"dnsweaver-page=v1:" + b"A" * 1_000_000, "found 1000018 octets"),
+    "not gzip": (b"dnsweaver-page=v1:" + golden.b64(b"[]").encode(), "not in gzip format"),
+    "short gzip": (b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]")[:12]).encode(), "truncated gzip"),
+    "truncated stream": (
+        b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]" * 50)[:-9]).encode(),
+        "page: gzip trailer",
+    ),
+    "invalid deflate": (
+        b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"")[:10] + b"\xff" * 20).encode(),
+        "invalid deflate",
+    ),
+    "the prefix of a manifest": (ONE, "must start with dnsweaver-page=v1:"),
+    "3,501 octets": (b"dnsweaver-page=v1:" + b"A" * 3483, "octets, got 3501"),
+    "a megabyte": (b"dnsweaver-page=v1:" + b"A" * 1_000_000, "octets, got 1000018"),
 }
 
 
 @pytest.mark.parametrize(("value", "message"), TAMPERED_PAGES.values(), ids=TAMPERED_PAGES)
-def test_a_page_that_was_tampered_with_is_refused(value: bytes, message: str) -> None:
-    with pytest.raises(FormatError) as refused:
+def test_malformed_page_is_rejected(value: bytes, message: str) -> None:
+    with pytest.raises(FormatError) as exc_info:
         decode_page(value)
-    assert message in str(refused.value)
-    assert len(str(refused.value)) < 400
+    assert message in str(exc_info.value)
+    assert len(str(exc_info.value)) < 400
 
 
-def test_hostile_input_is_refused_in_little_memory() -> None:
+def test_malicious_input_is_rejected_with_bounded_memory() -> None:
     values: list[tuple[Callable[[bytes], object], bytes]] = [
         (decode_page, value) for value, _ in TAMPERED_PAGES.values()
     ]
@@ -211,23 +226,23 @@ def test_hostile_input_is_refused_in_little_memory() -> None:
 
 SNAPSHOTS = {
     "missing page": (ONE, [], "is missing"),
-    "wrong count": (manifest("prod", 1, b"", [ONE_PAGE], 2), [ONE_PAGE], "found 1 entries in its pages, allowed are 2"),
-    "count too low": (manifest("prod", 1, b"", [golden.MANY_PAGES[0]], 4), [golden.MANY_PAGES[0]], "found 5 entries"),
-    "other owner": (manifest("test", 1, b"", [ONE_PAGE], 1), [ONE_PAGE], "a marker of 'prod' in a snapshot of 'test'"),
+    "wrong count": (manifest("prod", 1, b"", [ONE_PAGE], 2), [ONE_PAGE], "declares 2 entries, but its pages have 1"),
+    "count too low": (manifest("prod", 1, b"", [golden.MANY_PAGES[0]], 4), [golden.MANY_PAGES[0]], "pages have 5"),
+    "other owner": (manifest("test", 1, b"", [ONE_PAGE], 1), [ONE_PAGE], "must belong to 'test', got 'prod'"),
     "the same entry in two pages": (
         manifest("prod", 1, b"", [ONE_PAGE, page([MAIL, WWW])], 3),
         [ONE_PAGE, page([MAIL, WWW])],
-        "in two pages, allowed is once",
+        "appears in two pages",
     ),
 }
 
 
 @pytest.mark.parametrize(("value", "pages", "message"), SNAPSHOTS.values(), ids=SNAPSHOTS)
-def test_a_snapshot_that_does_not_fit_together_is_refused(value: bytes, pages: list[bytes], message: str) -> None:
+def test_inconsistent_snapshot_is_rejected(value: bytes, pages: list[bytes], message: str) -> None:
     with pytest.raises(FormatError, match=message):
         read(value, *pages)
 
 
-def test_a_page_under_the_digest_of_another_is_refused() -> None:
-    with pytest.raises(FormatError, match="found a page with the digest"):
+def test_page_with_wrong_digest_is_rejected() -> None:
+    with pytest.raises(FormatError, match="page digest mismatch"):
         assemble_snapshot(decode_manifest(ONE), {Digest(sha(ONE_PAGE)): golden.SECOND_PAGE})

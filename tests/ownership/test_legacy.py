@@ -1,4 +1,4 @@
-"""Markers become entries and entries markers again; at any moment one form or the other tells every claim."""
+"""Tests that migration and restore never lose ownership, even when interrupted."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ PROD, TEST = OwnerID("prod"), OwnerID("test")
 KINDS = [True, False]
 
 
-def told(zone: FakeZone, owner: OwnerID = PROD) -> set[tuple[str, str]]:
-    """The claims that readers of either form know of."""
+def owned_entries(zone: FakeZone, owner: OwnerID = PROD) -> set[tuple[str, str]]:
+    """Return the owner's entries from both its snapshot and its legacy markers."""
     backend = FakeBackend(zone)
     snapshot = run(read_state(backend, (owner,))).get_snapshot(owner)
     entries = list(snapshot.entries) if snapshot is not None else []
@@ -55,7 +55,7 @@ OURS = {
     (at("www"), marker("prod", "A", "192.0.2.2")),
     (at("*.apps"), marker("prod", "CNAME", "ingress.example.net", proxied="true")),
 }
-UNCLEAR = (at("old"), "heritage=dnsweaver,instance=prod")
+AMBIGUOUS = (at("old"), "heritage=dnsweaver,instance=prod")
 FOREIGN = [
     (at("www"), marker("test", "A", "192.0.2.1")),
     (at("www"), "heritage=dnsweaver"),
@@ -66,28 +66,28 @@ FOREIGN = [
 
 def marked_zone() -> FakeZone:
     zone = FakeZone()
-    for name, value in [*OURS, UNCLEAR, *FOREIGN]:
+    for name, value in [*OURS, AMBIGUOUS, *FOREIGN]:
         zone.put(name, value.encode())
     return zone
 
 
 def stored(zone: FakeZone) -> set[tuple[str, str]]:
-    """What stands at names of markers."""
+    """Return the (name, value) pairs stored at marker names."""
     names = [name for name in zone.texts if name.startswith("_dnsweaver.")]
     return {(name, value.decode()) for name in names for value in zone.texts[name]}
 
 
 @pytest.mark.parametrize("enumerates", KINDS)
-def test_exactly_the_owners_markers_are_moved(enumerates: bool) -> None:
+def test_migrate_moves_only_owners_markers(enumerates: bool) -> None:
     zone = marked_zone()
     done = run(migrate(FakeBackend(zone, enumerates), PROD, all_markers(zone)))
     assert (done.deleted, done.incomplete_reason) == (3, "")
-    assert [each.record.name for each in done.migration.ambiguous] == [UNCLEAR[0]]
-    assert stored(zone) == {UNCLEAR, *FOREIGN}
-    assert told(zone) == OURS
+    assert [each.record.name for each in done.migration.ambiguous] == [AMBIGUOUS[0]]
+    assert stored(zone) == {AMBIGUOUS, *FOREIGN}
+    assert owned_entries(zone) == OURS
 
 
-def test_a_second_migration_finds_nothing_to_do() -> None:
+def test_migrate_is_idempotent() -> None:
     zone = marked_zone()
     run(migrate(FakeBackend(zone), PROD, all_markers(zone)))
     before = zone.copy()
@@ -96,71 +96,71 @@ def test_a_second_migration_finds_nothing_to_do() -> None:
     assert zone.texts == before.texts
 
 
-def test_planning_writes_nothing() -> None:
+def test_plan_migration_does_not_modify_zone() -> None:
     zone = marked_zone()
     before = zone.copy()
     plan = plan_migration(all_markers(zone), PROD)
     assert len(plan.moved) == 3
-    assert [each.entry for each in plan.ambiguous] == [AmbiguousMarker(PROD, "it tells no record")]
+    assert [each.entry for each in plan.ambiguous] == [AmbiguousMarker(PROD, "record-version is missing")]
     assert zone.texts == before.texts
 
 
-def test_the_owner_of_old_has_its_own_markers() -> None:
+def test_migrate_supports_empty_owner_id() -> None:
     zone = marked_zone()
     zone.put(at("legacy"), marker("", "A", "192.0.2.9").encode())
     done = run(migrate(FakeBackend(zone), OwnerID(""), all_markers(zone)))
     assert [each.record.name for each in done.migration.moved] == [at("legacy")]
     assert [each.record.value for each in done.migration.ambiguous] == [b"heritage=dnsweaver"]
-    assert told(zone, OwnerID("")) == {(at("legacy"), marker("", "A", "192.0.2.9"))}
-    assert told(zone) == OURS
+    assert owned_entries(zone, OwnerID("")) == {(at("legacy"), marker("", "A", "192.0.2.9"))}
+    assert owned_entries(zone) == OURS
 
 
 @pytest.mark.parametrize("enumerates", KINDS)
-def test_a_migration_cut_off_at_every_await_loses_no_claim(enumerates: bool) -> None:
-    turns, ended = 0, False
+def test_interrupted_migration_loses_no_entries(enumerates: bool) -> None:
+    steps, ended = 0, False
     while not ended:
         zone = marked_zone()
         work = migrate(FakeBackend(zone, enumerates), PROD, all_markers(zone))
-        ended = run_until(work, turns)
+        ended = run_until(work, steps)
         work.close()
-        assert told(zone) == OURS
+        assert owned_entries(zone) == OURS
         run(migrate(FakeBackend(zone, enumerates), PROD, all_markers(zone)))
-        assert told(zone) == OURS
-        assert stored(zone) == {UNCLEAR, *FOREIGN}
-        turns += 1
-    assert turns > 20
+        assert owned_entries(zone) == OURS
+        assert stored(zone) == {AMBIGUOUS, *FOREIGN}
+        steps += 1
+    assert steps > 20
 
 
-@pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT])
-def test_a_migration_without_answers_loses_no_claim(fate: CallOutcome) -> None:
+@pytest.mark.parametrize("outcome", [CallOutcome.LOST, CallOutcome.UNSENT])
+def test_migration_loses_no_entries_when_messages_are_lost(outcome: CallOutcome) -> None:
     number = 0
     while True:
         zone = marked_zone()
         markers = all_markers(zone)
         zone.calls, wanted = 0, number
-        backend = FakeBackend(zone, outcome=lambda call, wanted=wanted: fate if call == wanted else CallOutcome.DONE)  # type: ignore[misc]
+        backend = FakeBackend(zone, outcome=lambda call, wanted=wanted: outcome if call == wanted else CallOutcome.DONE)  # type: ignore[misc]
         try:
             done = run(migrate(backend, PROD, markers))
         except BackendError:
             pass
         else:
-            assert not done.incomplete_reason or stored(zone) >= {UNCLEAR, *FOREIGN}
-        assert told(zone) == OURS
+            assert not done.incomplete_reason or stored(zone) >= {AMBIGUOUS, *FOREIGN}
+        assert owned_entries(zone) == OURS
         if zone.calls <= number:
             break
         number += 1
     assert number > 10
 
 
-def test_no_marker_is_deleted_while_anything_in_the_zone_is_ambiguous() -> None:
+def test_migrate_keeps_markers_when_zone_is_ambiguous() -> None:
     zone = marked_zone()
     zone.put(golden.state_at("test"), golden.manifest("test", 1, b"", [golden.ONE_PAGE], 1))
     done = run(migrate(FakeBackend(zone), PROD, all_markers(zone)))
     assert "InvalidPages" in done.incomplete_reason
-    assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
+    assert stored(zone) == {*OURS, AMBIGUOUS, *FOREIGN}
 
 
-def test_markers_that_cannot_be_read_stay() -> None:
+def test_migrate_keeps_malformed_markers() -> None:
     zone = FakeZone()
     odd = marker("prod", "A", "192.0.2.1").encode() + b",note=\xff"
     zone.put(at("www"), odd)
@@ -176,7 +176,7 @@ def test_markers_that_cannot_be_read_stay() -> None:
     assert odd in zone.texts[at("www")]
 
 
-def test_the_markers_of_some_names_are_read_one_by_one() -> None:
+def test_fetch_markers_reads_only_valid_requested_names() -> None:
     zone = marked_zone()
     too_long = Fqdn(".".join(["a" * 60] * 4) + f".{ZONE}"[:12])
     found = run(fetch_markers(FakeBackend(zone, False), [Fqdn(f"www.{ZONE}"), too_long, Fqdn(f"www.{ZONE}")]))
@@ -195,39 +195,39 @@ def migrated_zone(enumerates: bool = True) -> FakeZone:
 
 
 @pytest.mark.parametrize("enumerates", KINDS)
-def test_restoring_brings_every_marker_back_and_removes_the_snapshot(enumerates: bool) -> None:
+def test_restore_recreates_markers_and_deletes_snapshot(enumerates: bool) -> None:
     zone = migrated_zone(enumerates)
-    others = told(zone, TEST)
+    others = owned_entries(zone, TEST)
     seen: list[tuple[str, int, int]] = []
     done = run(restore(FakeBackend(zone, enumerates), PROD, lambda *step: seen.append(step)))
     assert (len(done.entries), done.incomplete_reason) == (3, "")
     assert seen[-1] == ("markers written", 3, 3)
-    assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
+    assert stored(zone) == {*OURS, AMBIGUOUS, *FOREIGN}
     assert set(run(read_state(FakeBackend(zone, enumerates), (PROD, TEST))).owners) == {TEST}
-    assert told(zone, TEST) == others
+    assert owned_entries(zone, TEST) == others
     assert len([name for name in zone.names() if name.startswith("_dw-p.")]) == 1
     assert run(restore(FakeBackend(zone, enumerates), PROD)).entries == ()
 
 
 @pytest.mark.parametrize("enumerates", KINDS)
-def test_a_restoration_cut_off_at_every_await_loses_no_claim(enumerates: bool) -> None:
+def test_interrupted_restore_loses_no_entries(enumerates: bool) -> None:
     origin = migrated_zone(enumerates)
-    turns, ended = 0, False
+    steps, ended = 0, False
     while not ended:
         zone = origin.copy()
         work = restore(FakeBackend(zone, enumerates), PROD)
-        ended = run_until(work, turns)
+        ended = run_until(work, steps)
         work.close()
-        assert told(zone) == OURS
+        assert owned_entries(zone) == OURS
         run(restore(FakeBackend(zone, enumerates), PROD))
-        assert told(zone) == OURS
-        assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
+        assert owned_entries(zone) == OURS
+        assert stored(zone) == {*OURS, AMBIGUOUS, *FOREIGN}
         assert set(run(read_state(FakeBackend(zone, enumerates), (PROD,))).owners) == {TEST}
-        turns += 1
-    assert turns > 40
+        steps += 1
+    assert steps > 40
 
 
-def test_the_compact_state_stays_until_every_marker_is_read_back() -> None:
+def test_restore_keeps_snapshot_until_markers_are_verified() -> None:
     zone = migrated_zone()
     before = zone.copy()
     zone.calls = 0
@@ -235,10 +235,10 @@ def test_the_compact_state_stays_until_every_marker_is_read_back() -> None:
     with pytest.raises(BackendError):
         run(restore(backend, PROD))
     assert zone.texts[Fqdn(golden.state_at("prod"))] == before.texts[Fqdn(golden.state_at("prod"))]
-    assert told(zone) == OURS
+    assert owned_entries(zone) == OURS
 
 
-def test_an_ambiguous_zone_is_not_restored() -> None:
+def test_restore_fails_when_zone_is_ambiguous() -> None:
     zone = migrated_zone()
     zone.put(golden.state_at("test"), golden.manifest("test", 7, golden.ONE, [], 0))
     before = zone.copy()
@@ -247,13 +247,13 @@ def test_an_ambiguous_zone_is_not_restored() -> None:
     assert zone.texts == before.texts
 
 
-def test_a_claim_whose_marker_has_no_room_keeps_the_snapshot() -> None:
+def test_restore_fails_when_marker_name_is_too_long() -> None:
     zone = FakeZone()
     long = Fqdn(".".join(["a" * 60] * 3 + ["b" * 50]) + f".{ZONE}")
     entry = build_entry(PROD, long, Member(MemberType.A, "192.0.2.1"))
     run(Publisher(FakeBackend(zone), PROD).publish([entry]))
     state = run(read_state(FakeBackend(zone), (PROD,)))
-    with pytest.raises(FormatError, match="no room for a marker"):
+    with pytest.raises(FormatError, match="too long or outside zone"):
         plan_restoration(state, PROD)
 
 
@@ -270,7 +270,7 @@ class Catalogued(FakeBackend):
         self.catalogue |= {entry.name for entry in entries}
 
 
-def test_discovery_is_restored_before_the_compact_state_goes() -> None:
+def test_restore_rebuilds_marker_index_before_deleting_snapshot() -> None:
     zone = migrated_zone()
     backend = Catalogued(zone, broken=True)
     assert isinstance(backend, LegacyDiscovery)
@@ -283,86 +283,85 @@ def test_discovery_is_restored_before_the_compact_state_goes() -> None:
     assert backend.catalogue == {name for name, _ in OURS}
 
 
-def test_markers_stay_when_the_snapshot_loses_their_claims_again() -> None:
-    """Another replica withdraws one of them at some await."""
-    kept, turns, ended = 0, 0, False
+def test_migrate_keeps_markers_when_entries_are_removed_concurrently() -> None:
+    """Another replica removes an entry at each possible suspension point."""
+    kept, steps, ended = 0, 0, False
     rest = [each.entry for each in plan_migration(all_markers(marked_zone()), PROD).moved[1:]]
     while not ended:
         zone = marked_zone()
         work = migrate(FakeBackend(zone), PROD, all_markers(zone))
-        ended = run_until(work, turns)
+        ended = run_until(work, steps)
         run(Publisher(FakeBackend(zone), PROD).publish(each for each in rest if isinstance(each, Entry)))
         if not ended:
             try:
                 done = run(work)
             except OwnershipError:
-                assert told(zone) == OURS
+                assert owned_entries(zone) == OURS
             else:
-                if "lost claims" in done.incomplete_reason:
+                if "concurrently removed" in done.incomplete_reason:
                     kept += 1
-                    assert stored(zone) == {*OURS, UNCLEAR, *FOREIGN}
+                    assert stored(zone) == {*OURS, AMBIGUOUS, *FOREIGN}
         work.close()
-        turns += 1
+        steps += 1
     assert kept
 
 
-def test_the_snapshot_stays_when_somebody_deletes_a_marker_again() -> None:
+def test_restore_keeps_snapshot_when_marker_is_deleted_concurrently() -> None:
     name, value = min(OURS)
-    noticed, turns, ended = 0, 0, False
+    noticed, steps, ended = 0, 0, False
     while not ended:
         zone = migrated_zone()
         work = restore(FakeBackend(zone), PROD)
-        ended = run_until(work, turns)
-        whole = len(stored(zone) & OURS) == len(OURS)
+        ended = run_until(work, steps)
+        all_restored = len(stored(zone) & OURS) == len(OURS)
         zone.texts[name].discard(value.encode())
         if not ended:
             try:
                 run(work)
             except ConflictError:
-                noticed += whole
-                assert told(zone) == OURS
+                noticed += all_restored
+                assert owned_entries(zone) == OURS
             except OwnershipError:
                 pass
         work.close()
-        turns += 1
+        steps += 1
     assert noticed
 
 
-def test_what_is_claimed_again_during_a_restoration_is_not_lost_with_the_snapshot() -> None:
-    """At whichever await a replica claims it."""
+def test_restore_preserves_concurrently_added_entry() -> None:
     extra = build_entry(PROD, Fqdn(f"extra.{ZONE}"), Member(MemberType.A, "192.0.2.1"))
-    left, turns, ended = 0, 0, False
+    left, steps, ended = 0, 0, False
     while not ended:
         zone = migrated_zone()
         work = restore(FakeBackend(zone), PROD)
-        ended = run_until(work, turns)
+        ended = run_until(work, steps)
         run(Publisher(FakeBackend(zone), PROD).add([extra]))
         if not ended:
             with contextlib.suppress(OwnershipError):
-                left += "claims again" in run(work).incomplete_reason
+                left += "has new entries" in run(work).incomplete_reason
         work.close()
-        assert told(zone) == {*OURS, (extra.name, extra.value)}
-        turns += 2
+        assert owned_entries(zone) == {*OURS, (extra.name, extra.value)}
+        steps += 2
     assert left
 
 
-def test_the_last_manifest_stays_once_the_zone_is_ambiguous() -> None:
-    left, turns, ended = 0, 0, False
+def test_restore_keeps_manifest_when_zone_becomes_ambiguous() -> None:
+    left, steps, ended = 0, 0, False
     while not ended:
         zone = migrated_zone()
         work = restore(FakeBackend(zone), PROD)
-        ended = run_until(work, turns)
+        ended = run_until(work, steps)
         zone.put(golden.state_at("third"), golden.manifest("third", 7, golden.ONE, [golden.ONE_PAGE], 1))
         if not ended:
             with contextlib.suppress(OwnershipError):
-                left += "or nothing may be deleted" in run(work).incomplete_reason
+                left += "has become ambiguous" in run(work).incomplete_reason
         work.close()
-        assert told(zone) == OURS
-        turns += 2
+        assert owned_entries(zone) == OURS
+        steps += 2
     assert left
 
 
-def test_the_empty_snapshot_stays_as_long_as_one_before_it_does() -> None:
+def test_restore_keeps_empty_snapshot_until_predecessors_are_deleted() -> None:
     left, number = 0, 0
     while True:
         zone = migrated_zone()
@@ -373,8 +372,8 @@ def test_the_empty_snapshot_stays_as_long_as_one_before_it_does() -> None:
         )
         with contextlib.suppress(OwnershipError):
             left += bool(run(restore(backend, PROD)).incomplete_reason)
-            held = run(read_state(FakeBackend(zone), (PROD,))).owners.get(PROD)
-            assert held is None or held.snapshot.entries == ()
+            owner_state = run(read_state(FakeBackend(zone), (PROD,))).owners.get(PROD)
+            assert owner_state is None or owner_state.snapshot.entries == ()
         if zone.calls <= number:
             break
         number += 1

@@ -1,4 +1,4 @@
-"""What a marker says: a record, nothing that could be told, or nothing to us."""
+"""Tests for parsing and encoding ownership markers."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from tests.ownership.golden import b64, marker
 from zonemodel.name import Fqdn
 
 
-def test_a_versioned_marker_tells_owner_record_and_metadata() -> None:
+def test_marker_parses_owner_record_and_metadata() -> None:
     found = parse_marker(marker("prod", "A", "192.0.2.1", proxied="true", note="a=b"))
     member = Member(MemberType.A, "192.0.2.1")
     assert found == Marker(OwnerID("prod"), member, (("note", "a=b"), ("proxied", "true")))
 
 
-def test_services_and_https_records_have_fields_of_their_own() -> None:
+def test_marker_parses_srv_and_https_fields() -> None:
     numbers = {"record-srv-priority": "10", "record-srv-weight": "0", "record-srv-port": "65535"}
     found = parse_marker(marker("", "SRV", "sip.example.com", **numbers))
     assert found == Marker(OwnerID(""), Member(MemberType.SRV, "sip.example.com", srv=Srv(10, 0, 65535)))
@@ -40,35 +40,43 @@ def test_services_and_https_records_have_fields_of_their_own() -> None:
         "instance=prod,heritage=dnsweaver",
     ],
 )
-def test_other_texts_are_no_markers(value: str) -> None:
+def test_unrelated_txt_values_are_not_markers(value: str) -> None:
     assert parse_marker(value) is None
 
 
 @pytest.mark.parametrize(
     ("value", "owner", "reason"),
     [
-        ("heritage=dnsweaver", "", "tells no record"),
-        ("heritage=dnsweaver,instance=prod", "prod", "tells no record"),
-        ("heritage=dnsweaver,instance=prod,proxied=true", "prod", "tells no record"),
-        ("heritage=dnsweaver,", "", "allowed is key=value"),
-        (marker("prod", "A", "x") + ",flag", "prod", "found 'flag', allowed is key=value"),
-        (marker("prod", "A", "x") + ",record-type=A", "prod", "'record-type' twice"),
-        (marker("prod", "A", "x") + ",z=1,z=1", "prod", "'z' twice"),
-        (marker("prod", "A", "x") + ",heritage=dnsweaver", "prod", "heritage twice"),
-        (marker("prod", "A", "x").replace("n=2", "n=1"), "prod", "record-version: found '1'"),
-        (marker("prod", "PTR", "x"), "prod", "record-type: found 'PTR'"),
-        (marker("prod", "a", "x"), "prod", "record-type: found 'a'"),
+        ("heritage=dnsweaver", "", "record-version is missing"),
+        ("heritage=dnsweaver,instance=prod", "prod", "record-version is missing"),
+        ("heritage=dnsweaver,instance=prod,proxied=true", "prod", "record-version is missing"),
+        ("heritage=dnsweaver,", "", "expected key=value"),
+        (marker("prod", "A", "x") + ",flag", "prod", "expected key=value, got 'flag'"),
+        (marker("prod", "A", "x") + ",record-type=A", "prod", "duplicate key 'record-type'"),
+        (marker("prod", "A", "x") + ",z=1,z=1", "prod", "duplicate key 'z'"),
+        (marker("prod", "A", "x") + ",heritage=dnsweaver", "prod", "duplicate key 'heritage'"),
+        (marker("prod", "A", "x").replace("n=2", "n=1"), "prod", "record-version: must be 2, got '1'"),
+        (marker("prod", "PTR", "x"), "prod", "record-type: unsupported type 'PTR'"),
+        (marker("prod", "a", "x"), "prod", "record-type: unsupported type 'a'"),
         (marker("prod", "A", "x").replace("record-target", "target"), "prod", "record-target is missing"),
-        (marker("prod", "A", "x").replace("eA", "eA=="), "prod", "record-target: found"),
-        (marker("prod", "A", "x").replace("eA", "e"), "prod", "record-target: found"),
-        (marker("prod", "A", "x").replace("eA", "_w"), "prod", "base64url of UTF-8"),
-        (marker("prod", "SRV", "x", **{"record-srv-priority": "65536"}), "prod", "record-srv-priority: found '65536'"),
-        (marker("prod", "SRV", "x", **{"record-srv-priority": "+1"}), "prod", "record-srv-priority: found '+1'"),
+        (marker("prod", "A", "x").replace("eA", "eA=="), "prod", "record-target: must be base64url"),
+        (marker("prod", "A", "x").replace("eA", "e"), "prod", "record-target: must be base64url"),
+        (marker("prod", "A", "x").replace("eA", "_w"), "prod", "base64url-encoded UTF-8"),
+        (
+            marker("prod", "SRV", "x", **{"record-srv-priority": "65536"}),
+            "prod",
+            "record-srv-priority: must be between 0 and 65535, got '65536'",
+        ),
+        (
+            marker("prod", "SRV", "x", **{"record-srv-priority": "+1"}),
+            "prod",
+            "record-srv-priority: must be between 0 and 65535, got '+1'",
+        ),
         (marker("prod", "SRV", "x", **{"record-srv-priority": "١"}), "prod", "record-srv-priority"),
         (marker("prod", "HTTPS", "x"), "prod", "record-https-target-name is missing"),
     ],
 )
-def test_a_marker_that_tells_no_record_is_ours_and_unclear(value: str, owner: str, reason: str) -> None:
+def test_marker_without_valid_record_is_ambiguous(value: str, owner: str, reason: str) -> None:
     found = parse_marker(value)
     assert isinstance(found, AmbiguousMarker)
     assert found.owner == owner
@@ -78,8 +86,8 @@ def test_a_marker_that_tells_no_record_is_ours_and_unclear(value: str, owner: st
 @pytest.mark.parametrize(
     "metadata", [("instance", "x"), ("record-type", "x"), ("a,b", "x"), ("a=b", "x"), ("", "x"), ("a", "x,y")]
 )
-def test_metadata_that_would_read_as_something_else_is_refused(metadata: tuple[str, str]) -> None:
-    with pytest.raises(FormatError, match="found the metadata"):
+def test_marker_rejects_reserved_or_invalid_metadata(metadata: tuple[str, str]) -> None:
+    with pytest.raises(FormatError, match="invalid metadata"):
         encode_marker(Marker(OwnerID("prod"), Member(MemberType.A, "192.0.2.1"), (metadata,)))
 
 
@@ -99,11 +107,11 @@ def test_metadata_that_would_read_as_something_else_is_refused(metadata: tuple[s
         ),
     ],
 )
-def test_spellings_of_one_record_are_one_record(one: Member, other: Member) -> None:
+def test_equivalent_records_have_same_identity(one: Member, other: Member) -> None:
     assert one.identity == other.identity
 
 
-def test_texts_and_addresses_of_the_other_family_are_compared_as_they_are() -> None:
+def test_identity_preserves_case_sensitive_and_invalid_data() -> None:
     assert Member(MemberType.TXT, "A ").identity != Member(MemberType.TXT, "a").identity
     assert Member(MemberType.A, "2001:db8::1").identity == Member(MemberType.A, "2001:db8::1")
     assert Member(MemberType.CAA, "0 issue a.test").identity != Member(MemberType.CAA, "0 issue A.test").identity
@@ -111,7 +119,7 @@ def test_texts_and_addresses_of_the_other_family_are_compared_as_they_are() -> N
     assert Member(MemberType.A, "not an address").identity.target == "not an address"
 
 
-def test_names_of_manifests_and_markers_are_told_from_others() -> None:
+def test_manifest_and_marker_names_are_recognized() -> None:
     zone, digits = Fqdn("example.com"), "0123456789abcdef"
     assert state_hash(Fqdn(f"_dnsweaver-state.{digits}.{zone}"), zone) == digits
     for label in (digits[1:], f"{digits[1:]}g", digits.upper(), f"{digits[1:]}.a"):

@@ -60,7 +60,7 @@ def policy(ours: str, theirs: str = "") -> RecordSetPolicy:
         pytest.param("", "!", "1", "FREEZE", "ALLOW", "", id="foreign-snapshot-corrupt"),
     ],
 )
-def test_untracked_records(
+def test_untracked_record_decision_depends_on_ownership(
     ours: str, theirs: str, records: str, on_sync: str, on_delete: str, recovered_on_delete: str
 ) -> None:
     rules, units = policy(ours, theirs), {each: observed(each) for each in records.split()}

@@ -1,4 +1,4 @@
-"""Long work shows how far it is: a bar on a terminal, a line now and then in a log, nothing for short work."""
+"""Tests for progress output of the ownership commands."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ class Terminal(io.StringIO):
         return True
 
 
-def test_short_work_says_nothing_in_a_log(capsys: pytest.CaptureFixture[str]) -> None:
-    with show_progress() as told:
-        told("markers written", 1, 2)
-        told("markers written", 2, 2)
+def test_short_operation_prints_no_progress_without_terminal(capsys: pytest.CaptureFixture[str]) -> None:
+    with show_progress() as progress:
+        progress("markers written", 1, 2)
+        progress("markers written", 2, 2)
     assert capsys.readouterr() == ("", "")
 
 
-def test_long_work_says_a_line_now_and_then(
+def test_long_operation_prints_progress_lines_without_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(ownership_progress, "_LINE_PERIOD_S", 0.0)
-    with show_progress() as told:
-        told("markers written", 1_000, 16_384)
+    with show_progress() as progress:
+        progress("markers written", 1_000, 16_384)
     assert capsys.readouterr() == ("", "markers written: 1,000 of 16,384\n")
 
 
-def test_a_terminal_has_a_bar(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_terminal_shows_progress_bar(monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = Terminal()
     monkeypatch.setattr(sys, "stderr", terminal)
-    with show_progress() as told:
+    with show_progress() as progress:
         for done in range(1, 4):
-            told("markers written", done, 3)
+            progress("markers written", done, 3)
     assert "markers written" in terminal.getvalue()
     assert "3/3" in terminal.getvalue()

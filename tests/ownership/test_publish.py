@@ -1,4 +1,4 @@
-"""The writer: cut off at every await, left without answers, and interleaved with other owners; no claim is ever lost."""
+"""Tests that publishing loses no entries under interruption, message loss and concurrency."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")
 SETTINGS = [(True, True), (False, True), (True, False)]
-"""Enumerating or not, with conditional writes or without."""
+"""Combinations of (backend can list names, backend supports conditional writes)."""
 
 
-def some(owner: OwnerID, numbers: Iterable[int]) -> tuple[Entry, ...]:
-    """Claims that compress badly."""
+def make_entries(owner: OwnerID, numbers: Iterable[int]) -> tuple[Entry, ...]:
+    """Build entries that compress poorly."""
 
     def one(number: int) -> Entry:
         return build_entry(owner, Fqdn(f"host-{number:03}.{ZONE}"), Member(MemberType.TXT, golden.sha(b"%d" % number)))
@@ -35,30 +35,30 @@ def some(owner: OwnerID, numbers: Iterable[int]) -> tuple[Entry, ...]:
     return sorted_entries(map(one, numbers))
 
 
-OLD, NEW = some(PROD, range(24)), some(PROD, range(12, 40))
-THEIRS = some(TEST, range(6))
+OLD, NEW = make_entries(PROD, range(24)), make_entries(PROD, range(12, 40))
+THEIRS = make_entries(TEST, range(6))
 LIMIT = 820
-"""So that there are several pages."""
+"""A TXT size limit that is small enough to require several pages."""
 
 
 def backend(
-    zone: FakeZone, setting: tuple[bool, bool], fate: Callable[[int], CallOutcome] = lambda _: CallOutcome.DONE
+    zone: FakeZone, setting: tuple[bool, bool], outcome: Callable[[int], CallOutcome] = lambda _: CallOutcome.DONE
 ) -> FakeBackend:
     zone.calls = 0
-    return FakeBackend(zone, *setting, txt_value_bytes=LIMIT, outcome=fate)
+    return FakeBackend(zone, *setting, txt_value_bytes=LIMIT, outcome=outcome)
 
 
-def held(zone: FakeZone, owner: OwnerID = PROD) -> tuple[Entry, ...]:
-    """What a reader is told; fails where it is told nothing."""
+def published_entries(zone: FakeZone, owner: OwnerID = PROD) -> tuple[Entry, ...]:
+    """Return the entries in the owner's snapshot, which must exist."""
     snapshot = run(read_state(FakeBackend(zone), (owner,))).get_snapshot(owner)
     assert snapshot is not None
     return snapshot.entries
 
 
 def prepared(setting: tuple[bool, bool]) -> FakeZone:
-    """A zone with an older snapshot of ours, not cleaned up, and one of somebody else."""
+    """Build a zone with current and superseded PROD snapshots, and a TEST snapshot."""
     zone = FakeZone()
-    run(Publisher(backend(zone, setting), PROD).publish(some(PROD, range(10))))
+    run(Publisher(backend(zone, setting), PROD).publish(make_entries(PROD, range(10))))
     before = zone.copy()
     run(Publisher(backend(zone, setting), PROD).publish(OLD))
     for name, values in before.texts.items():
@@ -67,8 +67,8 @@ def prepared(setting: tuple[bool, bool]) -> FakeZone:
     return zone
 
 
-def expect_tidy(zone: FakeZone, owners: int = 2) -> None:
-    """Nothing is there but one manifest for each owner and the pages that they name."""
+def assert_cleaned_up(zone: FakeZone, owners: int = 2) -> None:
+    """Assert that the zone has only one manifest per owner and the pages that they list."""
     state = run(read_state(FakeBackend(zone)))
     assert not state.ambiguities
     assert len(state.listing) == len(state.owners) == owners
@@ -77,19 +77,19 @@ def expect_tidy(zone: FakeZone, owners: int = 2) -> None:
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
-def test_what_is_published_is_what_a_reader_is_told(setting: tuple[bool, bool]) -> None:
+def test_published_entries_can_be_read_back(setting: tuple[bool, bool]) -> None:
     zone = FakeZone()
     for claims in (OLD, NEW, (), OLD):
         commit = run(Publisher(backend(zone, setting), PROD).publish(claims))
         assert commit.changed
-        assert held(zone) == claims
-        expect_tidy(zone, 1)
+        assert published_entries(zone) == claims
+        assert_cleaned_up(zone, 1)
     name = golden.state_at("prod") if setting[0] else golden.SHARED_STATE
     assert name in zone.names()
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
-def test_publishing_the_same_again_writes_nothing(setting: tuple[bool, bool]) -> None:
+def test_publish_is_idempotent(setting: tuple[bool, bool]) -> None:
     zone = FakeZone()
     run(Publisher(backend(zone, setting), PROD).publish(OLD))
     before = zone.copy()
@@ -98,35 +98,35 @@ def test_publishing_the_same_again_writes_nothing(setting: tuple[bool, bool]) ->
     assert zone.texts == before.texts
 
 
-def test_claims_are_added_and_withdrawn() -> None:
+def test_publisher_adds_and_removes_entries() -> None:
     zone = FakeZone()
     publisher = Publisher(FakeBackend(zone), PROD)
     run(publisher.add(OLD))
-    run(publisher.add(some(PROD, [7, 100])))
-    assert held(zone) == some(PROD, [*range(24), 100])
-    run(publisher.remove(some(PROD, [*range(24), 500])))
-    assert held(zone) == some(PROD, [100])
-    run(publisher.remove(some(PROD, [100])))
-    assert held(zone) == ()
+    run(publisher.add(make_entries(PROD, [7, 100])))
+    assert published_entries(zone) == make_entries(PROD, [*range(24), 100])
+    run(publisher.remove(make_entries(PROD, [*range(24), 500])))
+    assert published_entries(zone) == make_entries(PROD, [100])
+    run(publisher.remove(make_entries(PROD, [100])))
+    assert published_entries(zone) == ()
     assert zone.names() == [golden.state_at("prod")], "the empty snapshot keeps its manifest"
 
 
-def test_claims_are_exchanged_in_one_revision() -> None:
+def test_update_adds_and_removes_in_one_revision() -> None:
     zone = FakeZone()
     run(Publisher(FakeBackend(zone), PROD).publish(OLD))
-    commit = run(Publisher(FakeBackend(zone), PROD).update(some(PROD, [3, 90]), some(PROD, range(20))))
-    assert held(zone) == some(PROD, [3, *range(20, 24), 90])
+    commit = run(Publisher(FakeBackend(zone), PROD).update(make_entries(PROD, [3, 90]), make_entries(PROD, range(20))))
+    assert published_entries(zone) == make_entries(PROD, [3, *range(20, 24), 90])
     assert commit.snapshot is not None
     assert commit.snapshot.sealed.manifest.revision == 2
 
 
-def test_withdrawing_where_nothing_was_ever_claimed_writes_nothing() -> None:
+def test_remove_writes_nothing_when_owner_has_no_snapshot() -> None:
     zone = FakeZone()
     assert run(Publisher(FakeBackend(zone), PROD).remove(OLD)) == CommitResult(None)
     assert zone.names() == []
 
 
-def test_a_change_keeps_the_pages_that_it_can() -> None:
+def test_publish_reuses_unchanged_pages() -> None:
     zone = FakeZone()
     run(Publisher(backend(zone, (True, True)), PROD).publish(OLD))
     commit = run(Publisher(backend(zone, (True, True)), PROD).remove(OLD[-1:]))
@@ -136,87 +136,86 @@ def test_a_change_keeps_the_pages_that_it_can() -> None:
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
-def test_cut_off_at_every_await_and_started_again(setting: tuple[bool, bool]) -> None:
+def test_publish_recovers_from_interruption_at_any_point(setting: tuple[bool, bool]) -> None:
     origin = prepared(setting)
-    turns, ended = 0, False
+    steps, ended = 0, False
     seen = set()
     while not ended:
         zone = origin.copy()
         writer = Publisher(backend(zone, setting), PROD).publish(NEW)
-        ended = run_until(writer, turns)
+        ended = run_until(writer, steps)
         writer.close()
-        now = held(zone)
+        now = published_entries(zone)
         assert now in (OLD, NEW)
         seen.add(now)
-        assert held(zone, TEST) == THEIRS
+        assert published_entries(zone, TEST) == THEIRS
         run(Publisher(backend(zone, setting), PROD).publish(NEW))
-        assert held(zone) == NEW
-        assert held(zone, TEST) == THEIRS
-        expect_tidy(zone)
-        turns += 1
+        assert published_entries(zone) == NEW
+        assert published_entries(zone, TEST) == THEIRS
+        assert_cleaned_up(zone)
+        steps += 1
     assert seen == {OLD, NEW}
-    assert turns > 60
+    assert steps > 60
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("setting", SETTINGS)
-def test_cut_off_at_every_await_with_another_owner_at_work(setting: tuple[bool, bool]) -> None:
-    """The other one publishes as a whole at each await; then this one goes on, or is cut off and starts again."""
+def test_publish_recovers_from_interruption_with_concurrent_owner(setting: tuple[bool, bool]) -> None:
+    """Another owner publishes at each suspension point, then the first publisher resumes or restarts."""
     origin = prepared(setting)
-    theirs = some(TEST, range(4, 12))
-    for goes_on in (True, False):
-        turns, ended = 0, False
+    theirs = make_entries(TEST, range(4, 12))
+    for resume in (True, False):
+        steps, ended = 0, False
         while not ended:
             zone = origin.copy()
             writer = Publisher(backend(zone, setting), PROD).publish(NEW)
-            ended = run_until(writer, turns)
+            ended = run_until(writer, steps)
             run(Publisher(backend(zone, setting), TEST).publish(theirs))
-            assert held(zone) in (OLD, NEW)
-            if goes_on and not ended:
+            assert published_entries(zone) in (OLD, NEW)
+            if resume and not ended:
                 run(writer)
             else:
                 writer.close()
                 run(Publisher(backend(zone, setting), PROD).publish(NEW))
-            assert held(zone) == NEW
-            assert held(zone, TEST) == theirs
-            expect_tidy(zone)
-            turns += 1
+            assert published_entries(zone) == NEW
+            assert published_entries(zone, TEST) == theirs
+            assert_cleaned_up(zone)
+            steps += 1
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("setting", SETTINGS)
-@pytest.mark.parametrize("fate", [CallOutcome.LOST, CallOutcome.UNSENT, CallOutcome.CONFLICT])
-def test_every_answer_lost_or_wrong_once(setting: tuple[bool, bool], fate: CallOutcome) -> None:
+@pytest.mark.parametrize("outcome", [CallOutcome.LOST, CallOutcome.UNSENT, CallOutcome.CONFLICT])
+def test_publish_recovers_from_any_single_backend_failure(setting: tuple[bool, bool], outcome: CallOutcome) -> None:
     origin = prepared(setting)
     total = 0
     while True:
         zone = origin.copy()
-        one = backend(zone, setting, lambda number, at=total: fate if number == at else CallOutcome.DONE)  # type: ignore[misc]
+        one = backend(zone, setting, lambda number, at=total: outcome if number == at else CallOutcome.DONE)  # type: ignore[misc]
         try:
             run(Publisher(one, PROD).publish(NEW))
         except BackendError:
-            assert held(zone) in (OLD, NEW)
-            assert held(zone, TEST) == THEIRS
+            assert published_entries(zone) in (OLD, NEW)
+            assert published_entries(zone, TEST) == THEIRS
             run(Publisher(backend(zone, setting), PROD).publish(NEW))
-        assert held(zone) == NEW
+        assert published_entries(zone) == NEW
         calls = zone.calls
         run(Publisher(backend(zone, setting), PROD).publish(NEW))
-        expect_tidy(zone)
+        assert_cleaned_up(zone)
         if calls <= total:
             break
         total += 1
     assert total > 30
 
 
-def test_a_write_whose_answer_is_lost_is_not_repeated() -> None:
-    """Reading back tells that it happened."""
+def test_write_is_not_repeated_when_response_is_lost() -> None:
     zone = FakeZone()
     writes: list[int] = []
 
-    def fate(number: int) -> CallOutcome:
+    def outcome(number: int) -> CallOutcome:
         return CallOutcome.LOST if number in writes else CallOutcome.DONE
 
-    one = FakeBackend(zone, outcome=fate)
+    one = FakeBackend(zone, outcome=outcome)
     plain_add = one.add_txt
 
     async def add(name: Fqdn, value: bytes, seen: Iterable[bytes]) -> None:
@@ -224,18 +223,18 @@ def test_a_write_whose_answer_is_lost_is_not_repeated() -> None:
         writes.append(zone.calls)
         await plain_add(name, value, list(seen))
 
-    one.add_txt = add  # type: ignore[method-assign]  # every write, and only a write, loses its answer
+    one.add_txt = add  # type: ignore[method-assign]  # drop only write responses
     commit = run(Publisher(one, PROD).publish(OLD))
     assert commit.changed
     assert len(writes) == len(commit.snapshot.pages) + 1 if commit.snapshot else False
-    assert held(zone) == OLD
+    assert published_entries(zone) == OLD
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("enumerates", [True, False])
-def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was(enumerates: bool) -> None:
-    """A condition on what was seen keeps it out; the writer has published something else meanwhile."""
-    other = some(PROD, range(200, 210))
+def test_delayed_write_does_not_fork_or_revert_history(enumerates: bool) -> None:
+    """The delayed write's precondition fails because a newer revision has been published."""
+    other = make_entries(PROD, range(200, 210))
     origin = prepared((enumerates, True))
     arrived = 0
     for delay in range(0, 48, 4):
@@ -247,11 +246,11 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
             deletes = one.delete_txt
 
             async def delete(name: Fqdn, value: bytes, one: FakeBackend = one, plain: Any = deletes) -> None:
-                fate, one.outcome = one.outcome, lambda _: CallOutcome.DONE
+                outcome, one.outcome = one.outcome, lambda _: CallOutcome.DONE
                 await plain(name, value)
-                one.outcome = fate
+                one.outcome = outcome
 
-            one.delete_txt = delete  # type: ignore[method-assign]  # additions alone are late
+            one.delete_txt = delete  # type: ignore[method-assign]  # delay only additions
             for claims in (NEW, other):
                 for _ in range(3):
                     try:
@@ -261,8 +260,8 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
                         arrived += 1
             zone.calls += delay
             zone.apply_delayed_writes()
-            assert held(zone) == other
-            assert held(zone, TEST) == THEIRS
+            assert published_entries(zone) == other
+            assert published_entries(zone, TEST) == THEIRS
     assert arrived
 
 
@@ -273,22 +272,22 @@ def test_an_addition_that_arrives_late_neither_competes_nor_brings_back_what_was
     st.dictionaries(st.integers(0, 120), st.sampled_from(CallOutcome), max_size=6),
     st.sets(st.integers(0, 400), max_size=4),
 )
-def test_three_owners_interleaved_at_random(
-    schedule: list[int], setting: tuple[bool, bool], fates: dict[int, CallOutcome], cuts: set[int]
+def test_randomly_interleaved_owners_lose_no_entries(
+    schedule: list[int], setting: tuple[bool, bool], outcomes: dict[int, CallOutcome], restarts: set[int]
 ) -> None:
     zone = FakeZone()
     owners = [OwnerID("a"), OwnerID("b"), OwnerID("")]
-    first = [some(owner, range(9)) for owner in owners]
-    second = [some(owner, range(5, 22)) for owner in owners]
+    first = [make_entries(owner, range(9)) for owner in owners]
+    second = [make_entries(owner, range(5, 22)) for owner in owners]
     for owner, claims in zip(owners, first, strict=True):
         run(Publisher(backend(zone, setting), owner).publish(claims))
     zone.calls = 0
     shared = FakeBackend(
-        zone, *setting, txt_value_bytes=LIMIT, outcome=lambda number: fates.get(number, CallOutcome.DONE)
+        zone, *setting, txt_value_bytes=LIMIT, outcome=lambda number: outcomes.get(number, CallOutcome.DONE)
     )
     writers = [Publisher(shared, owner).publish(claims) for owner, claims in zip(owners, second, strict=True)]
     for step, at in enumerate(schedule):
-        if step in cuts:
+        if step in restarts:
             writers[at].close()
             writers[at] = Publisher(shared, owners[at]).publish(second[at])
         try:
@@ -298,22 +297,22 @@ def test_three_owners_interleaved_at_random(
             writers[at] = Publisher(shared, owners[at]).publish(second[at])
     for at, owner in enumerate(owners):
         writers[at].close()
-        assert held(zone, owner) in (first[at], second[at])
+        assert published_entries(zone, owner) in (first[at], second[at])
         run(Publisher(backend(zone, setting), owner).publish(second[at]))
-        assert held(zone, owner) == second[at]
-    expect_tidy(zone, 3)
+        assert published_entries(zone, owner) == second[at]
+    assert_cleaned_up(zone, 3)
 
 
-def test_pages_that_nobody_committed_stay() -> None:
+def test_cleanup_keeps_uncommitted_pages() -> None:
     zone = FakeZone()
     run(Publisher(FakeBackend(zone), PROD).publish(OLD))
     staged = golden.page([(entry.name, entry.value) for entry in NEW])
     zone.put(golden.page_at("prod", staged), staged)
-    run(Publisher(FakeBackend(zone), PROD).publish(some(PROD, [1])))
+    run(Publisher(FakeBackend(zone), PROD).publish(make_entries(PROD, [1])))
     assert golden.page_at("prod", staged) in zone.names()
 
 
-def test_a_failed_clean_up_is_told_and_made_up_for() -> None:
+def test_failed_cleanup_is_reported_and_retried() -> None:
     zone = FakeZone()
     run(Publisher(FakeBackend(zone), PROD).publish(OLD))
     count = zone.copy()
@@ -327,16 +326,16 @@ def test_a_failed_clean_up_is_told_and_made_up_for() -> None:
     commit = run(Publisher(one, PROD).publish(NEW))
     assert commit.changed
     assert "revision 1" in commit.cleanup.incomplete_reason
-    assert held(zone) == NEW
+    assert published_entries(zone) == NEW
     assert len(zone.texts[Fqdn(golden.state_at("prod"))]) == 2
     again = run(Publisher(FakeBackend(zone), PROD).publish(NEW))
     assert not again.changed
     assert (again.cleanup.manifests, again.cleanup.incomplete_reason) == (1, "")
-    expect_tidy(zone, 1)
+    assert_cleaned_up(zone, 1)
 
 
-def test_manifests_of_the_other_form_are_continued_and_cleaned_up() -> None:
-    """What was written at the shared name is succeeded at the owner's own name, and the other way round."""
+def test_history_continues_between_shared_and_per_owner_names() -> None:
+    """The manifest left at the previous name is cleaned up."""
     zone = FakeZone()
     run(Publisher(FakeBackend(zone, enumerates=False), PROD).publish(OLD))
     assert golden.SHARED_STATE in zone.names()
@@ -344,24 +343,24 @@ def test_manifests_of_the_other_form_are_continued_and_cleaned_up() -> None:
     assert golden.SHARED_STATE not in zone.names()
     run(Publisher(FakeBackend(zone, enumerates=False), PROD).publish(OLD))
     assert golden.state_at("prod") not in zone.names()
-    assert held(zone) == OLD
-    expect_tidy(zone, 1)
+    assert published_entries(zone) == OLD
+    assert_cleaned_up(zone, 1)
 
 
-def test_the_snapshot_of_another_program_is_continued() -> None:
+def test_publish_extends_history_written_by_another_program() -> None:
     zone = FakeZone()
     zone.put(golden.SHARED_STATE, *golden.CHAIN)
     for each in (golden.ONE_PAGE, golden.SECOND_PAGE):
         zone.put(golden.page_at("prod", each), each)
-    commit = run(Publisher(FakeBackend(zone), PROD).add(some(PROD, [1])))
+    commit = run(Publisher(FakeBackend(zone), PROD).add(make_entries(PROD, [1])))
     assert commit.snapshot is not None
     assert commit.snapshot.sealed.manifest.revision == 4
     assert commit.snapshot.sealed.manifest.previous == golden.sha(golden.THIRD)
     assert [each.name for each in commit.snapshot.entries] == [golden.MAIL[0], f"_dnsweaver.host-001.{ZONE}"]
-    expect_tidy(zone, 1)
+    assert_cleaned_up(zone, 1)
 
 
-RIVALS = {
+AMBIGUOUS_MANIFESTS = {
     AmbiguityReason.COMPETING_CHILDREN: (
         golden.ONE,
         golden.SECOND,
@@ -374,10 +373,10 @@ RIVALS = {
 }
 
 
-@pytest.mark.parametrize(("fault", "manifests"), RIVALS.items(), ids=RIVALS)
+@pytest.mark.parametrize(("reason", "manifests"), AMBIGUOUS_MANIFESTS.items(), ids=AMBIGUOUS_MANIFESTS)
 @pytest.mark.parametrize("enumerates", [True, False])
-def test_an_ambiguous_owner_cannot_publish_and_nobody_deletes(
-    fault: AmbiguityReason, manifests: tuple[bytes, ...], enumerates: bool
+def test_ambiguity_blocks_owners_publish_and_all_deletions(
+    reason: AmbiguityReason, manifests: tuple[bytes, ...], enumerates: bool
 ) -> None:
     zone = FakeZone()
     own = FakeBackend(zone, enumerates)
@@ -387,20 +386,20 @@ def test_an_ambiguous_owner_cannot_publish_and_nobody_deletes(
         zone.put(golden.page_at("prod", each), each)
     before = zone.copy()
     state = run(read_state(own, (PROD,)))
-    assert {each.reason for each in state.ambiguities} == {fault}
+    assert {each.reason for each in state.ambiguities} == {reason}
     assert not state.may_delete
-    with pytest.raises(AmbiguousError, match=fault.value):
+    with pytest.raises(AmbiguousError, match=reason.value):
         run(Publisher(own, PROD).publish(NEW))
     assert zone.texts == before.texts
-    if fault is AmbiguityReason.INVALID_MANIFEST and not enumerates:
-        return  # it may be anybody's
-    commit = run(Publisher(own, TEST).publish(some(TEST, [1])))
-    assert held_among(own) == some(TEST, [1])
-    assert "nothing is deleted" in commit.cleanup.incomplete_reason
+    if reason is AmbiguityReason.INVALID_MANIFEST and not enumerates:
+        return  # An invalid manifest at the shared name could belong to any owner.
+    commit = run(Publisher(own, TEST).publish(make_entries(TEST, [1])))
+    assert other_owner_entries(own) == make_entries(TEST, [1])
+    assert "are blocked by ambiguous ownership" in commit.cleanup.incomplete_reason
     assert all(values <= zone.texts[name] for name, values in before.texts.items())
 
 
-def held_among(one: FakeBackend) -> tuple[Entry, ...]:
+def other_owner_entries(one: FakeBackend) -> tuple[Entry, ...]:
     snapshot = run(read_state(one, (TEST,))).get_snapshot(TEST)
     return snapshot.entries if snapshot is not None else ()
 
@@ -410,106 +409,105 @@ def test_a_manifest_at_the_name_of_another_owner_is_ambiguous_for_both() -> None
     zone.put(golden.state_at("test"), golden.EMPTY)
     for owner in (PROD, TEST):
         with pytest.raises(AmbiguousError, match="the name of another owner"):
-            run(Publisher(FakeBackend(zone), owner).publish(some(owner, [1])))
-    run(Publisher(FakeBackend(zone), OwnerID("third")).publish(some(OwnerID("third"), [1])))
+            run(Publisher(FakeBackend(zone), owner).publish(make_entries(owner, [1])))
+    run(Publisher(FakeBackend(zone), OwnerID("third")).publish(make_entries(OwnerID("third"), [1])))
 
 
-def test_a_replica_that_publishes_meanwhile_is_noticed() -> None:
-    """At any await before the manifest is offered; afterwards the replica's own check notices."""
-    noticed, turns, ended = 0, 0, False
+def test_publish_detects_concurrent_writer_with_same_owner_id() -> None:
+    """A second replica publishes at each suspension point of the first."""
+    noticed, steps, ended = 0, 0, False
     while not ended:
         zone = FakeZone()
         run(Publisher(FakeBackend(zone), PROD).publish(OLD))
         writer = Publisher(FakeBackend(zone), PROD).publish(NEW)
-        ended = run_until(writer, turns)
-        replica = some(PROD, [*range(24), 200])
+        ended = run_until(writer, steps)
+        replica = make_entries(PROD, [*range(24), 200])
         run(Publisher(FakeBackend(zone), PROD).publish(replica))
         try:
             run(writer) if not ended else writer.close()
         except HistoryChangedError:
             noticed += 1
-            assert held(zone) == replica
+            assert published_entries(zone) == replica
         except (BackendError, AmbiguousError):
             pass
-        turns += 1
+        steps += 1
     assert noticed > 4
 
 
-def test_a_replica_that_is_faster_to_publish_the_next_one_is_noticed() -> None:
-    """So is a manifest that nobody understands, and that may be our own."""
+def test_publish_detects_newer_revision_or_invalid_manifest() -> None:
     found: Counter[str] = Counter()
-    turns, ended = 0, False
+    steps, ended = 0, False
     while not ended:
         for junk in (False, True):
             zone = FakeZone()
             run(Publisher(FakeBackend(zone), PROD).publish(OLD))
             writer = Publisher(FakeBackend(zone), PROD).publish(NEW)
-            ended = run_until(writer, turns)
+            ended = run_until(writer, steps)
             if junk:
                 zone.put(golden.state_at("prod"), b"dnsweaver-state=v2:e30")
-            elif held(zone) == NEW:
+            elif published_entries(zone) == NEW:
                 run(Publisher(FakeBackend(zone), PROD).publish(OLD))
             try:
                 run(writer) if not ended else writer.close()
             except OwnershipError as error:
                 found[type(error).__name__ + ("/junk" if junk else "")] += 1
                 found["another"] += "another revision" in str(error)
-        turns += 1
-    assert found["another"], "it is there instead of the one that was published"
+        steps += 1
+    assert found["another"], "the newer revision was never detected"
     assert found["HistoryChangedError/junk"]
 
 
-def test_texts_of_strangers_beside_a_page_hide_nothing_and_stay() -> None:
+def test_unrelated_txt_values_at_page_name_are_preserved() -> None:
     zone = FakeZone()
     commit = run(Publisher(FakeBackend(zone), PROD).publish(OLD))
     assert commit.snapshot is not None
     (page,) = commit.snapshot.pages
     zone.put(golden.page_at("prod", page.value), b"a stranger's", b"zzz")
-    assert held(zone) == OLD
+    assert published_entries(zone) == OLD
     assert run(Publisher(FakeBackend(zone), PROD).publish([])).cleanup.pages == 1
     assert zone.texts[Fqdn(golden.page_at("prod", page.value))] == {b"a stranger's", b"zzz"}
 
 
-def test_a_manifest_at_both_names_is_cleaned_up_at_both() -> None:
+def test_cleanup_deletes_manifest_from_shared_and_per_owner_names() -> None:
     zone = FakeZone()
     run(Publisher(FakeBackend(zone), PROD).publish(OLD))
     zone.put(golden.SHARED_STATE, *zone.texts[Fqdn(golden.state_at("prod"))])
     run(Publisher(FakeBackend(zone), PROD).publish(NEW))
-    assert held(zone) == NEW
+    assert published_entries(zone) == NEW
     assert golden.SHARED_STATE not in zone.names()
-    expect_tidy(zone, 1)
+    assert_cleaned_up(zone, 1)
 
 
-def test_a_listing_with_as_many_manifests_is_another_one() -> None:
+def test_read_state_detects_replaced_manifest() -> None:
     zone = FakeZone()
     zone.put(golden.SHARED_STATE, golden.manifest("one", 1, b"", [], 0))
 
-    def fate(number: int) -> CallOutcome:
+    def outcome(number: int) -> CallOutcome:
         if number == 0:
             zone.texts[Fqdn(golden.SHARED_STATE)] = {golden.manifest("two", 1, b"", [], 0)}
         return CallOutcome.DONE
 
-    assert set(run(read_state(FakeBackend(zone, outcome=fate))).owners) == {"two"}
+    assert set(run(read_state(FakeBackend(zone, outcome=outcome))).owners) == {"two"}
 
 
-def test_claims_that_do_not_fit_are_refused_before_anything_is_written() -> None:
+def test_oversized_snapshot_fails_before_any_write() -> None:
     zone = FakeZone()
     with pytest.raises(SnapshotTooLargeError):
-        run(Publisher(FakeBackend(zone, txt_value_bytes=400), PROD).publish(some(PROD, range(300))))
+        run(Publisher(FakeBackend(zone, txt_value_bytes=400), PROD).publish(make_entries(PROD, range(300))))
     assert zone.names() == []
 
 
-def test_a_listing_that_never_holds_still_is_no_state() -> None:
+def test_read_state_fails_when_manifests_keep_changing() -> None:
     zone = FakeZone()
     one = FakeBackend(zone)
     number = 0
 
-    def fate(_: int) -> CallOutcome:
+    def outcome(_: int) -> CallOutcome:
         nonlocal number
         number += 1
         zone.put(shared_state_name(ZONE), golden.manifest(f"owner-{number}", 1, b"", [], 0))
         return CallOutcome.DONE
 
-    one.outcome = fate
-    with pytest.raises(BackendError, match="came or went"):
+    one.outcome = outcome
+    with pytest.raises(BackendError, match="kept changing"):
         run(read_state(one))

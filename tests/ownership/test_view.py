@@ -1,4 +1,4 @@
-"""Who owns a record set: me, another, nobody, or nobody can tell."""
+"""Tests for looking up record set ownership."""
 
 from __future__ import annotations
 
@@ -40,21 +40,21 @@ def view(content: FakeZone, me: OwnerID = ME) -> ZoneOwnership:
     return run(read_ownership(FakeBackend(content), me))
 
 
-def test_what_i_alone_claim_is_mine_and_may_be_deleted() -> None:
+def test_lookup_returns_self_for_solely_owned_record_set() -> None:
     members = frozenset({Member(A, "192.0.2.1"), Member(A, "192.0.2.2")})
     assert view(zone()).lookup(name("mine"), A) == RecordSetOwnership(OwnerKind.SELF, (), members)
 
 
-def test_another_type_of_the_same_name_is_another_record_set() -> None:
+def test_ownership_is_tracked_per_record_type() -> None:
     assert view(zone()).lookup(name("mine"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED
 
 
-def test_what_another_claims_is_theirs_by_name() -> None:
+def test_lookup_identifies_other_owner() -> None:
     found = view(zone()).lookup(name("theirs"), A)
     assert (found.owner_kind, found.other_owners) == (OwnerKind.OTHER, (OTHER,))
 
 
-def test_what_both_claim_is_mine_and_stays() -> None:
+def test_lookup_separates_members_of_shared_record_set() -> None:
     content = zone()
     run(Publisher(FakeBackend(content), OTHER).add([a(OTHER, "shared", "192.0.2.9")]))
     found = view(content).lookup(name("shared"), A)
@@ -63,32 +63,32 @@ def test_what_both_claim_is_mine_and_stays() -> None:
     assert found.foreign_members == {Member(A, "192.0.2.1"), Member(A, "192.0.2.9")}
 
 
-def test_what_nobody_claims_is_nobodys() -> None:
+def test_lookup_returns_unowned_without_entries() -> None:
     found = view(zone()).lookup(name("free"), A)
     assert found.owner_kind is OwnerKind.UNOWNED
 
 
-def test_a_marker_in_the_zone_claims_like_an_entry() -> None:
+def test_legacy_marker_establishes_ownership() -> None:
     found = view(zone()).lookup(name("marked"), A)
     assert (found.owner_kind, found.other_owners) == (OwnerKind.OTHER, (OwnerID("third"),))
     assert view(zone(), OwnerID("third")).lookup(name("marked"), A).owner_kind is OwnerKind.SELF
 
 
-def test_a_marker_that_tells_no_record_makes_its_name_ambiguous() -> None:
+def test_unversioned_marker_makes_name_ambiguous() -> None:
     for kind in MemberType:
         found = view(zone()).lookup(name("old"), kind)
         assert found.owner_kind is OwnerKind.AMBIGUOUS
-        assert "a marker of 'test' does not tell which record" in found.ambiguity
+        assert "a marker of 'test' does not identify a record" in found.ambiguity
 
 
-def test_my_own_unclear_marker_is_no_reason_to_delete() -> None:
+def test_own_unversioned_marker_is_ambiguous() -> None:
     content = zone()
     content.put(f"_dnsweaver.mine.{ZONE}", b"heritage=dnsweaver,instance=prod")
     found = view(content).lookup(name("mine"), A)
     assert (found.owner_kind, found.ambiguity != "") == (OwnerKind.SELF, True)
 
 
-def test_an_owner_that_cannot_be_told_freezes_deletions_and_nothing_else() -> None:
+def test_corrupt_snapshot_blocks_deletions_but_keeps_known_owners() -> None:
     content = zone()
     content.put(golden.state_at("third"), golden.manifest("third", 1, b"", [golden.LEGACY_PAGE], 1))
     found = view(content)
@@ -113,19 +113,19 @@ def test_an_owner_that_cannot_be_told_freezes_deletions_and_nothing_else() -> No
         (MemberType.NS, "bücher.example.com"),
     ],
 )
-def test_a_claim_to_what_no_record_can_be_is_a_reason_to_keep_the_record_set(kind: MemberType, target: str) -> None:
+def test_invalid_record_data_makes_record_set_ambiguous(kind: MemberType, target: str) -> None:
     content = FakeZone()
     run(Publisher(FakeBackend(content), OTHER).publish([build_entry(OTHER, name("www"), Member(kind, target))]))
     found = view(content).lookup(name("www"), kind)
     assert found.owner_kind is OwnerKind.OTHER
-    assert f"found {target!r} claimed by 'test', which no such record can be" in found.ambiguity
+    assert f"owner 'test' has invalid data {target!r}" in found.ambiguity
     assert view(content).lookup(name("www"), MemberType.TXT).owner_kind is OwnerKind.UNOWNED, (
-        "other record sets are as clear as before"
+        "other record sets must be unaffected"
     )
     assert view(content).may_delete
 
 
-def test_what_a_record_can_be_is_clear() -> None:
+def test_non_canonical_record_data_is_valid() -> None:
     targets = {
         A: ("192.0.2.1", " 192.0.2.1 "),
         MemberType.AAAA: ("2001:DB8::1",),
@@ -138,15 +138,15 @@ def test_what_a_record_can_be_is_clear() -> None:
     assert all(Member(kind, target).is_valid for kind, found in targets.items() for target in found)
 
 
-def test_my_record_sets_are_listed() -> None:
+def test_owned_keys_lists_own_record_sets() -> None:
     assert view(zone()).owned_keys() == {(name("mine"), A), (name("shared"), A)}
 
 
-def test_the_others_are_listed() -> None:
+def test_other_owners_includes_legacy_marker_owners() -> None:
     assert view(zone()).other_owners() == (OTHER, OwnerID("third"))
 
 
-def test_my_claims_to_a_record_set_are_what_to_withdraw() -> None:
+def test_removing_own_entries_leaves_record_set_unowned() -> None:
     content = zone()
     claims = view(content).own_entries(name("mine"), A)
     assert claims == (a(ME, "mine"), a(ME, "mine", "192.0.2.2"))
@@ -155,7 +155,7 @@ def test_my_claims_to_a_record_set_are_what_to_withdraw() -> None:
     assert view(content).own_entries(name("theirs"), A) == ()
 
 
-def test_without_enumeration_the_markers_of_the_names_asked_about_are_looked_at() -> None:
+def test_markers_are_read_by_name_when_backend_cannot_list() -> None:
     content = zone()
     backend = FakeBackend(content, enumerates=False)
     assert (

@@ -1,4 +1,4 @@
-"""A write that is not read back has an outcome that nobody knows."""
+"""Tests for write verification."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from zonemodel.name import Fqdn
 NAME = Fqdn("_dnsweaver-state.example.com")
 
 
-class DeafZone:
-    """Takes every write and tells nothing afterwards."""
+class WriteOnlyZone:
+    """A backend that accepts all writes and fails all reads."""
 
     zone = Fqdn("example.com")
     txt_value_bytes = len(TEXT)
     enumerates = False
 
-    def __init__(self, trouble: Exception) -> None:
-        self.trouble = trouble
+    def __init__(self, error: Exception) -> None:
+        self.error = error
         self.written: list[bytes] = []
 
     async def read_txt(self, name: Fqdn) -> frozenset[bytes]:
-        raise self.trouble
+        raise self.error
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         self.written.append(value)
@@ -36,12 +36,12 @@ class DeafZone:
 
 
 @pytest.mark.parametrize(
-    "trouble", [UnavailableError("no answer"), RejectedError("not for you")], ids=["silence", "refusal"]
+    "error", [UnavailableError("no answer"), RejectedError("not for you")], ids=["timeout", "rejected"]
 )
-async def test_a_failed_read_back_is_no_failed_write(trouble: Exception) -> None:
-    zone = DeafZone(trouble)
+async def test_write_outcome_is_unknown_when_read_back_fails(error: Exception) -> None:
+    zone = WriteOnlyZone(error)
     with pytest.raises(OutcomeUnknownError, match="not read back"):
-        await add_and_verify(zone, NAME, b"value", ())  # type: ignore[arg-type] # all of a backend that a write needs
+        await add_and_verify(zone, NAME, b"value", ())  # type: ignore[arg-type]  # partial backend
     with pytest.raises(OutcomeUnknownError, match="not read back"):
-        await delete_and_verify(zone, NAME, b"value")  # type: ignore[arg-type] # all of a backend that a write needs
+        await delete_and_verify(zone, NAME, b"value")  # type: ignore[arg-type]  # partial backend
     assert zone.written == [b"value", b"value"]

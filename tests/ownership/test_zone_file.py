@@ -1,4 +1,4 @@
-"""Ownership in a master file: what is written, and what is left alone."""
+"""Tests for the master file backend."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def some(owner: OwnerID, count: int) -> tuple[Entry, ...]:
     return sorted_entries(build_entry(owner, Fqdn(f"host-{number}.example.com"), member) for number in range(count))
 
 
-def test_snapshots_are_kept_in_the_file(path: Path) -> None:
+def test_snapshot_is_persisted_in_zone_file(path: Path) -> None:
     backend = open_zone_file(path)
     assert backend.zone == "example.com"
     run(Publisher(backend, PROD).publish(some(PROD, 500)))
@@ -61,26 +61,26 @@ def test_snapshots_are_kept_in_the_file(path: Path) -> None:
     assert state.owners[PROD].snapshot.entries == some(PROD, 500)
 
 
-def test_the_rest_of_the_zone_stays_and_the_serial_goes_on(path: Path) -> None:
+def test_write_preserves_other_records_and_increments_serial(path: Path) -> None:
     before = read_zone_file(path, None)
     run(Publisher(open_zone_file(path), PROD).publish(some(PROD, 1)))
     after = read_zone_file(path, None)
     kept = [each for each in before.rrsets if each.rdtype != 6]
     assert {(each.owner, each.rdtype) for each in kept} < {(each.owner, each.rdtype) for each in after.rrsets}
     soa = next(each for each in after.rrsets if each.rdtype == 6)
-    assert int.from_bytes(soa.rdatas[0][-20:-16], "big") == 1, "from 4294967295, two writes on"
+    assert int.from_bytes(soa.rdatas[0][-20:-16], "big") == 1, "two writes should wrap the serial to 1"
     assert stat.S_IMODE(path.stat().st_mode) == 0o640
     assert [each.name for each in path.parent.iterdir()] == ["zone"]
 
 
-def test_a_repeated_write_leaves_the_file_alone(path: Path) -> None:
+def test_repeated_publish_does_not_rewrite_file(path: Path) -> None:
     run(Publisher(open_zone_file(path), PROD).publish(some(PROD, 1)))
     before = path.stat()
     run(Publisher(open_zone_file(path), PROD).publish(some(PROD, 1)))
     assert (path.stat().st_ino, path.stat().st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
 
 
-async def test_owners_write_at_once(path: Path) -> None:
+async def test_owners_can_publish_concurrently(path: Path) -> None:
     owners = [OwnerID(name) for name in "abcd"]
     await asyncio.gather(*(Publisher(open_zone_file(path), owner).publish(some(owner, 30)) for owner in owners))
     state = await read_state(open_zone_file(path))
@@ -99,7 +99,7 @@ def test_markers_are_migrated_and_restored(path: Path) -> None:
     assert "_dnsweaver-state" not in path.read_text()
 
 
-def test_a_value_is_added_only_to_what_was_seen(path: Path) -> None:
+def test_add_conflicts_when_read_is_stale(path: Path) -> None:
     backend = open_zone_file(path)
     name = Fqdn("_dnsweaver.old.example.com")
     with pytest.raises(ConflictError):
@@ -107,7 +107,7 @@ def test_a_value_is_added_only_to_what_was_seen(path: Path) -> None:
     assert len(run(backend.read_txt(name))) == 1
 
 
-def test_a_signed_zone_is_read_and_not_written(path: Path) -> None:
+def test_signed_zone_is_read_only(path: Path) -> None:
     signature = "www IN RRSIG A 13 3 300 20300101000000 20200101000000 1 example.com. AAAA\n"
     path.write_text(TEXT + signature)
     backend = open_zone_file(path)
@@ -117,7 +117,7 @@ def test_a_signed_zone_is_read_and_not_written(path: Path) -> None:
     assert path.read_text() == TEXT + signature
 
 
-def test_a_file_that_cannot_be_read_is_unavailable_never_empty(path: Path) -> None:
+def test_unreadable_file_raises_unavailable_error(path: Path) -> None:
     backend = open_zone_file(path)
     path.write_text(TEXT + "www IN A not-an-address\n")
     with pytest.raises(UnavailableError, match="not-an-address"):

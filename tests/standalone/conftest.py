@@ -1,6 +1,6 @@
-"""The API under test: a server of this repository for each test, or a real one that DNS_API_KUBE_URL names.
+"""Fixtures that test an embedded API server, or the real one at DNS_API_KUBE_URL.
 
-Every test has a namespace and a group of its own, so that one server can serve them all.
+Each test gets its own namespace and API group, so tests can share a real server.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")
 
 @pytest.fixture
 async def embedded(tmp_path: Path) -> AsyncIterator[ApiServer | None]:
-    """An embedded server, or None when a real one is tested."""
+    """Start an embedded server, or yield None when testing a real one."""
     if REAL_URL:
         yield None
         return
@@ -35,15 +35,14 @@ async def embedded(tmp_path: Path) -> AsyncIterator[ApiServer | None]:
 
 @pytest.fixture
 def server(embedded: ApiServer | None) -> ApiServer:
-    """The embedded server; tests that look into it are not for a real one."""
+    """Return the embedded server, skipping the test when it runs against a real one."""
     if embedded is None:
-        pytest.skip("this test looks into the embedded server")
+        pytest.skip("requires the embedded API server")
     return embedded
 
 
 @pytest.fixture
 async def rest(embedded: ApiServer | None) -> AsyncIterator[RestClient]:
-    """A client of the API under test."""
     url = REAL_URL if embedded is None else embedded.url
     headers = {"Authorization": f"Bearer {REAL_TOKEN}"} if REAL_TOKEN else {}
     connector = aiohttp.TCPConnector(ssl=_insecure_ssl_context() if url.startswith("https:") else True)
@@ -53,7 +52,6 @@ async def rest(embedded: ApiServer | None) -> AsyncIterator[RestClient]:
 
 @pytest.fixture
 async def namespace(rest: RestClient) -> str:
-    """A fresh namespace."""
     name = f"test-{secrets.token_hex(4)}"
     manifest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
     (await rest.post(NAMESPACES, manifest)).ok()
@@ -62,7 +60,7 @@ async def namespace(rest: RestClient) -> str:
 
 @pytest.fixture
 async def widgets(rest: RestClient, namespace: str) -> AsyncIterator[Widgets]:
-    """The kind Widget, served."""
+    """Install the Widget CRD and wait until it is served."""
     kind = Widgets(group=f"g{secrets.token_hex(4)}.example.com", namespace=namespace)
     (await rest.post(CRDS, kind.crd)).ok()
     await rest.wait_until(kind.path, lambda reply: reply.code == 200)
@@ -86,7 +84,7 @@ async def _backdate(rest: RestClient, kind: Widgets) -> None:
 
 
 async def force_delete_crd(rest: RestClient, kind: Widgets) -> None:
-    """Delete the kind with all its objects, whatever holds them: a real server waits for each for a long time."""
+    """Remove finalizers from all of the CRD's objects, then delete it. Otherwise deletion stalls on a real server."""
     listed = await rest.get(kind.all_namespaces_path)
     for item in listed.body["items"] if listed.code == 200 else ():
         path = f"/apis/{kind.api_version}/namespaces/{item['metadata']['namespace']}/{kind.plural}"
@@ -95,7 +93,7 @@ async def force_delete_crd(rest: RestClient, kind: Widgets) -> None:
 
 
 def _insecure_ssl_context() -> ssl.SSLContext:
-    """A real server in a test has a certificate of its own making."""
+    """Return a TLS context that accepts a test cluster's self-signed certificate."""
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

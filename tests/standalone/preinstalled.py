@@ -1,4 +1,4 @@
-"""An API on which things are installed already, for tests that begin there: installing takes longer than most of them."""
+"""An API server that starts from a cached data directory, to avoid reinstalling CRDs in every test."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _templates: dict[Installer, Path] = {}
 
 @asynccontextmanager
 async def preinstalled_api(data_dir: Path, installer: Installer = install) -> AsyncIterator[ApiServer]:
-    """Run an API on a fresh data directory to which `how` has written; it writes once a process, and its data is copied from then on."""
+    """Run an API server on a copy of the data that `installer` wrote. Each installer runs once per process."""
     if installer not in _templates:
         _templates[installer] = await _build_template(installer)
     shutil.copytree(_templates[installer], data_dir, dirs_exist_ok=True)

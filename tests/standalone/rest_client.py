@@ -1,4 +1,4 @@
-"""A plain HTTP client of the Kubernetes API for tests: paths and JSON in, codes and JSON out."""
+"""A minimal Kubernetes HTTP client for tests."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import orjson
 import pytest
 
 TIMEOUT_S = 90.0 if os.environ.get("DNS_API_KUBE_URL") else 60.0
-"""A real garbage collector takes half a minute to notice a new kind."""
+"""A real garbage collector can take 30 seconds to discover a new kind."""
 
 JSON = "application/json"
 JSON_PATCH = "application/json-patch+json"
@@ -28,7 +28,7 @@ APPLY_PATCH = "application/apply-patch+yaml"
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """An answer; `body` is decoded when it is JSON, and the text otherwise."""
+    """An HTTP response. `body` is decoded JSON, or text for other media types."""
 
     code: int
     body: Any
@@ -36,12 +36,12 @@ class Response:
     warnings: tuple[str, ...] = ()
 
     def ok(self) -> Any:
-        """The body of a success."""
+        """Assert that the request succeeded and return the body."""
         assert self.code in (200, 201), f"{self.code}: {self.body}"
         return self.body
 
     def assert_error(self, code: int, reason: str) -> str:
-        """The message of a refusal with this code and reason."""
+        """Assert that the response is a Status with this code and reason, and return its message."""
         assert (self.code, self.body.get("reason")) == (code, reason), f"{self.code}: {self.body}"
         assert (self.body["kind"], self.body["apiVersion"], self.body["status"]) == ("Status", "v1", "Failure")
         assert self.body["code"] == code
@@ -58,13 +58,13 @@ def authenticated_session(data_dir: Path) -> aiohttp.ClientSession:
 
 
 class WatchStream:
-    """The events of one watch, read one at a time."""
+    """A reader for watch events."""
 
     def __init__(self, response: aiohttp.ClientResponse) -> None:
         self._response = response
 
     async def next(self) -> tuple[str, Any]:
-        """The type and object of the next event; fails when none comes."""
+        """Return the next event's type and object, or fail on timeout."""
         line = await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S)
         assert line, "the stream ended"
         if b"storage feature RequestWatchProgress is disabled" in line:
@@ -73,7 +73,7 @@ class WatchStream:
         return event["type"], event["object"]
 
     async def names(self, count: int) -> list[tuple[str, str]]:
-        """The types and object names of the next events."""
+        """Return (event type, object name) for the next `count` events."""
         found = [await self.next() for _ in range(count)]
         return [(event_type, obj["metadata"]["name"]) for event_type, obj in found]
 
@@ -86,12 +86,12 @@ class WatchStream:
         return count
 
     async def wait_closed(self) -> None:
-        """Wait for the server to end the stream; fails when it says anything more."""
+        """Assert that the server closes the stream without sending more events."""
         assert await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S) == b""
 
 
 class RestClient:
-    """One API server as a client sees it."""
+    """A client that sends raw requests to one API server."""
 
     def __init__(self, session: aiohttp.ClientSession, url: str) -> None:
         self._session = session
@@ -125,14 +125,14 @@ class RestClient:
                 yield WatchStream(response)
             finally:
                 if response.connection is not None and response.connection.transport is not None:
-                    response.connection.transport.abort()  # a farewell in TLS waits for a peer that goes on talking
+                    response.connection.transport.abort()  # A graceful TLS shutdown would wait for the stream to end.
 
     async def wait_deleted(self, path: str) -> None:
-        """Wait until the object is not there any more."""
+        """Poll until the path returns 404."""
         await self.wait_until(path, lambda reply: reply.code == 404)
 
     async def wait_until(self, path: str, predicate: Any) -> Any:
-        """Read until `holds(reply)`; return the body. Fails when that does not come true."""
+        """Poll until the response satisfies `predicate`, and return its body."""
         async with asyncio.timeout(TIMEOUT_S):
             while True:
                 reply = await self.get(path)

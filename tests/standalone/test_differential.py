@@ -1,7 +1,7 @@
-"""The same random requests to the embedded API and to a real one, which DNS_API_KUBE_PROGRAMS names the programs of.
+"""Differential tests that send the same random requests to the embedded API and to kube-apiserver.
 
-Compared are codes, reasons, the fields that refusals name, warnings and objects with their owners of fields. Not compared are what each API
-makes up by itself, the words of messages, and the order of causes and of managers, which goes by the second.
+They compare status codes, reasons, error fields, warnings and objects, ignoring generated values, message text,
+and the order of causes and managers. DNS_API_KUBE_PROGRAMS locates the Kubernetes binaries.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ ROUNDS = 1_000
 WIDGETS = Widgets("differential.example.com", "default")
 NAMES = ("a", "b")
 POINTERS = ("/spec/size", "/spec/tags", "/spec/tags/0", "/spec/tags/-", "/spec/parts/0/weight", "/spec/none", "/spec")
-OWN_WORDS = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time"}
+GENERATED_FIELDS = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time"}
 UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 @pytest.fixture
-async def both(tmp_path: Path) -> AsyncIterator[tuple[RestClient, RestClient]]:
-    """A real API and an embedded one."""
+async def clients(tmp_path: Path) -> AsyncIterator[tuple[RestClient, RestClient]]:
+    """Provide clients for a real and an embedded API server."""
     with run_control_plane(binary_dir() or tmp_path, tmp_path) as plane:
         async with (
             InsecureApiServer(tmp_path / "data") as server,
@@ -59,7 +59,7 @@ async def client(url: str, token: str) -> AsyncIterator[RestClient]:
 
 
 class Requests:
-    """A stream of requests that is the same for the same seed."""
+    """A seeded generator of random requests."""
 
     def __init__(self, seed: int) -> None:
         self._random = random.Random(seed)
@@ -68,7 +68,7 @@ class Requests:
         ]  # fmt: skip
 
     def next(self) -> tuple[str, str, Any, dict[str, str]]:
-        """A verb, the name of an object with what follows it, a body, and a query."""
+        """Return (verb, object or subresource path, body, query)."""
         verb, where, body, query = self._random.choice(self._verbs)(self._random.choice(NAMES))
         if verb != "delete":
             query["fieldManager"] = self._random.choice(("one", "two", "three"))
@@ -80,12 +80,12 @@ class Requests:
         return "post", "", self._widget(name), {}
 
     def _put(self, name: str) -> tuple[str, str, Any, dict[str, str]]:
-        where, body = self._somewhere(name)
+        where, body = self._choose_target(name)
         body["metadata"]["resourceVersion"] = self._random.choice(("current", "current", "current", "1", ""))
         return "put", where, body, {}
 
     def _merge(self, name: str) -> tuple[str, str, Any, dict[str, str]]:
-        where, widget = self._somewhere(name)
+        where, widget = self._choose_target(name)
         body = {key: value for key, value in widget.items() if key in ("spec", "status") and self._maybe(0.8)}
         return MERGE_PATCH, where, body, {}
 
@@ -95,14 +95,14 @@ class Requests:
 
     def _apply(self, name: str) -> tuple[str, str, Any, dict[str, str]]:
         query = {"force": "true"} if self._maybe(0.5) else {}
-        where, body = self._somewhere(name)
+        where, body = self._choose_target(name)
         return APPLY_PATCH, where, body, query
 
     def _delete(self, name: str) -> tuple[str, str, Any, dict[str, str]]:
         return "delete", name, None, {}
 
-    def _somewhere(self, name: str) -> tuple[str, dict[str, Any]]:
-        """Mostly the object itself; a real API notes no owner of a status whose spec, which it passes over, has wrong types."""
+    def _choose_target(self, name: str) -> tuple[str, dict[str, Any]]:
+        """Choose the object or its status. Status writes get a valid spec, or kube-apiserver skips field tracking."""
         widget = self._widget(name)
         if self._maybe(0.8):
             return name, widget
@@ -114,16 +114,16 @@ class Requests:
         return {"op": kind, "path": self._random.choice(POINTERS)} | ({} if kind == "remove" else {"value": value})
 
     def _widget(self, name: str) -> dict[str, Any]:
-        some = self._random
-        spec: dict[str, Any] = {"size": some.choice((1, 2, 3, 0, "x"))} if self._maybe(0.8) else {}
-        spec |= {"color": some.choice(("red", "blue", "pink", None))} if self._maybe(0.4) else {}
-        spec |= {"tags": some.sample("abcd", some.randint(0, 3))} if self._maybe(0.4) else {}
-        spec |= {"parts": [self._part() for _ in range(some.randint(0, 3))]} if self._maybe(0.4) else {}
-        spec |= {"frozen": some.choice(("1", "1", "2"))} if self._maybe(0.2) else {}
+        rng = self._random
+        spec: dict[str, Any] = {"size": rng.choice((1, 2, 3, 0, "x"))} if self._maybe(0.8) else {}
+        spec |= {"color": rng.choice(("red", "blue", "pink", None))} if self._maybe(0.4) else {}
+        spec |= {"tags": rng.sample("abcd", rng.randint(0, 3))} if self._maybe(0.4) else {}
+        spec |= {"parts": [self._part() for _ in range(rng.randint(0, 3))]} if self._maybe(0.4) else {}
+        spec |= {"frozen": rng.choice(("1", "1", "2"))} if self._maybe(0.2) else {}
         metadata: dict[str, Any] = {}
-        metadata |= {"labels": {key: some.choice("12") for key in some.sample("pq", 1)}} if self._maybe(0.3) else {}
-        metadata |= {"finalizers": some.sample(["a.b/c", "a.b/d"], some.randint(0, 2))} if self._maybe(0.2) else {}
-        status = {"status": {"seen": some.randint(1, 3), "note": some.choice("xy")}} if self._maybe(0.3) else {}
+        metadata |= {"labels": {key: rng.choice("12") for key in rng.sample("pq", 1)}} if self._maybe(0.3) else {}
+        metadata |= {"finalizers": rng.sample(["a.b/c", "a.b/d"], rng.randint(0, 2))} if self._maybe(0.2) else {}
+        status = {"status": {"seen": rng.randint(1, 3), "note": rng.choice("xy")}} if self._maybe(0.3) else {}
         return WIDGETS.make(name, metadata=metadata) | {"spec": spec} | status
 
     def _part(self) -> dict[str, Any]:
@@ -135,7 +135,7 @@ class Requests:
 
 
 async def send(rest: RestClient, request: tuple[str, str, Any, dict[str, str]]) -> Response:
-    """Send it, with the resourceVersion that this API gave to the object."""
+    """Send a request, replacing the "current" placeholder with this server's resourceVersion."""
     verb, where, body, query = request
     path = f"{WIDGETS.path}/{where}".rstrip("/")
     if verb == "post":
@@ -152,25 +152,27 @@ async def send(rest: RestClient, request: tuple[str, str, Any, dict[str, str]]) 
 
 
 def comparable(reply: Response) -> Any:
-    """What both have to say alike."""
+    """Return the parts of a response that must match between the servers."""
     if reply.body.get("kind") != "Status":
-        return reply.code, reply.warnings, own_words_out(reply.body)
+        return reply.code, reply.warnings, strip_generated_fields(reply.body)
     causes = (reply.body.get("details") or {}).get("causes") or ()
     return reply.code, reply.body.get("reason"), sorted({cause.get("field", "") for cause in causes})
 
 
-def own_words_out(value: Any) -> Any:
+def strip_generated_fields(value: Any) -> Any:
     if isinstance(value, dict):
-        return {name: "" if name in OWN_WORDS else own_words_out(member) for name, member in value.items()}
+        return {
+            name: "" if name in GENERATED_FIELDS else strip_generated_fields(member) for name, member in value.items()
+        }
     if isinstance(value, list) and value and isinstance(value[0], dict) and "fieldsV1" in value[0]:
         value = sorted(value, key=lambda entry: (entry["manager"], entry["operation"], entry.get("subresource", "")))
     if isinstance(value, list):
-        return [own_words_out(item) for item in value]
+        return [strip_generated_fields(item) for item in value]
     return UID.sub("", value) if isinstance(value, str) else value
 
 
-def left_null(request: tuple[str, str, Any, dict[str, str]], real: Response) -> bool:
-    """Whether a real API refuses the null that it left itself where an apply took the last member of a list or map away."""
+def rejected_pruned_null(request: tuple[str, str, Any, dict[str, str]], real: Response) -> bool:
+    """Detect a kube-apiserver quirk: apply prunes an emptied container to null, which then fails validation."""
     return (
         request[0] == APPLY_PATCH
         and real.code == 422
@@ -179,32 +181,32 @@ def left_null(request: tuple[str, str, Any, dict[str, str]], real: Response) -> 
     )
 
 
-async def forget(rest: RestClient, name: str) -> None:
+async def force_delete(rest: RestClient, name: str) -> None:
     await rest.patch(WIDGETS.object_path(name), {"metadata": {"finalizers": None}})
     await rest.delete(WIDGETS.object_path(name))
     await rest.wait_deleted(WIDGETS.object_path(name))
 
 
-def unequal(real: Any, embedded: Any, where: str = "") -> Iterator[str]:
-    """One line for each place at which they differ."""
+def iter_differences(real: Any, embedded: Any, where: str = "") -> Iterator[str]:
+    """Yield a description of each difference."""
     if isinstance(real, dict) and isinstance(embedded, dict):
         for name in sorted(real.keys() | embedded.keys()):
-            yield from unequal(real.get(name), embedded.get(name), f"{where}.{name}")
+            yield from iter_differences(real.get(name), embedded.get(name), f"{where}.{name}")
     elif isinstance(real, list | tuple) and isinstance(embedded, list | tuple) and len(real) == len(embedded):
         for index, (one, other) in enumerate(zip(real, embedded, strict=True)):
-            yield from unequal(one, other, f"{where}[{index}]")
+            yield from iter_differences(one, other, f"{where}[{index}]")
     elif real != embedded:
-        yield f"{where}: {real!r} is {embedded!r} here"
+        yield f"{where}: real {real!r}, embedded {embedded!r}"
 
 
 @pytest.mark.parametrize("seed", [1, 2])
-async def test_both_answer_alike(both: tuple[RestClient, RestClient], seed: int) -> None:
+async def test_embedded_api_matches_kube_apiserver(clients: tuple[RestClient, RestClient], seed: int) -> None:
     requests = Requests(seed)
     for number in range(ROUNDS):
         request = requests.next()
-        real, embedded = await asyncio.gather(*(send(rest, request) for rest in both))
-        if left_null(request, real):
-            await asyncio.gather(*(forget(rest, name) for rest in both for name in NAMES))
+        real, embedded = await asyncio.gather(*(send(rest, request) for rest in clients))
+        if rejected_pruned_null(request, real):
+            await asyncio.gather(*(force_delete(rest, name) for rest in clients for name in NAMES))
             continue
-        found = list(unequal(comparable(real), comparable(embedded)))
+        found = list(iter_differences(comparable(real), comparable(embedded)))
         assert not found, f"request {number}: {request}\n" + "\n".join(found)

@@ -1,4 +1,4 @@
-"""Discovery documents: what clients learn about the served resources."""
+"""Tests for API discovery documents."""
 
 import pytest
 
@@ -89,18 +89,18 @@ def test_the_core_group_is_under_api_and_the_others_under_apis() -> None:
     }
 
 
-def test_a_group_has_a_document_of_its_own() -> None:
+def test_api_group_document_describes_served_group() -> None:
     document = build_api_group(RESOURCES, "coordination.k8s.io")
     assert document is not None
     assert (document["kind"], document["name"]) == ("APIGroup", "coordination.k8s.io")
 
 
-@pytest.mark.parametrize("group", ["", "nobody.example.com"])
-def test_a_group_that_nothing_is_in_has_no_document(group: str) -> None:
+@pytest.mark.parametrize("group", ["", "unknown.example.com"])
+def test_unknown_group_has_no_document(group: str) -> None:
     assert build_api_group(RESOURCES, group) is None
 
 
-def test_a_resource_list_names_resources_and_their_status() -> None:
+def test_resource_list_includes_status_subresource() -> None:
     document = build_resource_list(RESOURCES, "stable.example.com/v1")
     assert document is not None
     assert document["groupVersion"] == "stable.example.com/v1"
@@ -117,11 +117,11 @@ def test_a_resource_list_names_resources_and_their_status() -> None:
     )
 
 
-def test_a_version_that_nothing_has_has_no_resource_list() -> None:
+def test_unknown_version_has_no_resource_list() -> None:
     assert build_resource_list(RESOURCES, "stable.example.com/v2") is None
 
 
-def test_a_review_can_only_be_created_and_is_not_stored() -> None:
+def test_review_is_create_only_without_storage_hash() -> None:
     document = build_resource_list(RESOURCES, "authorization.k8s.io/v1")
     assert document is not None
     (review,) = document["resources"]
@@ -129,7 +129,7 @@ def test_a_review_can_only_be_created_and_is_not_stored() -> None:
     assert "storageVersionHash" not in review
 
 
-def test_the_aggregated_form_says_the_same_as_the_legacy_form() -> None:
+def test_aggregated_discovery_matches_legacy_discovery() -> None:
     items = [
         *build_aggregated_discovery(RESOURCES, core=True)["items"],
         *build_aggregated_discovery(RESOURCES, core=False)["items"],
@@ -154,7 +154,7 @@ def test_the_aggregated_form_says_the_same_as_the_legacy_form() -> None:
     assert aggregated == legacy
 
 
-def test_the_aggregated_form_keeps_the_groups_apart_by_path() -> None:
+def test_aggregated_discovery_separates_core_and_named_groups() -> None:
     assert [each["metadata"].get("name") for each in build_aggregated_discovery(RESOURCES, core=True)["items"]] == [
         None
     ]
@@ -165,7 +165,7 @@ def test_the_aggregated_form_keeps_the_groups_apart_by_path() -> None:
     assert scopes == {"namespaces": "Cluster", "secrets": "Namespaced"}
 
 
-def test_the_version_is_one_that_clients_can_compare() -> None:
+def test_git_version_matches_major_and_minor() -> None:
     info = version_info()
     assert info["gitVersion"].startswith(f"v{info['major']}.{info['minor']}.")
     assert info["platform"].count("/") == 1

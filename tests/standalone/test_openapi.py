@@ -1,4 +1,4 @@
-"""OpenAPI documents: what clients validate, explain and merge by."""
+"""Tests for OpenAPI v2 and v3 documents."""
 
 import dataclasses
 from collections.abc import Iterator
@@ -95,7 +95,7 @@ def kinds_of(components: dict[str, Any]) -> dict[str, str]:
     }
 
 
-def test_the_index_names_every_group_version_once() -> None:
+def test_index_lists_each_group_version_once() -> None:
     paths = v3_index(EVERYTHING)["paths"]
     assert "api/v1" in paths
     assert "apis/stable.example.com/v1" in paths
@@ -104,7 +104,7 @@ def test_the_index_names_every_group_version_once() -> None:
     assert url.startswith("/openapi/v3/api/v1?hash=")
 
 
-def test_a_hash_changes_with_the_document_and_only_then() -> None:
+def test_hash_changes_only_when_document_changes() -> None:
     before = v3_index(EVERYTHING)["paths"]
     longer = {**CRON_SCHEMA, "description": "Changed."}
     changed = [dataclasses.replace(CRON, schema=longer), *EVERYTHING[1:]]
@@ -113,18 +113,18 @@ def test_a_hash_changes_with_the_document_and_only_then() -> None:
     assert v3_index(list(reversed(EVERYTHING)))["paths"] == before
 
 
-def test_a_group_version_that_nothing_has_has_no_document() -> None:
+def test_unknown_group_version_has_no_document() -> None:
     assert v3_document("stable.example.com/v2", EVERYTHING) is None
 
 
 @pytest.mark.parametrize("group_version", sorted({resource.api_version for resource in EVERYTHING}))
-def test_every_reference_leads_to_a_component(group_version: str) -> None:
+def test_all_schema_references_resolve(group_version: str) -> None:
     made = document(group_version)
     names = {f"#/components/schemas/{name}" for name in made["components"]["schemas"]}
     assert set(references(made)) <= names
 
 
-def test_a_custom_kind_is_published_with_its_own_fields_and_the_shared_metadata() -> None:
+def test_custom_resource_schema_includes_spec_and_object_meta() -> None:
     components = document("stable.example.com/v1")["components"]["schemas"]
     kind = components["com.example.stable.v1.CronTab"]
     assert kind["x-kubernetes-group-version-kind"] == [
@@ -164,7 +164,7 @@ def test_cluster_scoped_kinds_have_no_namespace_in_their_path() -> None:
     assert sorted(paths) == ["/api/v1/namespaces/{name}"]
 
 
-def test_lists_of_built_in_kinds_say_how_strategic_patches_merge_them() -> None:
+def test_service_ports_declare_patch_merge_key() -> None:
     service = get_builtin_schema("", "v1", "Service")
     assert service is not None
     ports = service["properties"]["spec"]["properties"]["ports"]
@@ -172,7 +172,7 @@ def test_lists_of_built_in_kinds_say_how_strategic_patches_merge_them() -> None:
 
 
 @pytest.mark.parametrize(("group", "kind"), BUILT_IN_KINDS)
-def test_a_built_in_kind_is_described_to_the_last_field(group: str, kind: str) -> None:
+def test_every_builtin_field_has_description(group: str, kind: str) -> None:
     schema = get_builtin_schema(group, "v1", kind)
     assert schema is not None
     assert list(undescribed(schema, kind)) == []
@@ -187,16 +187,16 @@ def undescribed(schema: Any, path: str) -> Iterator[str]:
         yield from undescribed(schema["items"], f"{path}[]")
 
 
-def test_an_unknown_kind_has_no_schema_and_is_published_as_any_content() -> None:
+def test_kind_without_schema_preserves_unknown_fields() -> None:
     assert get_builtin_schema("", "v1", "Pod") is None
-    assert get_builtin_schema("nobody.example.com", "v1", "Thing") is None
-    thing = Resource("nobody.example.com", "v1", "things", "thing", "Thing", "ThingList", True, custom=True)
-    components = document("nobody.example.com/v1", [thing])["components"]["schemas"]
-    assert components["com.example.nobody.v1.Thing"]["x-kubernetes-preserve-unknown-fields"] is True
+    assert get_builtin_schema("unknown.example.com", "v1", "Thing") is None
+    thing = Resource("unknown.example.com", "v1", "things", "thing", "Thing", "ThingList", True, custom=True)
+    components = document("unknown.example.com/v1", [thing])["components"]["schemas"]
+    assert components["com.example.unknown.v1.Thing"]["x-kubernetes-preserve-unknown-fields"] is True
 
 
 def wire(body: int | bytes) -> dict[int, list[int | bytes]]:
-    """The fields of a message by number."""
+    """Decode a protobuf message into lists of values by field number."""
     assert isinstance(body, bytes)
     found: dict[int, list[int | bytes]] = {}
     for number, value in iter_fields(body):
@@ -205,12 +205,12 @@ def wire(body: int | bytes) -> dict[int, list[int | bytes]]:
 
 
 def named(entries: list[int | bytes]) -> dict[str, int | bytes]:
-    """A protobuf map of gnostic's: pairs of name (1) and value (2)."""
+    """Decode gnostic's repeated (name, value) pairs into a dict."""
     pairs = [wire(entry) for entry in entries]
     return {bytes(pair[1][0]).decode(): pair[2][0] for pair in pairs if isinstance(pair[1][0], bytes)}
 
 
-def test_version_2_in_protobuf_holds_the_same_definitions_and_paths() -> None:
+def test_openapi_v2_matches_v3_definitions_and_paths() -> None:
     made = build_document(EVERYTHING)
     document = wire(v2_protobuf(EVERYTHING))
     assert document[1] == [b"2.0"]

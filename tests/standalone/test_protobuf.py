@@ -1,4 +1,4 @@
-"""Protobuf request bodies against what the public Go marshallers of the same API make of the same objects."""
+"""Tests for protobuf decoding, using bodies produced by the Kubernetes Go marshallers."""
 
 import base64
 import contextlib
@@ -51,7 +51,7 @@ def envelope(api_version: str, kind: str, raw: bytes, encoding: str = "") -> byt
 
 
 @pytest.mark.parametrize("vector", FULL, ids=lambda vector: vector["name"])
-def test_every_field_of_a_kind_is_read(vector: dict[str, Any]) -> None:
+def test_protobuf_decodes_all_fields(vector: dict[str, Any]) -> None:
     expected = dict(vector["json"])
     if expected["kind"].endswith("Review"):
         expected.pop("status", None)
@@ -59,16 +59,16 @@ def test_every_field_of_a_kind_is_read(vector: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("name", SPARSE)
-def test_what_the_client_left_unset_is_absent_and_what_it_set_to_zero_is_kept(name: str) -> None:
+def test_protobuf_omits_unset_fields_and_keeps_explicit_zeros(name: str) -> None:
     decoded = decode(body_of(name))
     assert {key: value for key, value in decoded.items() if key not in ("apiVersion", "kind")} == SPARSE[name]
 
 
-def test_delete_options_come_in_any_group_version() -> None:
+def test_delete_options_accept_any_api_version() -> None:
     assert decode(body_of("DeleteOptions now"))["apiVersion"] == "coordination.k8s.io/v1"
 
 
-def test_fields_newer_than_ours_are_skipped() -> None:
+def test_protobuf_skips_unknown_fields() -> None:
     raw = field(1, field(1, b"n")) + field(99, b"later") + varint(98 << 3) + varint(7) + varint(97 << 3 | 5) + b"abcd"
     assert decode(envelope("v1", "Namespace", raw)) == {
         "apiVersion": "v1",
@@ -78,34 +78,32 @@ def test_fields_newer_than_ours_are_skipped() -> None:
 
 
 @pytest.mark.parametrize(
-    ("body", "complaint"),
+    ("body", "message_text"),
     [
-        (b'{"kind":"Namespace"}', "start with b'k8s\\x00', found b'{\"ki'"),
-        (b"", "found b''"),
+        (b'{"kind":"Namespace"}', "start with b'k8s\\x00', got b'{\"ki'"),
+        (b"", "got b''"),
         (envelope("v1", "Pod", b""), "no decoder for v1, kind 'Pod'; send it as application/json"),
         (envelope("v1", "Secret", b"", "gzip"), "content encoding 'gzip' is not supported"),
-        (envelope("v1", "Secret", b"\x0a\x05ab"), "Secret: field 1: 5 bytes announced, 2 left"),
+        (envelope("v1", "Secret", b"\x0a\x05ab"), "Secret: field 1: length is 5 bytes, but only 2 remain"),
         (envelope("v1", "Secret", field(3, b"\xff")), "Secret: type: expected UTF-8 text"),
-        (envelope("v1", "Secret", b"\x08\x01"), "Secret: metadata: expected bytes, found the number 1"),
-        (envelope("v1", "Secret", field(5, b"")), "Secret: immutable: expected a number, found 0 bytes"),
+        (envelope("v1", "Secret", b"\x08\x01"), "Secret: metadata: expected bytes, got the number 1"),
+        (envelope("v1", "Secret", field(5, b"")), "Secret: immutable: expected a number, got 0 bytes"),
         (envelope("v1", "Secret", b"\x0b"), "field 1: wire type 3 is not supported"),
         (envelope("v1", "Secret", b"\x08" + b"\xff" * 11), "longer than 10 bytes"),
-        (envelope("v1", "Secret", b"\x08\xff"), "ends inside a number"),
+        (envelope("v1", "Secret", b"\x08\xff"), "truncated varint"),
         (envelope("v1", "Secret", b"\x00\x00"), "field number 0"),
         (envelope("v1", "Secret", field(1, field(8, b"\x08" + varint(1 << 62)))), "outside the years 1 to 9999"),
         (envelope("v1", "Secret", field(1, field(17, field(7, field(1, b"{"))))), "fieldsV1: expected JSON"),
     ],
 )
-def test_a_damaged_body_is_refused_with_what_was_found(body: bytes, complaint: str) -> None:
-    with pytest.raises(ValueError, match="protobuf body") as refusal:
+def test_malformed_protobuf_reports_cause(body: bytes, message_text: str) -> None:
+    with pytest.raises(ValueError, match="protobuf body") as exc_info:
         decode(body)
-    assert complaint in str(refusal.value)
+    assert message_text in str(exc_info.value)
 
 
 @given(st.sampled_from(FULL), st.data())
-def test_damage_anywhere_ends_in_an_object_or_a_refusal_and_nothing_else(
-    vector: dict[str, Any], data: st.DataObject
-) -> None:
+def test_corrupted_protobuf_raises_only_value_error(vector: dict[str, Any], data: st.DataObject) -> None:
     body = bytearray(base64.b64decode(vector["body"]))
     position = data.draw(st.integers(0, len(body) - 1))
     body[position] = data.draw(st.integers(0, 255))
@@ -115,7 +113,7 @@ def test_damage_anywhere_ends_in_an_object_or_a_refusal_and_nothing_else(
 
 
 @given(st.dictionaries(st.text(min_size=1), st.binary()), st.dictionaries(st.text(), st.text()))
-def test_maps_keep_every_pair(values: dict[str, bytes], labels: dict[str, str]) -> None:
+def test_protobuf_maps_round_trip(values: dict[str, bytes], labels: dict[str, str]) -> None:
     raw = b"".join(field(2, field(1, key.encode()) + field(2, value)) for key, value in values.items())
     meta = b"".join(field(11, field(1, key.encode()) + field(2, value.encode())) for key, value in labels.items())
     decoded = decode(envelope("v1", "Secret", field(1, meta) + raw))

@@ -1,4 +1,4 @@
-"""Reads recorded vectors: what kube-apiserver's own libraries (v0.37) answered for generated input."""
+"""Test vectors recorded from kube-apiserver's libraries (v0.37)."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from typing import Any
 
 
 def load_vectors(path: Path) -> list[Any]:
-    """Return the values of a file with one JSON value a line."""
+    """Load a JSON Lines file."""
     return [json.loads(line) for line in path.read_text().splitlines()]

@@ -1,4 +1,4 @@
-"""A custom kind for tests, and where its objects are."""
+"""The Widget test CRD, and manifest and URL helpers."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ SCHEMA: dict[str, Any] = {
 
 @dataclass(frozen=True, slots=True)
 class Widgets:
-    """The kind Widget in a group and namespace of one test."""
+    """The Widget resource in one test's API group and namespace."""
 
     group: str
     namespace: str

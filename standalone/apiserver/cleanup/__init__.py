@@ -1,6 +1,4 @@
-"""What goes on behind the verbs once something is to be deleted: owned objects, the content of namespaces, the instances
-of definitions, old events.
+"""Background controllers that delete dependents, namespace contents, custom resources and expired Events.
 
-Owns the level-based workers that do it, through the same verbs that clients use. Each may be interrupted anywhere and
-begins again from what is stored.
+They are level-triggered, so they resume from the stored state after a restart.
 """

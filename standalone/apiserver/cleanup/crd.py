@@ -1,7 +1,4 @@
-"""Deletes the instances of a CustomResourceDefinition that is being deleted, then lets it go.
-
-Owns the definition's clean-up finalizer. Instances that are held by finalizers are waited for.
-"""
+"""Finalization of deleted CustomResourceDefinitions."""
 
 from __future__ import annotations
 
@@ -24,7 +21,7 @@ TERMINATING = "Terminating"
 
 
 class CrdFinalizer:
-    """Follows every event; `run` does the work."""
+    """A controller that deletes a terminating CRD's custom resources, then removes the CRD's finalizer."""
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
@@ -32,7 +29,7 @@ class CrdFinalizer:
         self._queue = WorkerPool[str]("definition termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
-        """Go on with definitions that were terminating when the last process ended."""
+        """Enqueue CRDs that were already terminating at startup."""
         for record in self._api.store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key):
             self._enqueue_if_terminating(record)
 
@@ -40,7 +37,7 @@ class CrdFinalizer:
         await self._queue.run()
 
     def on_event(self, event: Event) -> None:
-        """Note definitions that began to terminate, and instances that went."""
+        """Enqueue a CRD when it starts terminating or its last custom resource is deleted."""
         key = event.record.key
         if (key.group, key.plural) == CUSTOM_RESOURCE_DEFINITION.storage_key:
             if event.type is EventType.DELETED:
@@ -65,7 +62,7 @@ class CrdFinalizer:
             return
         spec = record.object()["spec"]
         group, plural = spec["group"], spec["names"]["plural"]
-        await store.flush()  # creates that began before it was terminating end before the look at its instances
+        await store.flush()  # Commit in-flight creates so that the list below includes them.
         if instances := store.records(group, plural):
             await self._set_terminating_condition(target)
         await run_concurrently(instances, self._delete)
@@ -80,7 +77,6 @@ class CrdFinalizer:
             await store_or_delete(self._api, target, obj)
 
     async def _set_terminating_condition(self, target: RequestTarget) -> None:
-        """Say in the definition's conditions that its instances go."""
         async with self._api.store.locked(target.key) as record:
             if record is None or has_condition(obj := record.object(), TERMINATING):
                 return

@@ -1,7 +1,4 @@
-"""Forgets Events an hour after they last happened, as kube-apiserver does by default.
-
-Owns that hour.
-"""
+"""Deletion of Events one hour after their last occurrence, matching kube-apiserver's default."""
 
 from __future__ import annotations
 
@@ -25,27 +22,27 @@ SWEEP_INTERVAL_S = 60.0
 
 
 class EventTtlController:
-    """Looks through the Events once a minute."""
+    """A controller that periodically deletes expired Events."""
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
 
     def start(self) -> None:
-        """Nothing is pending."""
+        """Do nothing; the first sweep covers existing Events."""
 
     def on_event(self, event: Event) -> None:
-        """Expiry goes by the clock, not by events."""
+        """Ignore store events; expiry is driven by a timer."""
 
     async def run(self) -> None:
         while True:
             try:
                 await self.sweep()
             except StoreError as error:
-                log.info("clean-up will be tried again", work="event expiry", why=str(error))
+                log.info("failed to delete expired Events; retrying", error=str(error))
             await asyncio.sleep(SWEEP_INTERVAL_S)
 
     async def sweep(self) -> None:
-        """Remove the Events whose hour is over."""
+        """Delete Events that were last seen more than EVENT_TTL ago."""
         cutoff = datetime.fromisoformat(self._api.now().replace("Z", "+00:00")) - EVENT_TTL
         store, time_slice = self._api.store, TimeSlice()
         for record in store.records(*EVENT.storage_key):
@@ -58,7 +55,7 @@ class EventTtlController:
 
 
 def last_seen(event: Mapping[str, Any]) -> datetime:
-    """The newest time that an Event carries."""
+    """Return the latest timestamp on an Event."""
     times = (
         event["metadata"]["creationTimestamp"],
         event.get("lastTimestamp"),

@@ -1,7 +1,6 @@
-"""The garbage collector: objects go when their owners have gone (api-concepts, "Garbage collection").
+"""Garbage collection based on ownerReferences.
 
-Owns what ownerReferences and the two propagation finalizers lead to. An owner that cannot be resolved counts as there:
-in doubt nothing is deleted.
+An object is never collected while the kind of one of its owners cannot be resolved.
 """
 
 from __future__ import annotations
@@ -31,24 +30,24 @@ _WRITE_OPTIONS = WriteOptions(manager="kube-controller-manager")
 
 
 class OwnerState(Enum):
-    """What an owner is to its dependent now."""
+    """The state of the object that an ownerReference points to."""
 
     PRESENT = auto()
     DELETING_DEPENDENTS = auto()
-    """It waits, foreground, for the dependents that block it."""
+    """The owner is in foreground deletion and is waiting for this dependent."""
     ABSENT = auto()
     UNKNOWN = auto()
 
 
 class GarbageCollector:
-    """Follows every event; `run` does the work."""
+    """A controller that deletes objects whose owners no longer exist."""
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
         self._queue = WorkerPool[Key]("garbage collection", self._reconcile, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
-        """Look at everything that may have been left undone by an earlier process."""
+        """Enqueue all owned or terminating objects, to resume work interrupted by a restart."""
         for record in self._api.store.all():
             if record.owner_uids or record.terminating:
                 self._queue.add(record.key)
@@ -57,7 +56,7 @@ class GarbageCollector:
         await self._queue.run()
 
     def on_event(self, event: Event) -> None:
-        """Note what an event may concern: the object itself, those it owned, and owners that waited for it."""
+        """Enqueue the changed object, its dependents or its owners, as needed."""
         record = event.record
         previous = event.previous
         if event.type is not EventType.DELETED:
@@ -91,7 +90,7 @@ class GarbageCollector:
             await self._reconcile_dependent(record, target)
 
     async def _finalize_owner(self, record: Record, target: RequestTarget) -> None:
-        """Do what a terminating object's propagation finalizers ask for, and take them off when it is done."""
+        """Orphan or delete a terminating object's dependents, then remove the corresponding finalizer."""
         dependents = self._api.store.list_dependents(record.uid)
         if ORPHAN_FINALIZER in record.finalizers:
             for dependent in dependents:
@@ -131,7 +130,7 @@ class GarbageCollector:
         return OwnerState.DELETING_DEPENDENTS if waits and reference.get("blockOwnerDeletion") else OwnerState.PRESENT
 
     def _owner_key(self, dependent: Key, reference: JsonObject) -> Key | None:
-        """Where the owner is: in the dependent's namespace or cluster-scoped. None when its kind cannot be resolved."""
+        """Return the owner's store key, or None if the reference cannot be resolved."""
         resource = self._api.registry.lookup_kind(reference["apiVersion"], reference["kind"])
         if resource is None or (resource.namespaced and not dependent.namespace):
             return None
@@ -150,7 +149,6 @@ class GarbageCollector:
         await _ignore_not_found_or_conflict(delete(self._api, target, options, GARBAGE_COLLECTOR))
 
     async def _remove_owner_references(self, record: Record, owner_uids: set[str]) -> None:
-        """Take references to these owners off a dependent."""
         target = self._resolve_target(record)
         if target is None:
             return
@@ -179,7 +177,7 @@ def _blocks_owner_deletion(dependent: Record, owner_uid: str) -> bool:
 
 
 async def _ignore_not_found_or_conflict(write: Awaitable[object]) -> None:
-    """Let a write be; an object that is gone, or replaced by another of its name, needs none."""
+    """Await a write, ignoring errors that mean the object was deleted or recreated."""
     try:
         await write
     except ApiError as error:

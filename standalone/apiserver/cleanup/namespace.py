@@ -1,7 +1,4 @@
-"""Empties terminating namespaces, and says in their conditions what still remains.
-
-Owns the end of a namespace: it goes when nothing is in it. Content that is held by finalizers is waited for.
-"""
+"""Finalization of deleted namespaces."""
 
 from __future__ import annotations
 
@@ -26,7 +23,7 @@ RETRY_DELAY_S = 1.0
 
 
 class NamespaceController:
-    """Follows every event; `run` does the work."""
+    """A controller that empties terminating namespaces and reports progress in their conditions."""
 
     def __init__(self, api: ApiContext) -> None:
         self._api = api
@@ -34,7 +31,7 @@ class NamespaceController:
         self._queue = WorkerPool[str]("namespace termination", self._finalize, expected_errors=RETRYABLE_ERRORS)
 
     def start(self) -> None:
-        """Go on with namespaces that were terminating when the last process ended."""
+        """Enqueue namespaces that were already terminating at startup."""
         for record in self._api.store.records(*NAMESPACE.storage_key):
             self._enqueue_if_terminating(record)
 
@@ -42,7 +39,7 @@ class NamespaceController:
         await self._queue.run()
 
     def on_event(self, event: Event) -> None:
-        """Note namespaces that began to terminate, and content that went from one that does."""
+        """Enqueue a namespace when it starts terminating, and again as its objects are deleted."""
         key = event.record.key
         if (key.group, key.plural) == NAMESPACE.storage_key:
             if event.type is EventType.DELETED:
@@ -61,13 +58,13 @@ class NamespaceController:
             self._queue.add(record.key.name)
 
     async def _finalize(self, name: str) -> None:
-        """Delete what is in the namespace; remove the namespace's own finalizer when that is nothing."""
+        """Delete the namespace's objects, and remove its finalizer once it is empty."""
         store = self._api.store
         target = RequestTarget(NAMESPACE, name=name)
         record = store.get(target.key)
         if record is None or not record.terminating:
             return
-        await store.flush()  # writes that began before it was terminating end before the look at what is in it
+        await store.flush()  # Commit in-flight writes so that the list below includes them.
         failures = await self._delete_all(list(store.list_namespace(name)))
         remaining = list(store.list_namespace(name))
         async with store.locked(target.key) as record:
@@ -88,7 +85,7 @@ class NamespaceController:
             self._queue.add_after(name, RETRY_DELAY_S)
 
     async def _delete_all(self, records: list[Record]) -> list[str]:
-        """Delete all; return the reasons of those that were refused."""
+        """Delete the objects and return an error message for each failure."""
         failures: list[str] = []
 
         async def work(record: Record) -> None:
@@ -98,7 +95,7 @@ class NamespaceController:
         return failures
 
     async def _delete(self, record: Record) -> list[str]:
-        """Delete one object; the reason when that was refused."""
+        """Delete one object and return any error messages."""
         if record.terminating:
             return []
         key = record.key
@@ -116,7 +113,7 @@ class NamespaceController:
 def _build_conditions(
     remaining: Iterable[Record], failures: list[str], previous: Iterable[JsonObject], now: str
 ) -> list[JsonObject]:
-    """The conditions Kubernetes sets on a terminating namespace (v1 NamespaceCondition)."""
+    """Build the conditions that Kubernetes sets on a terminating namespace."""
     kinds = Counter(f"{key.plural}.{key.group}" for key in (record.key for record in remaining))
     finalizers = Counter(finalizer for record in remaining for finalizer in record.finalizers)
     resources = ", ".join(f"{kind} has {count} resource instances" for kind, count in sorted(kinds.items()))

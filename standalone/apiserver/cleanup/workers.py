@@ -11,15 +11,14 @@ from standalone.store.record import Record
 
 RETRYABLE_ERRORS = (ApiError, StoreError)
 MAX_CONCURRENT_DELETES = 32
-"""Objects that are being deleted at a time."""
 
 
 async def run_concurrently(records: Sequence[Record], work: Callable[[Record], Awaitable[None]]) -> None:
-    """Work on several records at a time, whose commits are shared; when all have ended, raises the first that `work` raised."""
+    """Process records concurrently so that writes share commits. Errors are raised after all workers finish."""
     remaining = iter(records)
 
     async def worker() -> None:
-        for record in remaining:  # one iterator for all: each takes what the others have not
+        for record in remaining:  # Workers share the iterator, so each record is processed once.
             await work(record)
 
     results = await asyncio.gather(

@@ -1,4 +1,1 @@
-"""The built-in kinds: which there are, and what is special about each when it is written.
-
-Owns their defaults and rules, one module per kind. Never stores anything.
-"""
+"""Built-in kinds and their defaulting and validation rules."""

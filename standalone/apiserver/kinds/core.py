@@ -1,18 +1,6 @@
-"""Namespaces (v1): phase, the finalizer in their spec, and the label that carries their name.
+"""Defaulting and validation for Namespaces, Secrets, ConfigMaps, Services and Events.
 
-Owns what a Namespace looks like. Emptying a terminating one is not done here.
-
-Secrets and ConfigMaps (v1): their keys, their immutability, and the plain-text way of writing a Secret.
-
-Owns what is special about both. Never logs or shows what they hold.
-
-Services (v1) as far as an API without a cluster network has them: defaults and rules, no addresses.
-
-Owns what a Service looks like. No cluster IP is assigned: there is no network that would route it.
-
-Events (v1 and events.k8s.io/v1): that an event lies where the object lies that it is about.
-
-Owns this one rule.
+Services are not assigned a cluster IP because there is no cluster network.
 """
 
 from __future__ import annotations
@@ -28,13 +16,13 @@ from standalone.schema.errors import FieldError, FieldErrorType, duplicate, forb
 
 NAMESPACE_FINALIZER = "kubernetes"
 FINALIZE_SUBRESOURCE = "finalize"
-"""The subresource through which the finalizers in the spec are changed."""
+"""The Namespace subresource that updates spec.finalizers."""
 TERMINATING = "Terminating"
 NAME_LABEL = "kubernetes.io/metadata.name"
 
 
 def _prepare_namespace(request: WriteRequest) -> None:
-    """New namespaces become Active and finalizable; only termination and who finalizes change that."""
+    """Set the name label and defaults. After creation, only the finalize subresource can change the spec."""
     obj, old = request.obj, request.old
     metadata = obj["metadata"]
     if metadata.get("name"):
@@ -61,7 +49,6 @@ _REQUIRED_SECRET_KEYS: Mapping[Any, tuple[str, ...]] = {
     "kubernetes.io/ssh-auth": ("ssh-privatekey",),
     "kubernetes.io/dockerconfigjson": (".dockerconfigjson",),
 }
-"""What a Secret of a type has to hold."""
 _KEY = re.compile(r"[-._a-zA-Z0-9]+")
 _KEY_RULE = (
     "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or "
@@ -70,7 +57,7 @@ _KEY_RULE = (
 
 
 def _prepare_secret(request: WriteRequest) -> None:
-    """Merge `stringData` into `data`, of which it is the plain-text form."""
+    """Default the type and merge `stringData` into `data`."""
     obj = request.obj
     obj.setdefault("type", DEFAULT_SECRET_TYPE)
     string_data = obj.pop("stringData", None)
@@ -128,7 +115,7 @@ def _validate_base64(data: Mapping[str, Any] | None, field: str) -> Iterator[Fie
 
 
 def _validate_immutable(request: WriteRequest, fields: tuple[str, ...]) -> Iterator[FieldError]:
-    """A frozen object keeps its content, and stays frozen."""
+    """Reject changes to `fields` or to `immutable` once `immutable` is set."""
     old = request.old
     if old is None or not old.get("immutable"):
         return
@@ -209,7 +196,7 @@ DEFAULT_NAMESPACE = "default"
 
 
 def _validate_event(request: WriteRequest) -> list[FieldError]:
-    """Events about cluster-scoped objects lie in the default namespace or kube-system."""
+    """Require an Event to be in its object's namespace, or in default or kube-system for a cluster-scoped object."""
     reference_field = "involvedObject" if request.obj["apiVersion"] == "v1" else "regarding"
     object_namespace = (request.obj.get(reference_field) or {}).get("namespace", "")
     namespace = request.obj["metadata"]["namespace"]

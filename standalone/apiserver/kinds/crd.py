@@ -1,7 +1,6 @@
-"""CustomResourceDefinitions (apiextensions.k8s.io/v1): defaults, rules, and the conditions that let them serve.
+"""Defaulting, validation and status for CustomResourceDefinitions.
 
-Owns when a definition's names are accepted and it becomes Established. A definition is judged completely when it is
-written, so both conditions are in the answer to the write.
+Unlike in Kubernetes, NamesAccepted and Established are set synchronously and appear in the write response.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def _prepare(request: WriteRequest) -> None:
     spec = obj.get("spec")
     names = spec.get("names") if isinstance(spec, dict) else None
     if not isinstance(spec, dict) or not isinstance(names, dict) or not isinstance(names.get("kind"), str):
-        return  # judged to be invalid later
+        return  # Validation rejects this later.
     defaults = {"singular": names["kind"].lower(), "listKind": f"{names['kind']}List"}
     obj["spec"] = {"conversion": {"strategy": "None"}, **spec, "names": {**defaults, **names}}
     metadata = obj["metadata"]
@@ -52,14 +51,13 @@ def _prepare(request: WriteRequest) -> None:
 
 
 def _build_status(request: WriteRequest) -> JsonObject:
-    """The status that follows from the spec: accepted names, conditions, and the versions objects were stored in."""
+    """Compute acceptedNames, conditions and storedVersions."""
     spec = request.obj["spec"]
     old_status: Mapping[str, Any] = (request.old or {}).get("status", {})
     name_conflict = _find_name_conflict(request)
     names = spec["names"] if name_conflict is None else old_status.get("acceptedNames", {"plural": "", "kind": ""})
-    requested_status = (
-        request.obj.get("status") or old_status
-    )  # who has migrated all objects takes a version from the list
+    # Clients remove an entry from storedVersions after migrating all objects.
+    requested_status = request.obj.get("status") or old_status
     stored = list(requested_status.get("storedVersions", ()))
     storage = _storage_version(spec)
     if storage is not None and storage not in stored:
@@ -97,7 +95,7 @@ def _build_condition(
 
 
 def _find_name_conflict(request: WriteRequest) -> tuple[str, str] | None:
-    """The reason and message of a name that other definitions of the group already have; the last one found."""
+    """Return the reason and message for the last name that conflicts with another CRD in the group."""
     names = request.obj["spec"]["names"]
     own_name = request.obj["metadata"].get("name")
     accepted = [
@@ -216,7 +214,7 @@ def _validate_columns(columns: Sequence[Mapping[str, Any]], field: str) -> Itera
 
 
 def _validate_update(request: WriteRequest) -> Iterator[FieldError]:
-    """What an established definition may not change, and stored versions that may not vanish."""
+    """Reject changes to immutable fields and removal of versions listed in status.storedVersions."""
     old, spec = request.old, request.obj["spec"]
     if old is None:
         return

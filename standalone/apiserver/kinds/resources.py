@@ -1,16 +1,4 @@
-"""The resources that exist without a CustomResourceDefinition.
-
-Owns their names and scopes. Their schemas are in openapi/builtin.
-
-Built-in objects as the decoder of kube-apiserver reads them: what it takes for what is left open.
-
-Owns the two places where decoding into typed values changes them: text that is null is empty, and base64 may be empty
-and have line ends in it. Custom resources are read as they are.
-
-The resources a CustomResourceDefinition (apiextensions.k8s.io/v1) stands for.
-
-Owns the reading of a stored, valid definition. Never decides whether a definition is accepted.
-"""
+"""Resource descriptions for built-in kinds and CRDs, and type coercion for built-in objects."""
 
 from __future__ import annotations
 
@@ -147,7 +135,11 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
 
 
 def coerce_value(node: SchemaNode, value: Any, field: str, errors: list[FieldError]) -> Any:
-    """The value as it is read; what is not base64 is appended to `faults`. Parts that stay the same are shared."""
+    """Coerce a built-in object's value as kube-apiserver's typed decoder does.
+
+    Nulls in string maps become empty strings and line breaks are removed from base64 data. Invalid base64 is
+    reported in `errors`.
+    """
     if node.format == "byte" and isinstance(value, str):
         return _coerce_bytes(value, field, errors)
     if isinstance(value, dict):
@@ -181,13 +173,13 @@ AGE_COLUMN = PrinterColumn("Age", "date", ".metadata.creationTimestamp")
 
 
 def has_condition(crd: Crd, condition_type: str) -> bool:
-    """Whether a status condition of the definition is True."""
+    """Return whether the CRD has the given condition with status True."""
     conditions = crd.get("status", {}).get("conditions", ())
     return any(item["type"] == condition_type and item["status"] == "True" for item in conditions)
 
 
 def list_served_resources(crd: Crd) -> Iterable[Resource]:
-    """One resource for each served version; none until the definition is established."""
+    """Yield a Resource for each served version of an Established CRD."""
     if not has_condition(crd, "Established"):
         return
     for version in crd["spec"]["versions"]:
@@ -219,7 +211,7 @@ def _build_custom_resource(crd: Crd, version: Mapping[str, Any]) -> Resource:
 
 
 def _parse_printer_columns(version: Mapping[str, Any]) -> tuple[PrinterColumn, ...]:
-    """The declared columns, or the age alone when there are none."""
+    """Return the additionalPrinterColumns, defaulting to a single Age column."""
     columns = version.get("additionalPrinterColumns")
     if not columns:
         return (AGE_COLUMN,)

@@ -1,7 +1,4 @@
-"""The hooks a built-in kind may have on its way into the store.
-
-Owns the hook signatures and the default of each, which is to do nothing.
-"""
+"""Per-kind hooks for create and update requests."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ JsonObject = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class WriteRequest:
-    """A write as a kind's hooks see it: the object, the stored state on an update, the served resources, when and to what."""
+    """The input to a Strategy hook. `old` is None on create."""
 
     obj: JsonObject
     old: JsonObject | None
@@ -37,12 +34,12 @@ def _default_validate(request: WriteRequest) -> list[FieldError]:
 
 @dataclass(frozen=True, slots=True)
 class Strategy:
-    """What is special about one kind when it is created or updated."""
+    """The kind-specific behaviour of writes."""
 
     prepare: Callable[[WriteRequest], None] = _default_prepare
-    """Completes `writing.obj`; may replace its direct members, but changes nothing inside them."""
+    """Sets defaults on `request.obj`. It may replace top-level fields but must not mutate their values."""
     validate: Callable[[WriteRequest], list[FieldError]] = _default_validate
-    """Every fault of the completed object beside those its schema finds."""
+    """Runs validation that the schema cannot express."""
     unconditional_update: bool = True
     """Whether a PUT may omit the resourceVersion."""
     protected_names: frozenset[str] = frozenset()

@@ -1,7 +1,4 @@
-"""The forms of names in the API: RFC 1123 subdomains and labels, RFC 1035 labels, qualified names and label values.
-
-Owns their grammar and the objections in kube-apiserver's words; an empty list is no objection.
-"""
+"""Validators for Kubernetes names and labels. Each returns a list of kube-apiserver's error messages."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class _NameFormat:
-    """What a name may be: a length, a pattern, and the two in words with examples."""
+    """A name's length limit and pattern, with the description and examples used in error messages."""
 
     max_bytes: int
     pattern: str
@@ -64,34 +61,34 @@ _QUALIFIED = _NameFormat(63, _QUALIFIED_PATTERN, _QUALIFIED_RULE, ("MyName", "my
 
 
 def is_qualified_finalizer(name: str) -> bool:
-    """Whether a finalizer says whose it is, by a domain or because Kubernetes itself has it."""
+    """Return whether a finalizer has a domain prefix or is a standard Kubernetes finalizer."""
     return "/" in name or name in ("kubernetes", "orphan", "foregroundDeletion")
 
 
 def validate_dns1123_subdomain(name: str) -> list[str]:
-    """A lowercase RFC 1123 subdomain: the names of most objects."""
+    """Validate a lowercase RFC 1123 subdomain, the format of most object names."""
     return _SUBDOMAIN.validate(name)
 
 
 def validate_dns1123_label(name: str) -> list[str]:
-    """A lowercase RFC 1123 label: the names of namespaces."""
+    """Validate a lowercase RFC 1123 label, the format of namespace names."""
     if "." in name and not _SUBDOMAIN.validate(name):
         return [*_LABEL.validate_length(name), "must not contain dots"]
     return _LABEL.validate(name)
 
 
 def validate_dns1035_label(name: str) -> list[str]:
-    """An RFC 1035 label: the names of services and of versions."""
+    """Validate an RFC 1035 label, the format of Service names and API versions."""
     return _LABEL_1035.validate(name)
 
 
 def validate_label_value(value: str) -> list[str]:
-    """The value of a label; it may be empty."""
+    """Validate a label value, which may be empty."""
     return _LABEL_VALUE.validate(value)
 
 
 def validate_qualified_name(name: str) -> list[str]:
-    """A name with an optional DNS subdomain before it: label keys, annotation keys, finalizers."""
+    """Validate a label key, annotation key or finalizer: a name with an optional DNS subdomain prefix."""
     prefix, slash, local = name.rpartition("/")
     if "/" in prefix:
         described = _NameFormat(

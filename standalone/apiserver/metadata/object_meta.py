@@ -1,15 +1,4 @@
-"""The fields of ObjectMeta and their types: unknown ones are dropped, wrong types are refused.
-
-Owns the table of fields and the wording of a type that does not fit, which is that of a Go JSON decoder.
-
-Which object a request is about, and the metadata that only the server sets.
-
-Owns names, uid and timestamps on create, and what an update carries over from the stored object.
-
-`metadata.generation`: the count of changes to what an object asks for.
-
-Owns what counts as such a change.
-"""
+"""Type checking of ObjectMeta, and management of the fields that the server sets."""
 
 from __future__ import annotations
 
@@ -29,7 +18,7 @@ JsonObject = dict[str, Any]
 
 
 class MetadataTypeError(ValueError):
-    """A value of the wrong JSON type; the message says where and what is expected."""
+    """A metadata field has the wrong JSON type."""
 
 
 def prune_metadata(metadata: JsonObject) -> list[str]:
@@ -63,7 +52,7 @@ def _check_string_map(value: Any, field: str) -> None:
 
 
 def replace_null_strings(texts: JsonObject) -> JsonObject:
-    """Labels or annotations in which null is the empty text, as it is read into text."""
+    """Replace null label or annotation values with empty strings, as Go's decoder does."""
     return {name: text or "" for name, text in texts.items()} if None in texts.values() else texts
 
 
@@ -135,15 +124,15 @@ _FIELDS: dict[str, Callable[[Any, str], None]] = {
 }
 
 
-_GENERATED_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"  # no vowels: no words; nothing that reads as something else
+_GENERATED_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"  # Omits vowels and easily confused digits.
 _MAX_GENERATED_PREFIX = 58
 _EMPTY: tuple[Any, ...] = (None, "", {}, [])
 
 
 def normalize_metadata(target: RequestTarget, obj: JsonObject) -> list[str]:
-    """Give `obj` a metadata of the right types without empty parts, in place; return the paths of unknown fields.
+    """Replace `obj["metadata"]` with a type-checked copy that has no empty or unknown fields.
 
-    The metadata is a new mapping: the one that was there stays as it is. Raises ApiError 400.
+    Returns the paths of the unknown fields. Raises ApiError 400.
     """
     metadata = obj.get("metadata") or {}
     try:
@@ -165,7 +154,7 @@ def normalize_metadata(target: RequestTarget, obj: JsonObject) -> list[str]:
 
 
 def check_identity(target: RequestTarget, obj: JsonObject) -> JsonObject:
-    """Hold apiVersion, kind and namespace against the URL and return the metadata. Raises ApiError 400, 422."""
+    """Check apiVersion, kind and namespace against the URL and return the metadata. Raises ApiError 400 or 422."""
     resource = target.resource
     if not resource.custom:
         for name, known in (("apiVersion", resource.api_version), ("kind", resource.kind)):
@@ -198,10 +187,7 @@ def check_identity(target: RequestTarget, obj: JsonObject) -> JsonObject:
 
 
 def prepare_create(target: RequestTarget, obj: JsonObject, now: str, is_in_use: Callable[[str], bool]) -> str:
-    """Give a new object its name and identity in place and return the name. Raises ApiError 400.
-
-    A generated name is one that `is_taken` does not know.
-    """
+    """Set a new object's server-generated metadata in place and return its name. Raises ApiError 400."""
     metadata = check_identity(target, obj)
     if target.name:
         _check_name(target, metadata)
@@ -221,7 +207,7 @@ def prepare_create(target: RequestTarget, obj: JsonObject, now: str, is_in_use: 
 
 
 def generate_name(prefix: str, is_in_use: Callable[[str], bool]) -> str:
-    """`generateName` with five random characters."""
+    """Return an unused name made of `prefix` and five random characters."""
     while True:
         name = prefix[:_MAX_GENERATED_PREFIX] + "".join(random.choices(_GENERATED_CHARACTERS, k=5))
         if not is_in_use(name):
@@ -229,13 +215,13 @@ def generate_name(prefix: str, is_in_use: Callable[[str], bool]) -> str:
 
 
 def get_resource_version(metadata: JsonObject) -> str:
-    """The resourceVersion that a client wants to have read; "" for none, of which 0 is another way to say it."""
+    """Return the resourceVersion precondition, or "" if it is unset or "0"."""
     version: str = metadata.get("resourceVersion") or ""
     return "" if version == "0" else version
 
 
 def _check_name(target: RequestTarget, metadata: JsonObject) -> None:
-    """Hold the name against the URL: an object without a name was not read from there (400)."""
+    """Raise ApiError 400 if the name is missing or differs from the name in the URL."""
     name = metadata.get("name")
     if not name:
         detail = "was undeterminable: name must be provided"
@@ -245,7 +231,7 @@ def _check_name(target: RequestTarget, metadata: JsonObject) -> None:
 
 
 def copy_system_fields(target: RequestTarget, live: JsonObject, proposed: JsonObject) -> None:
-    """Put the fields that only the server sets from the stored object into an update, in place. Raises ApiError 400."""
+    """Copy server-managed metadata from `live` into `proposed`. Raises ApiError 400."""
     metadata = check_identity(target, proposed)
     stored = live["metadata"]
     _check_name(target, metadata)
@@ -265,7 +251,7 @@ def copy_system_fields(target: RequestTarget, live: JsonObject, proposed: JsonOb
 
 
 def _is_same_instant(text: str, other: str) -> bool:
-    """Whether two texts are one time: clients that read times write them in forms of their own, such as with +00:00."""
+    """Return whether two different strings denote the same time. Some clients rewrite `Z` as `+00:00`."""
     try:
         return text != other and datetime.fromisoformat(text) == datetime.fromisoformat(other)
     except ValueError:
@@ -273,7 +259,7 @@ def _is_same_instant(text: str, other: str) -> bool:
 
 
 def update_generation(live: JsonObject, proposed: JsonObject, *, has_status: bool) -> None:
-    """Raise `metadata.generation` in place when anything but metadata (and a separate status) differs."""
+    """Increment `metadata.generation` if anything outside metadata and the status subresource changed."""
     ignored = ("metadata", "status", "apiVersion") if has_status else ("metadata", "apiVersion")
     names = (live.keys() | proposed.keys()).difference(ignored)
     if not all(json_equal(live.get(name), proposed.get(name)) for name in names):

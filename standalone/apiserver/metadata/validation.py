@@ -1,12 +1,4 @@
-"""The rules that metadata must keep, as faults by field path.
-
-Owns which fields may not change, and the rules for labels, annotations, finalizers and owner references. Types were
-checked before.
-
-What of a written metadata is taken, but not left as it is or not without a word.
-
-Owns the warnings about metadata. Never refuses anything.
-"""
+"""Validation errors and warnings for ObjectMeta whose field types have already been checked."""
 
 from __future__ import annotations
 
@@ -34,7 +26,7 @@ _NAME_VALIDATORS = {("", "namespaces"): validate_dns1123_label, ("", "services")
 
 
 def validate_object_meta(target: RequestTarget, metadata: Metadata) -> list[FieldError]:
-    """The faults of a new object's metadata."""
+    """Validate the metadata of a new object."""
     name = metadata.get("name", "")
     if not name:
         return [required("metadata.name", "name or generateName is required"), *_validate_content(target, metadata)]
@@ -43,7 +35,7 @@ def validate_object_meta(target: RequestTarget, metadata: Metadata) -> list[Fiel
 
 
 def validate_object_meta_update(target: RequestTarget, metadata: Metadata, stored: Metadata) -> list[FieldError]:
-    """The faults of an update's metadata; what did not change is not judged again."""
+    """Validate the metadata fields that an update changes."""
     errors = [
         invalid(f"metadata.{name}", metadata.get(name), "field is immutable")
         for name in _IMMUTABLE
@@ -111,7 +103,7 @@ JsonObject = dict[str, Any]
 
 
 def collect_metadata_warnings(resource: Resource, metadata: JsonObject, stored: JsonObject) -> list[str]:
-    """Drop repeated owners from `metadata` in place; return that and what of `metadata` is not advisable."""
+    """Remove duplicate ownerReferences in place, and return warnings about them and unqualified finalizers."""
     warnings = _deduplicate_owners(metadata)
     if resource.custom:
         known = stored.get("finalizers", ())

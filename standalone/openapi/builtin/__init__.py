@@ -1,7 +1,4 @@
-"""Schemas of the kinds that need no CustomResourceDefinition, one YAML file per group version.
-
-Owns these files and their reading. They describe the fields of the public Kubernetes API in our own words.
-"""
+"""OpenAPI schemas for built-in kinds, in one YAML file per group version."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ META_DOCUMENT = "meta.v1"
 
 @lru_cache(maxsize=32)
 def load_document(name: str) -> Mapping[str, Any]:
-    """The content of one file by its name without the suffix; an unknown name is an empty document."""
+    """Load `<name>.yaml` from this package, or return an empty mapping if it does not exist."""
     source = resources.files(__name__).joinpath(f"{name}.yaml")
     if not source.is_file():
         return {}
@@ -26,9 +23,9 @@ def load_document(name: str) -> Mapping[str, Any]:
 
 
 def get_builtin_schema(group: str, version: str, kind: str) -> Mapping[str, Any] | None:
-    """The `openAPIV3Schema`-shaped root schema of a built-in kind, or None when we describe none.
+    """Return a built-in kind's schema in openAPIV3Schema format, or None if there is none.
 
-    `metadata` is a plain object there, as in a CustomResourceDefinition; publishing fills it in.
+    As in a CRD, `metadata` is an untyped object. It is expanded when the OpenAPI document is built.
     """
     schema: Mapping[str, Any] | None = load_document(f"{group or 'core'}.{version}").get(kind)
     return schema

@@ -6,61 +6,61 @@ CustomResourceDefinition:
     metadata: {type: object}
     spec:
       type: object
-      description: The resource.
+      description: The definition of the custom resource.
       required: [group, names, scope, versions]
       properties:
         conversion:
           type: object
-          description: How objects get from one version to another.
+          description: Settings for conversion between API versions.
           required: [strategy]
           properties:
             strategy: {type: string, description: None or Webhook.}
             webhook:
               type: object
-              description: The converting webhook.
+              description: The conversion webhook.
               required: [conversionReviewVersions]
               properties:
                 clientConfig:
                   type: object
-                  description: Where it is.
+                  description: Connection settings for the webhook.
                   properties:
-                    caBundle: {type: string, format: byte, description: The authorities that may sign its certificate.}
+                    caBundle: {type: string, format: byte, description: PEM CA bundle for verifying the server certificate.}
                     service:
                       type: object
-                      description: The service behind it.
+                      description: The Service that hosts the webhook.
                       required: [name, namespace]
                       properties:
                         name: {type: string, description: The service's name.}
                         namespace: {type: string, description: The service's namespace.}
                         path: {type: string, description: The path of the request.}
-                        port: {type: integer, format: int32, description: The port; 443 unless said.}
-                    url: {type: string, description: Its URL.}
+                        port: {type: integer, format: int32, description: The Service port. Defaults to 443.}
+                    url: {type: string, description: The webhook URL.}
                 conversionReviewVersions:
                   type: array
-                  description: The ConversionReview versions it understands.
+                  description: ConversionReview versions that the webhook supports.
                   items: {type: string}
                   x-kubernetes-list-type: atomic
         group: {type: string, description: The group of the resource.}
         names: &names
           type: object
-          description: What the resource is called.
+          description: The resource and kind names.
           required: [plural, kind]
           properties:
             categories:
               type: array
-              description: "Groups of resources it is listed with, e.g. all."
+              description: Categories that include this resource, such as all.
               items: {type: string}
               x-kubernetes-list-type: atomic
             kind: {type: string, description: The kind in CamelCase.}
-            listKind: {type: string, description: The kind of its lists; KINDList unless said.}
-            plural: {type: string, description: "The name in URLs, in lower case."}
+            listKind: {type: string, description: The list kind. Defaults to the kind followed by List.}
+            plural: {type: string, description: The lowercase plural name used in URLs.}
             shortNames:
               type: array
-              description: Short forms for command lines.
+              description: Short aliases for use with kubectl.
               items: {type: string}
               x-kubernetes-list-type: atomic
-            singular: {type: string, description: The kind in lower case unless said.}
-        preserveUnknownFields: {type: boolean, description: Older way to keep unknown fields; has to be false.}
+            singular: {type: string, description: The singular name. Defaults to the lowercase kind.}
+        preserveUnknownFields: {type: boolean, description: Deprecated. Must be false.}
         scope: {type: string, description: Namespaced or Cluster.}
         versions:
           type: array
@@ -71,24 +71,24 @@ CustomResourceDefinition:
             properties:
               additionalPrinterColumns:
                 type: array
-                description: Columns of its tables besides the name.
+                description: Extra columns for kubectl get.
                 items:
                   type: object
                   required: [name, type, jsonPath]
                   properties:
-                    description: {type: string, description: "What the column shows, for people."}
+                    description: {type: string, description: A human-readable description of the column.}
                     format: {type: string, description: An OpenAPI format.}
-                    jsonPath: {type: string, description: "Where the value is, e.g. `.spec.replicas`."}
+                    jsonPath: {type: string, description: "JSONPath of the value, such as `.spec.replicas`."}
                     name: {type: string, description: The column's heading.}
-                    priority: {type: integer, format: int32, description: "0: always shown; more: only in wide output."}
+                    priority: {type: integer, format: int32, description: Columns with a priority above 0 appear only in wide output.}
                     type: {type: string, description: "string, integer, number, boolean or date."}
                 x-kubernetes-list-type: atomic
-              deprecated: {type: boolean, description: Whether use of this version brings a warning.}
-              deprecationWarning: {type: string, description: The words of that warning.}
+              deprecated: {type: boolean, description: Whether this version is deprecated.}
+              deprecationWarning: {type: string, description: The warning text for a deprecated version.}
               name: {type: string, description: "The version, e.g. v1beta1."}
               schema:
                 type: object
-                description: The structure of the objects.
+                description: The schema for validation and pruning.
                 properties:
                   openAPIV3Schema:
                     type: object
@@ -96,35 +96,35 @@ CustomResourceDefinition:
                     x-kubernetes-preserve-unknown-fields: true
               selectableFields:
                 type: array
-                description: Fields that field selectors may name.
+                description: Fields that can be used in field selectors.
                 items:
                   type: object
                   required: [jsonPath]
                   properties:
-                    jsonPath: {type: string, description: Where the value is.}
+                    jsonPath: {type: string, description: JSONPath of the field.}
                 x-kubernetes-list-type: atomic
-              served: {type: boolean, description: Whether this version can be used.}
-              storage: {type: boolean, description: Whether objects are kept in this version; true for exactly one.}
+              served: {type: boolean, description: Whether the API serves this version.}
+              storage: {type: boolean, description: Whether this is the storage version. Exactly one version must set it.}
               subresources:
                 type: object
-                description: What can be read and written apart.
+                description: The enabled subresources.
                 properties:
                   scale:
                     type: object
-                    description: Where counts are kept.
+                    description: Settings for the scale subresource.
                     required: [specReplicasPath, statusReplicasPath]
                     properties:
-                      labelSelectorPath: {type: string, description: Where the selector is.}
-                      specReplicasPath: {type: string, description: Where the wanted count is.}
-                      statusReplicasPath: {type: string, description: Where the present count is.}
+                      labelSelectorPath: {type: string, description: JSONPath of the label selector.}
+                      specReplicasPath: {type: string, description: JSONPath of the desired replica count.}
+                      statusReplicasPath: {type: string, description: JSONPath of the observed replica count.}
                   status:
                     type: object
-                    description: Gives the status a life of its own.
+                    description: Enables the status subresource.
                     x-kubernetes-preserve-unknown-fields: true
           x-kubernetes-list-type: atomic
     status:
       type: object
-      description: The present state.
+      description: The observed state.
       properties:
         acceptedNames: *names
         conditions:
@@ -135,16 +135,16 @@ CustomResourceDefinition:
             required: [type, status]
             properties:
               lastTransitionTime: {type: string, format: date-time, nullable: true, description: When the status last changed.}
-              message: {type: string, description: "The state, for people."}
-              observedGeneration: {type: integer, format: int64, description: The generation it was judged at.}
-              reason: {type: string, description: "The state, for programs."}
+              message: {type: string, description: A human-readable explanation of the condition.}
+              observedGeneration: {type: integer, format: int64, description: The generation that the condition reflects.}
+              reason: {type: string, description: A machine-readable reason for the condition.}
               status: {type: string, description: "True, False or Unknown."}
-              type: {type: string, description: Which aspect this is about.}
+              type: {type: string, description: The condition type.}
           x-kubernetes-list-type: map
           x-kubernetes-list-map-keys: [type]
-        observedGeneration: {type: integer, format: int64, description: The generation this state is of.}
+        observedGeneration: {type: integer, format: int64, description: The generation that the status reflects.}
         storedVersions:
           type: array
-          description: Versions that objects were ever kept in.
+          description: API versions in which objects may be stored.
           items: {type: string}
           x-kubernetes-list-type: atomic

@@ -1,6 +1,6 @@
 APIService:
   type: object
-  description: Says who serves a group version. Its name is VERSION.GROUP.
+  description: Registers a server for an API group version. Its name is VERSION.GROUP.
   properties:
     metadata: {type: object}
     spec:
@@ -8,35 +8,35 @@ APIService:
       description: The server of the group version.
       required: [groupPriorityMinimum, versionPriority]
       properties:
-        caBundle: {type: string, format: byte, nullable: true, description: The authorities that may sign its certificate.}
-        group: {type: string, description: The group.}
-        groupPriorityMinimum: {type: integer, format: int32, description: Orders groups; higher first.}
-        insecureSkipTLSVerify: {type: boolean, description: Whether its certificate goes unchecked.}
+        caBundle: {type: string, format: byte, nullable: true, description: PEM CA bundle for verifying the server certificate.}
+        group: {type: string, description: The API group name.}
+        groupPriorityMinimum: {type: integer, format: int32, description: Discovery priority of the group. Higher values come first.}
+        insecureSkipTLSVerify: {type: boolean, description: Disables verification of the server certificate.}
         service:
           type: object
-          description: The service behind it; none when this server serves it by itself.
+          description: The Service that hosts the API. Unset for a local API.
           properties:
             name: {type: string, description: The service's name.}
             namespace: {type: string, description: The service's namespace.}
             port: {type: integer, format: int32, default: 443, description: The service's port.}
-        version: {type: string, description: The version.}
-        versionPriority: {type: integer, format: int32, description: Orders the versions of a group; higher first.}
+        version: {type: string, description: The API version name.}
+        versionPriority: {type: integer, format: int32, description: Priority within the group. Higher values come first.}
     status:
       type: object
-      description: The present state.
+      description: The observed state.
       properties:
         conditions:
           type: array
-          description: Whether it can be reached.
+          description: Conditions that report whether the API is available.
           items:
             type: object
             required: [type, status]
             properties:
               lastTransitionTime: {type: string, format: date-time, nullable: true, description: When the status last changed.}
-              message: {type: string, description: "The state, for people."}
-              reason: {type: string, description: "The state, for programs."}
+              message: {type: string, description: A human-readable explanation of the condition.}
+              reason: {type: string, description: A machine-readable reason for the condition.}
               status: {type: string, description: "True, False or Unknown."}
-              type: {type: string, description: Which aspect this is about.}
+              type: {type: string, description: The condition type.}
           x-kubernetes-list-type: map
           x-kubernetes-list-map-keys: [type]
           x-kubernetes-patch-strategy: merge

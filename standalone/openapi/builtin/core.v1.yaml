@@ -1,4 +1,4 @@
-# The core group. Lists that strategic merge patch merges say so, with their key.
+# The core API group. List merge keys are declared for clients that compute strategic merge patches.
 Namespace:
   type: object
   description: A scope for names; deleting it deletes everything in it.
@@ -10,64 +10,64 @@ Namespace:
       properties:
         finalizers:
           type: array
-          description: What has to be done before the namespace goes.
+          description: Finalizers that must be removed before the namespace is deleted.
           items: {type: string}
           x-kubernetes-list-type: atomic
     status:
       type: object
-      description: The present state of the namespace.
+      description: The observed state of the namespace.
       properties:
         conditions:
           type: array
-          description: Why a namespace that is to go is still there.
+          description: Conditions that report the progress of deletion.
           items:
             type: object
             required: [type, status]
             properties:
               lastTransitionTime: {type: string, format: date-time, nullable: true, description: When the status last changed.}
-              message: {type: string, description: "The state, for people."}
-              reason: {type: string, description: "The state, for programs."}
+              message: {type: string, description: A human-readable explanation of the condition.}
+              reason: {type: string, description: A machine-readable reason for the condition.}
               status: {type: string, description: "True, False or Unknown."}
-              type: {type: string, description: Which aspect this is about.}
+              type: {type: string, description: The condition type.}
           x-kubernetes-list-type: map
           x-kubernetes-list-map-keys: [type]
           x-kubernetes-patch-strategy: merge
           x-kubernetes-patch-merge-key: type
-        phase: {type: string, enum: [Active, Terminating], description: Whether it is in use or going.}
+        phase: {type: string, enum: [Active, Terminating], description: Active or Terminating.}
 Secret:
   type: object
-  description: Small confidential data; shown only in full objects, never in tables.
+  description: Stores confidential data such as credentials.
   properties:
     data:
       type: object
       description: The values in base64, by key.
       additionalProperties: {type: string, format: byte, nullable: true}
-    immutable: {type: boolean, description: "When true, nothing but the metadata can change any more."}
+    immutable: {type: boolean, description: "If true, only the metadata can be updated."}
     metadata: {type: object}
     stringData:
       type: object
-      description: The values as plain text; merged into `data` on writing and never read back.
+      description: Write-only plain text values that are merged into `data`.
       additionalProperties: {type: string}
-    type: {type: string, description: "What the data is, e.g. Opaque or kubernetes.io/tls. Cannot be changed."}
+    type: {type: string, description: "The Secret type, such as Opaque or kubernetes.io/tls. Immutable."}
 ConfigMap:
   type: object
-  description: Small configuration data for programs.
+  description: Stores non-confidential configuration data.
   properties:
     binaryData:
       type: object
-      description: Values that are not text, in base64, by key.
+      description: Base64-encoded binary values by key.
       additionalProperties: {type: string, format: byte, nullable: true}
     data:
       type: object
       description: The values as text, by key.
       additionalProperties: {type: string}
-    immutable: {type: boolean, description: "When true, nothing but the metadata can change any more."}
+    immutable: {type: boolean, description: "If true, only the metadata can be updated."}
     metadata: {type: object}
 ServiceAccount:
   type: object
   description: An identity for programs that call the API.
   properties:
-    automountServiceAccountToken: {type: boolean, description: Whether pods get its token by themselves.}
+    automountServiceAccountToken: {type: boolean, description: Whether Pods mount the API token automatically.}
     imagePullSecrets:
       type: array
       description: Secrets for pulling images.
@@ -83,58 +83,58 @@ ServiceAccount:
       description: Secrets that pods of this account may use.
       items:
         type: object
-        description: Points at a secret.
+        description: A reference to a Secret.
         required: [name]
         x-kubernetes-map-type: atomic
         properties: &object_reference_fields
-          apiVersion: {type: string, description: Its group and version.}
-          fieldPath: {type: string, description: "A part of it, e.g. one container."}
-          kind: {type: string, description: Its kind.}
-          name: {type: string, description: Its name.}
-          namespace: {type: string, description: Its namespace.}
-          resourceVersion: {type: string, description: Its resourceVersion at that time.}
-          uid: {type: string, description: Its uid.}
+          apiVersion: {type: string, description: API version of the referenced object.}
+          fieldPath: {type: string, description: Path to a field of the referenced object.}
+          kind: {type: string, description: Kind of the referenced object.}
+          name: {type: string, description: The name that identifies this item.}
+          namespace: {type: string, description: Namespace of the referenced object.}
+          resourceVersion: {type: string, description: Resource version of the referenced object.}
+          uid: {type: string, description: UID of the referenced object.}
       x-kubernetes-list-type: map
       x-kubernetes-list-map-keys: [name]
       x-kubernetes-patch-strategy: merge
       x-kubernetes-patch-merge-key: name
 Event:
   type: object
-  description: Something that happened to an object, for people to read; kept for a limited time.
+  description: Reports an occurrence that concerns an object. Events expire after one hour.
   required: [metadata, involvedObject]
   properties:
-    action: {type: string, description: What was done or failed.}
-    count: {type: integer, format: int32, description: How often it happened.}
-    eventTime: {type: string, format: date-time, nullable: true, description: When it was first seen.}
-    firstTimestamp: {type: string, format: date-time, nullable: true, description: When it happened first.}
+    action: {type: string, description: The action that was attempted.}
+    count: {type: integer, format: int32, description: The number of occurrences.}
+    eventTime: {type: string, format: date-time, nullable: true, description: When the event was first observed.}
+    firstTimestamp: {type: string, format: date-time, nullable: true, description: Time of the first occurrence.}
     involvedObject: &object_reference
       type: object
-      description: Points at another object.
+      description: A reference to an object that the event concerns.
       x-kubernetes-map-type: atomic
       properties: *object_reference_fields
-    lastTimestamp: {type: string, format: date-time, nullable: true, description: When it happened last.}
-    message: {type: string, description: "What happened, for people."}
+    lastTimestamp: {type: string, format: date-time, nullable: true, description: Time of the latest occurrence.}
+    message: {type: string, description: A human-readable description of the event.}
     metadata: {type: object}
-    reason: {type: string, description: "Why, as one word in CamelCase."}
+    reason: {type: string, description: A machine-readable reason in CamelCase.}
     related: *object_reference
-    reportingComponent: {type: string, description: The controller that reports it.}
-    reportingInstance: {type: string, description: The controller's instance.}
+    reportingComponent: {type: string, description: The controller that emitted the event.}
+    reportingInstance: {type: string, description: The controller instance that emitted the event.}
     series:
       type: object
-      description: The repeated event that this one stands for.
+      description: Details of a recurring event.
       properties:
-        count: {type: integer, format: int32, description: How often so far.}
-        lastObservedTime: {type: string, format: date-time, nullable: true, description: When last.}
+        count: {type: integer, format: int32, description: The number of occurrences in the series.}
+        lastObservedTime: {type: string, format: date-time, nullable: true, description: Time of the latest occurrence.}
     source:
       type: object
-      description: "Older form of the reporter."
+      description: The reporting component and host (legacy format).
       properties:
-        component: {type: string, description: The component.}
-        host: {type: string, description: The host it runs on.}
+        component: {type: string, description: The reporting component.}
+        host: {type: string, description: The host of the reporting component.}
     type: {type: string, description: Normal or Warning.}
 Service:
   type: object
-  description: A name for a set of endpoints and how they are reached.
+  description: Exposes a set of network endpoints under one name.
   properties:
     metadata: {type: object}
     spec:
@@ -150,24 +150,24 @@ Service:
           x-kubernetes-list-type: atomic
         externalIPs:
           type: array
-          description: Further addresses at which traffic for the service arrives.
+          description: Additional IP addresses that accept traffic for the Service.
           items: {type: string}
           x-kubernetes-list-type: atomic
-        externalName: {type: string, description: "The name that an ExternalName service stands for."}
-        externalTrafficPolicy: {type: string, enum: [Cluster, Local], description: Which endpoints traffic from outside may reach.}
+        externalName: {type: string, description: The DNS name that an ExternalName Service points to.}
+        externalTrafficPolicy: {type: string, enum: [Cluster, Local], description: The routing policy for external traffic.}
         healthCheckNodePort: {type: integer, format: int32, description: The node port of the health check.}
-        internalTrafficPolicy: {type: string, enum: [Cluster, Local], description: Which endpoints traffic from inside may reach.}
+        internalTrafficPolicy: {type: string, enum: [Cluster, Local], description: The routing policy for in-cluster traffic.}
         ipFamilies:
           type: array
-          description: IPv4 and IPv6 in the order wanted.
+          description: IP families in order of preference.
           items: {type: string, enum: ["", IPv4, IPv6]}
           x-kubernetes-list-type: atomic
-        ipFamilyPolicy: {type: string, enum: [PreferDualStack, RequireDualStack, SingleStack], description: How many families are wanted.}
-        loadBalancerClass: {type: string, description: Which load balancer implementation is meant.}
-        loadBalancerIP: {type: string, description: An address asked of the load balancer.}
+        ipFamilyPolicy: {type: string, enum: [PreferDualStack, RequireDualStack, SingleStack], description: Whether the Service is single-stack or dual-stack.}
+        loadBalancerClass: {type: string, description: The load balancer implementation to use.}
+        loadBalancerIP: {type: string, description: The requested load balancer IP address.}
         loadBalancerSourceRanges:
           type: array
-          description: The client ranges that the load balancer lets in.
+          description: Client CIDR ranges that the load balancer allows.
           items: {type: string}
           x-kubernetes-list-type: atomic
         ports:
@@ -184,62 +184,62 @@ Service:
               protocol: {type: string, enum: [SCTP, TCP, UDP], default: TCP, description: The transport protocol.}
               targetPort:
                 x-kubernetes-int-or-string: true
-                description: The number or name of the port behind it.
+                description: The port number or name on the backend Pods.
           x-kubernetes-list-type: map
           x-kubernetes-list-map-keys: [port, protocol]
           x-kubernetes-patch-strategy: merge
           x-kubernetes-patch-merge-key: port
-        publishNotReadyAddresses: {type: boolean, description: Whether endpoints count before they are ready.}
+        publishNotReadyAddresses: {type: boolean, description: Whether to publish endpoints that are not ready.}
         selector:
           type: object
-          description: The labels of the pods behind the service.
+          description: The label selector for backend Pods.
           additionalProperties: {type: string}
           x-kubernetes-map-type: atomic
-        sessionAffinity: {type: string, enum: [ClientIP, None], description: Whether one client keeps to one endpoint.}
+        sessionAffinity: {type: string, enum: [ClientIP, None], description: Whether to route each client to the same endpoint.}
         sessionAffinityConfig:
           type: object
-          description: How affinity works.
+          description: Session affinity settings.
           properties:
             clientIP:
               type: object
               description: Affinity by client address.
               properties:
-                timeoutSeconds: {type: integer, format: int32, description: How long it holds.}
-        trafficDistribution: {type: string, description: "A wish for where traffic goes, e.g. PreferClose."}
-        type: {type: string, enum: [ClusterIP, ExternalName, LoadBalancer, NodePort], description: How the service is reached.}
+                timeoutSeconds: {type: integer, format: int32, description: Session affinity timeout in seconds.}
+        trafficDistribution: {type: string, description: A routing preference such as PreferClose.}
+        type: {type: string, enum: [ClusterIP, ExternalName, LoadBalancer, NodePort], description: How the Service is exposed.}
     status:
       type: object
-      description: The present state of the service.
+      description: The observed state of the Service.
       properties:
         conditions:
           type: array
-          description: The observations about the service.
+          description: The status conditions of the Service.
           items:
             type: object
             required: [type, status, lastTransitionTime, reason, message]
             properties:
               lastTransitionTime: {type: string, format: date-time, description: When the status last changed.}
-              message: {type: string, description: "The state, for people."}
-              observedGeneration: {type: integer, format: int64, description: The generation it was judged at.}
-              reason: {type: string, description: "The state, for programs."}
+              message: {type: string, description: A human-readable explanation of the condition.}
+              observedGeneration: {type: integer, format: int64, description: The generation that the condition reflects.}
+              reason: {type: string, description: A machine-readable reason for the condition.}
               status: {type: string, description: "True, False or Unknown."}
-              type: {type: string, description: Which aspect this is about.}
+              type: {type: string, description: The condition type.}
           x-kubernetes-list-type: map
           x-kubernetes-list-map-keys: [type]
           x-kubernetes-patch-strategy: merge
           x-kubernetes-patch-merge-key: type
         loadBalancer:
           type: object
-          description: What the load balancer gave.
+          description: The load balancer status.
           properties:
             ingress:
               type: array
-              description: Where the service can be reached from outside.
+              description: The external addresses of the load balancer.
               items:
                 type: object
                 properties:
-                  hostname: {type: string, description: A name.}
-                  ip: {type: string, description: An address.}
+                  hostname: {type: string, description: The DNS name of the load balancer.}
+                  ip: {type: string, description: The IP address of the load balancer.}
                   ipMode: {type: string, description: VIP or Proxy.}
                   ports:
                     type: array
@@ -248,8 +248,8 @@ Service:
                       type: object
                       required: [port, protocol]
                       properties:
-                        error: {type: string, nullable: true, description: What is wrong with it.}
-                        port: {type: integer, format: int32, description: The port.}
+                        error: {type: string, nullable: true, description: Any error reported for the port.}
+                        port: {type: integer, format: int32, description: The port number.}
                         protocol: {type: string, enum: [SCTP, TCP, UDP], description: The transport protocol.}
                     x-kubernetes-list-type: atomic
               x-kubernetes-list-type: atomic

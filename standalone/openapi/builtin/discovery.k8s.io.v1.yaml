@@ -1,6 +1,6 @@
 EndpointSlice:
   type: object
-  description: A part of the endpoints behind a service.
+  description: Lists some or all of the endpoints of a Service.
   required: [addressType]
   properties:
     addressType: {type: string, enum: [FQDN, IPv4, IPv6], description: The type of the addresses. Cannot be changed.}
@@ -13,7 +13,7 @@ EndpointSlice:
         properties:
           addresses:
             type: array
-            description: The addresses of one endpoint; users take the first.
+            description: The endpoint addresses. Consumers use the first one.
             items: {type: string}
             minItems: 1
             x-kubernetes-list-type: set
@@ -21,61 +21,61 @@ EndpointSlice:
             type: object
             description: The state of the endpoint.
             properties:
-              ready: {type: boolean, description: Whether it takes traffic.}
-              serving: {type: boolean, description: "As ready, but also told while it ends."}
-              terminating: {type: boolean, description: Whether it ends.}
+              ready: {type: boolean, description: Whether the endpoint is ready for traffic.}
+              serving: {type: boolean, description: Whether the endpoint can serve traffic even if it is terminating.}
+              terminating: {type: boolean, description: Whether the endpoint is terminating.}
           deprecatedTopology:
             type: object
-            description: Topology of the older form.
+            description: Deprecated topology labels.
             additionalProperties: {type: string}
           hints:
             type: object
-            description: For whom the endpoint is meant.
+            description: Hints for topology-aware routing.
             properties:
               forNodes:
                 type: array
-                description: The nodes it is meant for.
+                description: Nodes that should use this endpoint.
                 items:
                   type: object
                   required: [name]
                   properties:
-                    name: {type: string, description: The node.}
+                    name: {type: string, description: The node name.}
                 x-kubernetes-list-type: atomic
               forZones:
                 type: array
-                description: The zones it is meant for.
+                description: Availability zones that should use this endpoint.
                 items:
                   type: object
                   required: [name]
                   properties:
-                    name: {type: string, description: The zone.}
+                    name: {type: string, description: The availability zone name.}
                 x-kubernetes-list-type: atomic
-          hostname: {type: string, description: "Its host name, for DNS."}
-          nodeName: {type: string, description: The node it runs on.}
+          hostname: {type: string, description: The DNS hostname of the endpoint.}
+          nodeName: {type: string, description: The node that hosts the endpoint.}
           targetRef:
             type: object
-            description: The object behind it.
+            description: The object that provides the endpoint.
             x-kubernetes-map-type: atomic
             properties:
-              apiVersion: {type: string, description: Its group and version.}
-              fieldPath: {type: string, description: A part of it.}
-              kind: {type: string, description: Its kind.}
-              name: {type: string, description: Its name.}
-              namespace: {type: string, description: Its namespace.}
-              resourceVersion: {type: string, description: Its resourceVersion at that time.}
-              uid: {type: string, description: Its uid.}
-          zone: {type: string, description: The zone it is in.}
+              apiVersion: {type: string, description: API version of the referenced object.}
+              fieldPath: {type: string, description: Path to a field of the referenced object.}
+              kind: {type: string, description: Kind of the referenced object.}
+              name: {type: string, description: The name that identifies this item.}
+              namespace: {type: string, description: Namespace of the referenced object.}
+              resourceVersion: {type: string, description: Resource version of the referenced object.}
+              uid: {type: string, description: UID of the referenced object.}
+          zone: {type: string, description: The availability zone of the endpoint.}
       x-kubernetes-list-type: atomic
     metadata: {type: object}
     ports:
       type: array
-      description: The ports that every endpoint of the slice has.
+      description: Ports exposed by every endpoint in the slice.
       items:
         type: object
         x-kubernetes-map-type: atomic
         properties:
           appProtocol: {type: string, description: The application protocol.}
           name: {type: string, default: "", description: The port's name.}
-          port: {type: integer, format: int32, description: The port.}
+          port: {type: integer, format: int32, description: The port number.}
           protocol: {type: string, enum: [SCTP, TCP, UDP], default: TCP, description: The transport protocol.}
       x-kubernetes-list-type: atomic

@@ -1,42 +1,42 @@
 Event:
   type: object
-  description: Something that happened to an object, for people to read; the newer form of the core Event.
+  description: Reports an occurrence that concerns an object. Shares storage with the core v1 Event.
   required: [eventTime]
   properties:
-    action: {type: string, description: What was done or failed.}
-    deprecatedCount: {type: integer, format: int32, description: Count of the core form.}
-    deprecatedFirstTimestamp: {type: string, format: date-time, nullable: true, description: First time of the core form.}
-    deprecatedLastTimestamp: {type: string, format: date-time, nullable: true, description: Last time of the core form.}
+    action: {type: string, description: The action that was attempted.}
+    deprecatedCount: {type: integer, format: int32, description: The count field of the core v1 Event.}
+    deprecatedFirstTimestamp: {type: string, format: date-time, nullable: true, description: The firstTimestamp field of the core v1 Event.}
+    deprecatedLastTimestamp: {type: string, format: date-time, nullable: true, description: The lastTimestamp field of the core v1 Event.}
     deprecatedSource:
       type: object
-      description: Reporter of the core form.
+      description: The source field of the core v1 Event.
       properties:
-        component: {type: string, description: The component.}
-        host: {type: string, description: The host it runs on.}
-    eventTime: {type: string, format: date-time, nullable: true, description: When it was first seen.}
+        component: {type: string, description: The reporting component.}
+        host: {type: string, description: The host of the reporting component.}
+    eventTime: {type: string, format: date-time, nullable: true, description: When the event was first observed.}
     metadata: {type: object}
-    note: {type: string, description: "What happened, for people."}
-    reason: {type: string, description: "Why, as one word in CamelCase."}
+    note: {type: string, description: A human-readable description of the event.}
+    reason: {type: string, description: A machine-readable reason in CamelCase.}
     regarding: &object_reference
       type: object
-      description: Points at another object.
+      description: A reference to an object that the event concerns.
       x-kubernetes-map-type: atomic
       properties:
-        apiVersion: {type: string, description: Its group and version.}
-        fieldPath: {type: string, description: "A part of it, e.g. one container."}
-        kind: {type: string, description: Its kind.}
-        name: {type: string, description: Its name.}
-        namespace: {type: string, description: Its namespace.}
-        resourceVersion: {type: string, description: Its resourceVersion at that time.}
-        uid: {type: string, description: Its uid.}
+        apiVersion: {type: string, description: API version of the referenced object.}
+        fieldPath: {type: string, description: Path to a field of the referenced object.}
+        kind: {type: string, description: Kind of the referenced object.}
+        name: {type: string, description: The name that identifies this item.}
+        namespace: {type: string, description: Namespace of the referenced object.}
+        resourceVersion: {type: string, description: Resource version of the referenced object.}
+        uid: {type: string, description: UID of the referenced object.}
     related: *object_reference
-    reportingController: {type: string, description: The controller that reports it.}
-    reportingInstance: {type: string, description: The controller's instance.}
+    reportingController: {type: string, description: The controller that emitted the event.}
+    reportingInstance: {type: string, description: The controller instance that emitted the event.}
     series:
       type: object
-      description: The repeated event that this one stands for.
+      description: Details of a recurring event.
       required: [count, lastObservedTime]
       properties:
-        count: {type: integer, format: int32, description: How often so far.}
-        lastObservedTime: {type: string, format: date-time, nullable: true, description: When last.}
+        count: {type: integer, format: int32, description: The number of occurrences in the series.}
+        lastObservedTime: {type: string, format: date-time, nullable: true, description: Time of the latest occurrence.}
     type: {type: string, description: Normal or Warning.}

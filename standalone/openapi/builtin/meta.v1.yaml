@@ -1,53 +1,53 @@
-# Shared types of meta.k8s.io/v1, by the component names that Kubernetes gives them.
+# Shared meta.k8s.io/v1 types, keyed by their Kubernetes component names.
 io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta:
   type: object
-  description: What every stored object carries, whatever its kind.
+  description: Metadata common to all stored objects.
   properties:
     annotations:
       type: object
-      description: Free key-value data for tools; never selected by.
+      description: Arbitrary key-value data for tools. Not usable in selectors.
       additionalProperties: {type: string}
     creationTimestamp:
       allOf: [{$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.Time"}]
-      description: When the server made the object. Read-only.
+      description: When the object was created. Read-only.
     deletionGracePeriodSeconds:
       type: integer
       format: int64
-      description: Seconds the object has for a graceful end after its deletion was asked for. Read-only.
+      description: The graceful termination period in seconds. Read-only.
     deletionTimestamp:
       allOf: [{$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.Time"}]
-      description: When deletion was asked for; the object goes once its finalizers are gone. Read-only.
+      description: When deletion was requested. The object is removed once it has no finalizers. Read-only.
     finalizers:
       type: array
-      description: Names of what has to be done before the object goes; each is removed by the one who does it.
+      description: Keys that block deletion until the responsible controllers remove them.
       items: {type: string}
       x-kubernetes-list-type: set
       x-kubernetes-patch-strategy: merge
     generateName:
       type: string
-      description: A prefix that the server completes to a unique name when `name` is empty.
+      description: A prefix from which the server generates a unique name if `name` is empty.
     generation:
       type: integer
       format: int64
-      description: Counts the changes of the desired state. Read-only.
+      description: Incremented whenever the desired state changes. Read-only.
     labels:
       type: object
-      description: Key-value data that selectors choose by.
+      description: Key-value pairs that label selectors can match.
       additionalProperties: {type: string}
     managedFields:
       type: array
-      description: Which manager owns which fields; kept by the server.
+      description: Field ownership records for server-side apply.
       items: {$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry"}
       x-kubernetes-list-type: atomic
     name:
       type: string
-      description: Unique within a namespace for one resource; cannot be changed.
+      description: The object name, unique per resource and namespace. Immutable.
     namespace:
       type: string
       description: The namespace the object is in; empty for cluster-scoped kinds. Cannot be changed.
     ownerReferences:
       type: array
-      description: The objects this one depends on; when all of them are gone it is deleted too.
+      description: The owners of this object. It is garbage collected once all of them are deleted.
       items: {$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.OwnerReference"}
       x-kubernetes-list-type: map
       x-kubernetes-list-map-keys: [uid]
@@ -55,16 +55,16 @@ io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta:
       x-kubernetes-patch-merge-key: uid
     resourceVersion:
       type: string
-      description: An opaque mark of this state of the object, for optimistic updates and watches.
+      description: An opaque version used for optimistic concurrency and watches.
     selfLink:
       type: string
-      description: No longer set.
+      description: Deprecated and never set.
     uid:
       type: string
-      description: Unique over time and space; tells an object from a later one of the same name. Read-only.
+      description: A unique ID that changes if the object is deleted and recreated. Read-only.
 io.k8s.apimachinery.pkg.apis.meta.v1.OwnerReference:
   type: object
-  description: Names an object that another one depends on, in the same namespace or cluster-scoped.
+  description: A reference to an owner that is cluster-scoped or in the same namespace.
   required: [apiVersion, kind, name, uid]
   x-kubernetes-map-type: atomic
   properties:
@@ -72,22 +72,22 @@ io.k8s.apimachinery.pkg.apis.meta.v1.OwnerReference:
     blockOwnerDeletion:
       type: boolean
       description: Whether a foreground deletion of the owner waits for this object.
-    controller: {type: boolean, description: Whether the owner is the one that manages this object.}
+    controller: {type: boolean, description: Whether the owner is this object's controller.}
     kind: {type: string, description: The owner's kind.}
     name: {type: string, description: The owner's name.}
     uid: {type: string, description: The owner's uid.}
 io.k8s.apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry:
   type: object
-  description: The fields that one manager set by one way of writing.
+  description: The fields that one manager owns through one operation type.
   properties:
-    apiVersion: {type: string, description: The version that the field paths are of.}
+    apiVersion: {type: string, description: The API version that the field paths refer to.}
     fieldsType: {type: string, description: The format of the field set; always FieldsV1.}
     fieldsV1:
       allOf: [{$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1"}]
       description: The field set.
-    manager: {type: string, description: Who owns the fields.}
-    operation: {type: string, description: "Apply or Update: how they were written."}
-    subresource: {type: string, description: The subresource they were written through, or empty.}
+    manager: {type: string, description: The name of the field manager.}
+    operation: {type: string, description: The operation that set the fields (Apply or Update).}
+    subresource: {type: string, description: "The subresource used to set the fields, if any."}
     time:
       allOf: [{$ref: "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.Time"}]
       description: When this set last changed.
@@ -96,22 +96,22 @@ io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1:
   description: "A set of fields as a trie: keys `f:` name a field, `k:` and `v:` an item of a list, `.` the field itself."
 io.k8s.apimachinery.pkg.apis.meta.v1.ListMeta:
   type: object
-  description: What every list carries.
+  description: Metadata common to all lists.
   properties:
     continue: {type: string, description: The token for the next page; empty on the last one.}
     remainingItemCount:
       type: integer
       format: int64
       description: How many objects follow this page, when that is known.
-    resourceVersion: {type: string, description: The state of the data that the list shows.}
-    selfLink: {type: string, description: No longer set.}
+    resourceVersion: {type: string, description: The resource version at which the list was read.}
+    selfLink: {type: string, description: Deprecated and never set.}
 io.k8s.apimachinery.pkg.apis.meta.v1.Time:
   type: string
   format: date-time
-  description: A moment in RFC 3339 form.
+  description: An RFC 3339 timestamp.
 io.k8s.apimachinery.pkg.util.intstr.IntOrString:
   format: int-or-string
   oneOf:
   - {type: integer}
   - {type: string}
-  description: A number or a name.
+  description: An integer or a string.

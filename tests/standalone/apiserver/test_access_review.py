@@ -1,4 +1,4 @@
-"""Reviews: the one user may do everything, and a question has to be one."""
+"""Tests for the SelfSubject review APIs."""
 
 from typing import Any
 
@@ -18,7 +18,7 @@ PATH = {"verb": "get", "path": "/version"}
 
 
 @pytest.mark.parametrize("spec", [{"resourceAttributes": RESOURCE}, {"nonResourceAttributes": PATH}])
-def test_everything_is_allowed_and_the_question_comes_back_with_the_answer(spec: dict[str, Any]) -> None:
+def test_access_review_allows_request_and_echoes_spec(spec: dict[str, Any]) -> None:
     review = {**KIND, "metadata": {"creationTimestamp": None}, "spec": spec}
     assert validate_access_review(review) == []
     answered = self_subject_access_review(review)
@@ -28,20 +28,20 @@ def test_everything_is_allowed_and_the_question_comes_back_with_the_answer(spec:
 
 
 @pytest.mark.parametrize("spec", [{}, None, {"resourceAttributes": RESOURCE, "nonResourceAttributes": PATH}])
-def test_a_question_about_none_or_two_things_is_refused(spec: Any) -> None:
-    (fault,) = validate_access_review({**KIND, "spec": spec})
-    assert fault.message == (
+def test_access_review_requires_exactly_one_attributes_field(spec: Any) -> None:
+    (error,) = validate_access_review({**KIND, "spec": spec})
+    assert error.message == (
         "spec: Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes must be specified"
     )
 
 
-def test_a_review_has_no_name_or_labels() -> None:
+def test_access_review_rejects_non_empty_metadata() -> None:
     review = {**KIND, "metadata": {"name": "x", "managedFields": [{}]}, "spec": {"resourceAttributes": RESOURCE}}
-    (fault,) = validate_access_review(review)
-    assert fault.message == 'metadata: Invalid value: {"name":"x"}: must be empty'
+    (error,) = validate_access_review(review)
+    assert error.message == 'metadata: Invalid value: {"name":"x"}: must be empty'
 
 
-def test_the_rules_of_a_namespace_are_all_of_them() -> None:
+def test_rules_review_returns_wildcard_rules() -> None:
     review = {"spec": {"namespace": "default"}}
     assert validate_rules_review(review) == []
     status = self_subject_rules_review(review)["status"]
@@ -50,12 +50,12 @@ def test_the_rules_of_a_namespace_are_all_of_them() -> None:
 
 
 @pytest.mark.parametrize("review", [{}, {"spec": None}, {"spec": {"namespace": ""}}])
-def test_rules_without_a_namespace_are_refused(review: dict[str, Any]) -> None:
-    (fault,) = validate_rules_review(review)
-    assert fault.field == "spec.namespace"
+def test_rules_review_requires_namespace(review: dict[str, Any]) -> None:
+    (error,) = validate_rules_review(review)
+    assert error.field == "spec.namespace"
 
 
-def test_the_caller_is_the_administrator() -> None:
+def test_self_subject_review_returns_admin_user() -> None:
     user = self_subject_review({})["status"]["userInfo"]
     assert user["username"] == "system:admin"
     assert "system:masters" in user["groups"]

@@ -1,4 +1,4 @@
-"""Admission handlers: what they are shown, and what a refusal becomes."""
+"""Tests for in-process admission webhooks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ NAME = "widgets.example.com"
 
 
 class Recorder:
-    """A handler that keeps what it saw and answers as it is told."""
+    """A webhook that records requests and returns a configurable response."""
 
     def __init__(self) -> None:
         self.requests: list[dict[str, Any]] = []
@@ -30,14 +30,16 @@ class Recorder:
 
 @pytest.fixture
 def recorder(server: ApiServer, widgets: Widgets) -> Recorder:
-    """Sees every write to widgets and their status."""
+    """Register a Recorder for all writes to widgets and their status."""
     handler = Recorder()
     for subresource in (None, "status"):
         server.register_admission(widgets.group, "v1", "widgets", subresource, ["*"], handler, name=NAME)
     return handler
 
 
-async def test_a_create_is_shown_defaulted_and_pruned(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
+async def test_webhook_receives_defaulted_and_pruned_object(
+    rest: RestClient, widgets: Widgets, recorder: Recorder
+) -> None:
     (await rest.post(widgets.path, widgets.make("one", wight=1))).ok()
     (request,) = recorder.requests
     assert request["operation"] == "CREATE"
@@ -51,7 +53,7 @@ async def test_a_create_is_shown_defaulted_and_pruned(rest: RestClient, widgets:
     assert request["options"]["kind"] == "CreateOptions"
 
 
-async def test_every_kind_of_change_is_shown_with_what_was_there(
+async def test_webhook_receives_old_and_new_object_for_each_operation(
     rest: RestClient, widgets: Widgets, recorder: Recorder
 ) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
@@ -82,7 +84,7 @@ async def test_every_kind_of_change_is_shown_with_what_was_there(
     assert recorder.requests[4]["object"]["status"] == {"seen": 1}
 
 
-async def test_a_denial_is_told_as_the_handler_worded_it(
+async def test_webhook_denial_status_is_returned_to_client(
     rest: RestClient, widgets: Widgets, recorder: Recorder
 ) -> None:
     causes = [{"reason": "FieldValueInvalid", "message": "too red", "field": "spec.color"}]
@@ -95,7 +97,9 @@ async def test_a_denial_is_told_as_the_handler_worded_it(
     assert (await rest.get(widgets.object_path("one"))).code == 404
 
 
-async def test_a_denial_without_a_word(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
+async def test_webhook_denial_without_status_uses_default_message(
+    rest: RestClient, widgets: Widgets, recorder: Recorder
+) -> None:
     recorder.response = {"allowed": False}
     reply = await rest.post(widgets.path, widgets.make("one"))
     assert reply.code == 400
@@ -103,7 +107,7 @@ async def test_a_denial_without_a_word(rest: RestClient, widgets: Widgets, recor
 
 
 @pytest.mark.parametrize("subresource", ["", "status"])
-async def test_a_denied_update_changes_nothing(
+async def test_denied_update_leaves_object_unchanged(
     rest: RestClient, widgets: Widgets, recorder: Recorder, subresource: str
 ) -> None:
     stored = (await rest.post(widgets.path, widgets.make("one"))).ok()
@@ -113,7 +117,7 @@ async def test_a_denied_update_changes_nothing(
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_a_denied_delete_changes_nothing(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
+async def test_denied_delete_leaves_object_unchanged(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
     stored = (await rest.post(widgets.path, widgets.make("one"))).ok()
     recorder.response = {"allowed": False, "status": {"code": 403, "message": "no", "reason": "Forbidden"}}
     (await rest.delete(widgets.object_path("one"))).assert_error(403, "Forbidden")
@@ -121,25 +125,23 @@ async def test_a_denied_delete_changes_nothing(rest: RestClient, widgets: Widget
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_an_invalid_object_is_refused_before_the_handlers(
-    rest: RestClient, widgets: Widgets, recorder: Recorder
-) -> None:
+async def test_schema_validation_runs_before_webhooks(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
     (await rest.post(widgets.path, widgets.make("one", size=0))).assert_error(422, "Invalid")
     assert recorder.requests == []
 
 
-async def test_dry_runs_are_asked_too(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
+async def test_webhook_is_called_for_dry_run(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
     (await rest.post(widgets.path, widgets.make("one"), dryRun="All")).ok()
     assert [request["dryRun"] for request in recorder.requests] == [True]
 
 
-async def test_warnings_reach_the_client(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
+async def test_webhook_warnings_are_returned_to_client(rest: RestClient, widgets: Widgets, recorder: Recorder) -> None:
     recorder.response = {"allowed": True, "warnings": ['say "no" to grey']}
     reply = await rest.post(widgets.path, widgets.make("one"))
     assert reply.warnings == ('299 - "say \\"no\\" to grey"',)
 
 
-async def test_a_failing_handler_refuses_the_write(rest: RestClient, server: ApiServer, widgets: Widgets) -> None:
+async def test_write_fails_when_webhook_raises(rest: RestClient, server: ApiServer, widgets: Widgets) -> None:
     async def broken(review: Review) -> Review:
         raise RuntimeError("out of order")
 
@@ -149,7 +151,9 @@ async def test_a_failing_handler_refuses_the_write(rest: RestClient, server: Api
     assert (await rest.get(widgets.object_path("one"))).code == 404
 
 
-async def test_only_what_was_asked_for_is_shown(rest: RestClient, server: ApiServer, widgets: Widgets) -> None:
+async def test_webhook_receives_only_registered_operations(
+    rest: RestClient, server: ApiServer, widgets: Widgets
+) -> None:
     handler = Recorder()
     server.register_admission(widgets.group, "v1", "widgets", None, ["DELETE"], handler, name=NAME)
     (await rest.post(widgets.path, widgets.make("one"))).ok()
@@ -157,15 +161,14 @@ async def test_only_what_was_asked_for_is_shown(rest: RestClient, server: ApiSer
     assert [request["operation"] for request in handler.requests] == ["DELETE"]
 
 
-async def test_the_namespace_may_end_while_a_handler_thinks(
+async def test_create_fails_when_namespace_is_deleted_during_admission(
     rest: RestClient, server: ApiServer, widgets: Widgets
 ) -> None:
-    """The object must not slip into a namespace that has gone in the meantime."""
-    reached, go_on = asyncio.Event(), asyncio.Event()
+    reached, resume = asyncio.Event(), asyncio.Event()
 
     async def slow(review: Review) -> Review:
         reached.set()
-        await go_on.wait()
+        await resume.wait()
         return {"response": {"uid": review["request"]["uid"], "allowed": True}}
 
     server.register_admission(widgets.group, "v1", "widgets", None, ["CREATE"], slow, name=NAME)
@@ -173,12 +176,12 @@ async def test_the_namespace_may_end_while_a_handler_thinks(
     await reached.wait()
     (await rest.delete(f"{NAMESPACES}/{widgets.namespace}")).ok()
     await rest.wait_deleted(f"{NAMESPACES}/{widgets.namespace}")
-    go_on.set()
+    resume.set()
     (await write).assert_error(404, "NotFound")
     assert (await rest.get(widgets.all_namespaces_path)).ok()["items"] == []
 
 
-async def test_a_denied_delete_shows_in_a_terminating_namespace(
+async def test_terminating_namespace_reports_denied_delete_in_conditions(
     rest: RestClient, widgets: Widgets, recorder: Recorder
 ) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()

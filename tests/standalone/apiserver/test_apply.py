@@ -1,4 +1,4 @@
-"""Server-side apply over HTTP: creation, ownership, conflicts, removal."""
+"""HTTP tests for server-side apply."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from tests.standalone.widget import Widgets, config_map, config_maps
 
 
 def managers(obj: dict[str, Any]) -> dict[tuple[str, str], dict[str, Any]]:
-    """The owned fields by manager and operation."""
+    """Return the owned fields by (manager, operation)."""
     return {(each["manager"], each["operation"]): each["fieldsV1"] for each in obj["metadata"]["managedFields"]}
 
 
-async def test_apply_creates_what_is_absent(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_creates_missing_object(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.apply(widgets.object_path("one"), widgets.make("one", size=2), "me")
     assert reply.code == 201
     assert reply.body["spec"] == {"size": 2, "color": "grey"}
     assert managers(reply.body) == {("me", "Apply"): {"f:spec": {"f:size": {}}}}
 
 
-async def test_applying_the_same_again_writes_nothing(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_is_idempotent(rest: RestClient, widgets: Widgets) -> None:
     first = (await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")).ok()
     again = await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")
     assert (again.code, again.body) == (200, first)
 
 
-async def test_another_managers_field_is_a_conflict(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_conflicts_with_field_owned_by_another_manager(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one", size=2), "me")).ok()
     reply = await rest.apply(widgets.object_path("one"), widgets.make("one", size=3), "you")
     message = reply.assert_error(409, "Conflict")
@@ -37,20 +37,20 @@ async def test_another_managers_field_is_a_conflict(rest: RestClient, widgets: W
     ]
 
 
-async def test_force_takes_the_field_over(rest: RestClient, widgets: Widgets) -> None:
+async def test_forced_apply_takes_field_ownership(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one", size=2), "me")).ok()
     taken = (await rest.apply(widgets.object_path("one"), widgets.make("one", size=3), "you", force="true")).ok()
     assert taken["spec"]["size"] == 3
     assert managers(taken) == {("you", "Apply"): {"f:spec": {"f:size": {}}}}
 
 
-async def test_what_is_no_longer_applied_goes(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_removes_omitted_fields(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one", color="red", tags=["a", "b"]), "me")).ok()
     applied = (await rest.apply(widgets.object_path("one"), widgets.make("one", tags=["b"]), "me")).ok()
     assert applied["spec"] == {"size": 1, "color": "grey", "tags": ["b"]}
 
 
-async def test_lists_are_merged_by_key(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_merges_lists_by_key(rest: RestClient, widgets: Widgets) -> None:
     mine = widgets.make("one", parts=[{"name": "a", "weight": 1}])
     (await rest.apply(widgets.object_path("one"), mine, "me")).ok()
     yours = widgets.make("one", parts=[{"name": "b", "weight": 2}])
@@ -61,7 +61,7 @@ async def test_lists_are_merged_by_key(rest: RestClient, widgets: Widgets) -> No
     assert left["spec"]["parts"] == [{"name": "b", "weight": 2}]
 
 
-async def test_updates_are_owned_too(rest: RestClient, widgets: Widgets) -> None:
+async def test_patch_takes_field_ownership(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one", color="red"), "me")).ok()
     patched = (await rest.patch(widgets.object_path("one"), {"spec": {"color": "blue"}}, fieldManager="editor")).ok()
     assert managers(patched) == {
@@ -74,7 +74,7 @@ async def test_updates_are_owned_too(rest: RestClient, widgets: Widgets) -> None
     assert f'conflict with "editor" using {widgets.api_version}' in message
 
 
-async def test_status_is_applied_apart(rest: RestClient, widgets: Widgets) -> None:
+async def test_status_apply_records_subresource_in_managed_fields(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")).ok()
     status = {"apiVersion": widgets.api_version, "kind": "Widget", "metadata": {"name": "one"}, "status": {"seen": 4}}
     applied = (await rest.apply(widgets.object_path("one", "status"), status, "controller")).ok()
@@ -83,43 +83,43 @@ async def test_status_is_applied_apart(rest: RestClient, widgets: Widgets) -> No
     assert (entry["subresource"], entry["fieldsV1"]) == ("status", {"f:status": {"f:seen": {}}})
 
 
-async def test_status_of_an_absent_object_is_not_created(rest: RestClient, widgets: Widgets) -> None:
+async def test_status_apply_does_not_create_object(rest: RestClient, widgets: Widgets) -> None:
     status = {"apiVersion": widgets.api_version, "kind": "Widget", "metadata": {"name": "one"}, "status": {"seen": 4}}
     (await rest.apply(widgets.object_path("one", "status"), status, "controller")).assert_error(404, "NotFound")
 
 
-async def test_a_manager_has_to_be_named(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_requires_field_manager(rest: RestClient, widgets: Widgets) -> None:
     message = (await rest.patch(widgets.object_path("one"), widgets.make("one"), APPLY_PATCH)).assert_error(
         422, "Invalid"
     )
     assert "fieldManager: Required value: is required for apply patch" in message
 
 
-async def test_an_applied_object_is_validated(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_validates_object(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one", size=0), "me")).assert_error(422, "Invalid")
     (await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")).ok()
     (await rest.apply(widgets.object_path("one"), widgets.make("one", size=0), "me")).assert_error(422, "Invalid")
 
 
-async def test_undeclared_fields_are_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_rejects_undeclared_fields(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.apply(widgets.object_path("one"), widgets.make("one", wight=1), "me")
     assert reply.code == 500
     assert ".spec.wight: field not declared in schema" in reply.body["message"]
 
 
-async def test_managed_fields_cannot_be_applied(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_rejects_managed_fields(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", metadata={"managedFields": [{"manager": "x", "operation": "Apply"}]})
     message = (await rest.apply(widgets.object_path("one"), manifest, "me")).assert_error(400, "BadRequest")
     assert message == "metadata.managedFields must be nil"
 
 
-async def test_yaml_is_applied(rest: RestClient, namespace: str) -> None:
+async def test_apply_accepts_yaml(rest: RestClient, namespace: str) -> None:
     text = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: one}\ndata:\n  a: b\n"
     applied = (await rest.apply(f"{config_maps(namespace)}/one", text, "me")).ok()
     assert applied["data"] == {"a": "b"}
 
 
-async def test_a_dry_run_shows_conflicts_and_stores_nothing(rest: RestClient, widgets: Widgets) -> None:
+async def test_dry_run_apply_reports_conflicts_without_persisting(rest: RestClient, widgets: Widgets) -> None:
     shown = await rest.apply(widgets.object_path("one"), widgets.make("one"), "me", dryRun="All")
     assert shown.code == 201
     assert (await rest.get(widgets.object_path("one"))).code == 404
@@ -129,14 +129,14 @@ async def test_a_dry_run_shows_conflicts_and_stores_nothing(rest: RestClient, wi
     )
 
 
-async def test_ownership_can_be_reset(rest: RestClient, widgets: Widgets) -> None:
+async def test_managed_fields_can_be_reset(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")).ok()
     reset = (await rest.patch(widgets.object_path("one"), {"metadata": {"managedFields": [{}]}})).ok()
     assert "managedFields" not in reset["metadata"]
 
 
-async def test_the_last_owner_of_anything_may_give_up_a_status(rest: RestClient, widgets: Widgets) -> None:
-    """Nobody owns anything then, which is not the same as leaving all as it was."""
+async def test_apply_clears_status_when_last_manager_omits_it(rest: RestClient, widgets: Widgets) -> None:
+    """An empty managedFields result must not be mistaken for "unchanged"."""
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     status = widgets.make("one") | {"status": {"seen": 1, "note": "x"}}
     (await rest.apply(widgets.object_path("one", "status"), status, "me")).ok()
@@ -145,7 +145,7 @@ async def test_the_last_owner_of_anything_may_give_up_a_status(rest: RestClient,
     assert ("status" in given_up, "managedFields" in given_up["metadata"]) == (False, False)
 
 
-async def test_what_names_a_uid_is_not_made_anew(rest: RestClient, namespace: str) -> None:
+async def test_apply_with_uid_does_not_create_object(rest: RestClient, namespace: str) -> None:
     path = f"{config_maps(namespace)}/one"
     reply = await rest.apply(path, config_map("one", metadata={"uid": "of-another"}), "me")
     assert "uid mismatch" in reply.assert_error(409, "Conflict")
@@ -153,14 +153,14 @@ async def test_what_names_a_uid_is_not_made_anew(rest: RestClient, namespace: st
     (await rest.apply(path, config_map("one", metadata={"uid": made["metadata"]["uid"]}), "me")).ok()
 
 
-async def test_labels_are_owned_by_key(rest: RestClient, namespace: str) -> None:
+async def test_labels_are_owned_per_key(rest: RestClient, namespace: str) -> None:
     path = f"{config_maps(namespace)}/one"
     (await rest.apply(path, config_map("one", metadata={"labels": {"a": "1"}}, x="1"), "me")).ok()
     applied = (await rest.apply(path, config_map("one", metadata={"labels": {"b": "2"}}, y="2"), "you")).ok()
     assert applied["metadata"]["labels"] == {"a": "1", "b": "2"}
 
 
-async def test_what_is_applied_says_what_it_is(rest: RestClient, widgets: Widgets) -> None:
+async def test_apply_requires_matching_kind_and_name(rest: RestClient, widgets: Widgets) -> None:
     (await rest.apply(widgets.object_path("one"), widgets.make("one"), "me")).ok()
     for kind in (None, "", "Gadget"):
         reply = await rest.apply(widgets.object_path("one"), widgets.make("one", size=7) | {"kind": kind}, "me")
@@ -171,7 +171,7 @@ async def test_what_is_applied_says_what_it_is(rest: RestClient, widgets: Widget
     )
 
 
-async def test_apply_finds_or_makes_the_object_whoever_deletes_it_meanwhile(rest: RestClient, namespace: str) -> None:
+async def test_apply_succeeds_during_concurrent_deletes(rest: RestClient, namespace: str) -> None:
     path = f"{config_maps(namespace)}/one"
     for number in range(60):
         body = config_map("one", n=str(number))

@@ -1,4 +1,4 @@
-"""CustomResourceDefinitions: what they must say, when they serve, and how they end."""
+"""Tests for CRD validation, serving and deletion."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.standalone.widget import CRDS, Widgets
 
 @pytest.fixture
 async def unserved(rest: RestClient, namespace: str) -> AsyncIterator[Widgets]:
-    """A kind whose definition is not created yet."""
+    """Provide a kind whose CRD has not been created yet."""
     kind = Widgets(group=f"g{secrets.token_hex(4)}.example.com", namespace=namespace)
     yield kind
     await rest.delete(kind.crd_path)
@@ -31,7 +31,7 @@ def established(reply: Response) -> bool:
     return any(each["type"] == "Established" and each["status"] == "True" for each in conditions)
 
 
-async def test_a_definition_becomes_established(rest: RestClient, unserved: Widgets) -> None:
+async def test_crd_becomes_established(rest: RestClient, unserved: Widgets) -> None:
     assert (await rest.get(unserved.path)).code == 404
     (await rest.post(CRDS, unserved.crd)).ok()
     body = await rest.wait_until(unserved.crd_path, established)
@@ -51,13 +51,13 @@ async def test_a_definition_becomes_established(rest: RestClient, unserved: Widg
     assert body["spec"]["conversion"] == {"strategy": "None"}
 
 
-async def test_a_served_kind_is_discovered(rest: RestClient, widgets: Widgets) -> None:
+async def test_custom_resource_appears_in_discovery(rest: RestClient, widgets: Widgets) -> None:
     (resource, status) = (await rest.get(f"/apis/{widgets.api_version}")).ok()["resources"]
     assert (resource["name"], resource["kind"], resource["shortNames"]) == ("widgets", "Widget", ["wd"])
     assert status["name"] == "widgets/status"
 
 
-async def test_a_deleted_definition_takes_its_objects_with_it(rest: RestClient, widgets: Widgets) -> None:
+async def test_deleting_crd_deletes_its_objects(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.delete(widgets.crd_path)).ok()
     await rest.wait_deleted(widgets.crd_path)
@@ -67,31 +67,31 @@ async def test_a_deleted_definition_takes_its_objects_with_it(rest: RestClient, 
     assert body["items"] == []
 
 
-async def test_objects_with_finalizers_hold_a_definition(rest: RestClient, widgets: Widgets) -> None:
+async def test_crd_deletion_waits_for_object_finalizers(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("held", metadata={"finalizers": ["example.com/hold"]}))).ok()
     (await rest.delete(widgets.crd_path)).ok()
     await rest.wait_until(widgets.object_path("held"), lambda reply: "deletionTimestamp" in reply.body["metadata"])
     definition = (await rest.get(widgets.crd_path)).ok()
-    told = {each["type"]: each["status"] for each in definition["status"]["conditions"]}
-    assert told["Terminating"] == "True"
+    conditions = {each["type"]: each["status"] for each in definition["status"]["conditions"]}
+    assert conditions["Terminating"] == "True"
     message = (await rest.post(widgets.path, widgets.make("late"))).assert_error(403, "Forbidden")
     assert "create not allowed while custom resource definition is terminating" in message
     (await rest.patch(widgets.object_path("held"), {"metadata": {"finalizers": None}})).ok()
     await rest.wait_deleted(widgets.crd_path)
 
 
-async def test_a_new_schema_takes_effect(rest: RestClient, widgets: Widgets) -> None:
+async def test_updated_crd_schema_is_enforced(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/size/minimum"
     operations = [{"op": "replace", "path": path, "value": 10}]
     (await rest.patch(widgets.crd_path, operations, "application/json-patch+json")).ok()
     await rest.wait_until(widgets.path, lambda reply: reply.code == 200)
 
-    async def refused() -> bool:
+    async def is_rejected() -> bool:
         return (await rest.post(widgets.path, widgets.make("two"), dryRun="All")).code == 422
 
     for _ in range(500):
-        if await refused():
+        if await is_rejected():
             break
     else:
         raise AssertionError("the new schema is not in effect")
@@ -99,7 +99,7 @@ async def test_a_new_schema_takes_effect(rest: RestClient, widgets: Widgets) -> 
     assert (await rest.patch(widgets.object_path("one"), {"spec": {"size": 2}})).code == 422
 
 
-async def test_a_request_that_began_before_leaves_no_old_schema_behind(
+async def test_in_flight_request_does_not_cache_stale_schema(
     rest: RestClient, server: ApiServer, widgets: Widgets
 ) -> None:
     registry = server._registry
@@ -113,7 +113,7 @@ async def test_a_request_that_began_before_leaves_no_old_schema_behind(
     assert (await rest.post(widgets.path, widgets.make("two"), dryRun="All")).code == 422
 
 
-async def test_several_versions_show_the_same_objects(rest: RestClient, unserved: Widgets) -> None:
+async def test_crd_versions_share_objects(rest: RestClient, unserved: Widgets) -> None:
     definition = unserved.crd
     (first,) = definition["spec"]["versions"]
     definition["spec"]["versions"] = [first, copy.deepcopy(first) | {"name": "v2", "storage": False}]
@@ -131,7 +131,7 @@ async def test_several_versions_show_the_same_objects(rest: RestClient, unserved
     assert (await rest.get(unserved.object_path("one"))).ok()["spec"]["size"] == 7
 
 
-async def test_an_unserved_version_is_not_found(rest: RestClient, unserved: Widgets) -> None:
+async def test_unserved_version_returns_404(rest: RestClient, unserved: Widgets) -> None:
     definition = unserved.crd
     (first,) = definition["spec"]["versions"]
     definition["spec"]["versions"] = [first, copy.deepcopy(first) | {"name": "v2", "storage": False, "served": False}]
@@ -140,7 +140,7 @@ async def test_an_unserved_version_is_not_found(rest: RestClient, unserved: Widg
     assert (await rest.get(Widgets(unserved.group, unserved.namespace, version="v2").path)).code == 404
 
 
-async def test_cluster_scoped_kinds(rest: RestClient, unserved: Widgets) -> None:
+async def test_cluster_scoped_resource_has_no_namespace(rest: RestClient, unserved: Widgets) -> None:
     definition = unserved.crd
     definition["spec"]["scope"] = "Cluster"
     (await rest.post(CRDS, definition)).ok()
@@ -151,24 +151,24 @@ async def test_cluster_scoped_kinds(rest: RestClient, unserved: Widgets) -> None
     assert (await rest.get(unserved.path)).code == 404
 
 
-async def test_names_that_are_taken_are_not_accepted(rest: RestClient, widgets: Widgets) -> None:
-    rival = Widgets(widgets.group, widgets.namespace, plural="gizmos")
-    definition = rival.crd
+async def test_crd_is_not_established_when_names_conflict(rest: RestClient, widgets: Widgets) -> None:
+    conflicting = Widgets(widgets.group, widgets.namespace, plural="gizmos")
+    definition = conflicting.crd
     definition["spec"]["names"] = {"plural": "gizmos", "kind": "Widget"}
     (await rest.post(CRDS, definition)).ok()
 
-    def judged(reply: Response) -> bool:
+    def has_conditions(reply: Response) -> bool:
         return bool(reply.body.get("status", {}).get("conditions"))
 
-    body = await rest.wait_until(rival.crd_path, judged)
+    body = await rest.wait_until(conflicting.crd_path, has_conditions)
     conditions = {each["type"]: each for each in body["status"]["conditions"]}
     assert (conditions["NamesAccepted"]["status"], conditions["NamesAccepted"]["reason"]) == (
         "False",
         "ListKindConflict",
     )
     assert not established(Response(200, body, {}))
-    assert (await rest.get(rival.path)).code == 404
-    (await rest.delete(rival.crd_path)).ok()
+    assert (await rest.get(conflicting.path)).code == 404
+    (await rest.delete(conflicting.crd_path)).ok()
 
 
 def _renamed(definition: dict[str, Any]) -> None:
@@ -187,7 +187,7 @@ def _unstructural(definition: dict[str, Any]) -> None:
     definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"] = {"properties": {"a": {}}}
 
 
-def _badly_scoped(definition: dict[str, Any]) -> None:
+def _invalid_scope(definition: dict[str, Any]) -> None:
     definition["spec"]["scope"] = "Universal"
 
 
@@ -195,7 +195,7 @@ def _without_kind(definition: dict[str, Any]) -> None:
     del definition["spec"]["names"]["kind"]
 
 
-def _twice_the_same_version(definition: dict[str, Any]) -> None:
+def _duplicate_version(definition: dict[str, Any]) -> None:
     (version,) = definition["spec"]["versions"]
     definition["spec"]["versions"] = [version, copy.deepcopy(version) | {"storage": False}]
 
@@ -207,30 +207,28 @@ def _twice_the_same_version(definition: dict[str, Any]) -> None:
         (_without_storage, "spec.versions", "must have exactly one version marked as storage version"),
         (_without_schema, "spec.versions[0].schema.openAPIV3Schema", "Required value"),
         (_unstructural, "openAPIV3Schema.properties[spec]", "Required value"),
-        (_badly_scoped, "spec.scope", "supported values"),
+        (_invalid_scope, "spec.scope", "supported values"),
         (_without_kind, "spec.names.kind", "Required value"),
-        (_twice_the_same_version, "spec.versions", ""),
+        (_duplicate_version, "spec.versions", ""),
     ],
 )
-async def test_a_definition_that_cannot_be_is_refused(
-    rest: RestClient, unserved: Widgets, spoil: Any, field: str, text: str
+async def test_invalid_crd_is_rejected(
+    rest: RestClient, unserved: Widgets, invalidate: Any, field: str, text: str
 ) -> None:
     definition = unserved.crd
-    spoil(definition)
+    invalidate(definition)
     message = (await rest.post(CRDS, definition)).assert_error(422, "Invalid")
     assert field in message
     assert text in message
 
 
 @pytest.mark.parametrize(("field", "value"), [("scope", "Cluster"), ("group", "other.example.com")])
-async def test_what_an_established_definition_may_not_change(
-    rest: RestClient, widgets: Widgets, field: str, value: str
-) -> None:
+async def test_crd_scope_and_group_are_immutable(rest: RestClient, widgets: Widgets, field: str, value: str) -> None:
     message = (await rest.patch(widgets.crd_path, {"spec": {field: value}})).assert_error(422, "Invalid")
     assert f'spec.{field}: Invalid value: "{value}": field is immutable' in message
 
 
-async def test_a_stored_version_may_not_vanish(rest: RestClient, widgets: Widgets) -> None:
+async def test_stored_version_cannot_be_removed_from_crd(rest: RestClient, widgets: Widgets) -> None:
     definition = (await rest.get(widgets.crd_path)).ok()
     definition["spec"]["versions"][0]["name"] = "v2"
     message = (await rest.put(widgets.crd_path, definition)).assert_error(422, "Invalid")
@@ -259,7 +257,7 @@ async def test_a_stored_version_may_not_vanish(rest: RestClient, widgets: Widget
         ),
     ],
 )
-async def test_definitions_that_clients_could_not_use_are_refused(
+async def test_crd_error_identifies_invalid_field(
     rest: RestClient, namespace: str, where: tuple[Any, ...], value: Any, field: str
 ) -> None:
     definition = Widgets("refused.example.com", namespace).crd
@@ -272,10 +270,7 @@ async def test_definitions_that_clients_could_not_use_are_refused(
     assert any(field in cause["field"] for cause in reply.body["details"]["causes"]), reply.body["message"]
 
 
-async def test_a_version_that_nothing_is_stored_in_any_more_can_be_taken_away(
-    rest: RestClient, widgets: Widgets
-) -> None:
-    """Once all objects were written in the new one and the list of stored versions says so."""
+async def test_crd_version_can_be_removed_after_storage_migration(rest: RestClient, widgets: Widgets) -> None:
     definition = (await rest.get(widgets.crd_path)).ok()
     older, newer = definition["spec"]["versions"][0], copy.deepcopy(definition["spec"]["versions"][0])
     newer["name"], older["storage"] = "v2", False
@@ -283,8 +278,8 @@ async def test_a_version_that_nothing_is_stored_in_any_more_can_be_taken_away(
     definition = (await rest.put(widgets.crd_path, definition)).ok()
     assert definition["status"]["storedVersions"] == ["v1", "v2"]
     definition["spec"]["versions"] = [newer]
-    refusal = await rest.put(widgets.crd_path, definition)
-    assert "status.storedVersions[0]" in refusal.assert_error(422, "Invalid")
+    response = await rest.put(widgets.crd_path, definition)
+    assert "status.storedVersions[0]" in response.assert_error(422, "Invalid")
     await rest.patch(f"{widgets.crd_path}/status", {"status": {"storedVersions": ["v2"]}})
     definition = (await rest.get(widgets.crd_path)).ok()
     assert definition["status"]["storedVersions"] == ["v2"]

@@ -1,4 +1,4 @@
-"""Creating objects: names, identity, defaults, and every refusal."""
+"""Tests for the create verb."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.standalone.rest_client import RestClient
 from tests.standalone.widget import CRDS, Widgets, config_map, config_maps
 
 
-async def test_create_gives_identity_and_defaults(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_sets_metadata_and_defaults(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.post(widgets.path, widgets.make("one"))
     assert reply.code == 201
     created = reply.body
@@ -26,7 +26,7 @@ async def test_create_gives_identity_and_defaults(rest: RestClient, widgets: Wid
     assert (await rest.get(widgets.object_path("one"))).ok() == created
 
 
-async def test_fields_that_only_the_server_sets_are_replaced(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_overwrites_server_managed_metadata(rest: RestClient, widgets: Widgets) -> None:
     sent = {
         "uid": "mine",
         "creationTimestamp": "2001-01-01T00:00:00Z",
@@ -41,12 +41,12 @@ async def test_fields_that_only_the_server_sets_are_replaced(rest: RestClient, w
     assert not {"deletionTimestamp", "selfLink"} & metadata.keys()
 
 
-async def test_a_status_sent_on_create_is_dropped(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_drops_status(rest: RestClient, widgets: Widgets) -> None:
     created = (await rest.post(widgets.path, widgets.make("one") | {"status": {"seen": 1}})).ok()
     assert "status" not in created
 
 
-async def test_a_name_is_generated_from_a_prefix(rest: RestClient, widgets: Widgets) -> None:
+async def test_generate_name_adds_random_suffix(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("")
     manifest["metadata"] = {"generateName": "box-"}
     names = {(await rest.post(widgets.path, manifest)).ok()["metadata"]["name"] for _ in range(3)}
@@ -54,14 +54,14 @@ async def test_a_name_is_generated_from_a_prefix(rest: RestClient, widgets: Widg
     assert all(re.fullmatch(r"box-[a-z0-9]{5}", name) for name in names)
 
 
-async def test_a_name_is_taken_once(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_duplicate_name(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     reply = await rest.post(widgets.path, widgets.make("one"))
     assert reply.assert_error(409, "AlreadyExists") == f'widgets.{widgets.group} "one" already exists'
     assert reply.body["details"] == {"name": "one", "group": widgets.group, "kind": "widgets"}
 
 
-async def test_a_missing_name_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_requires_name(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("")
     manifest["metadata"] = {}
     message = (await rest.post(widgets.path, manifest)).assert_error(422, "Invalid")
@@ -70,12 +70,12 @@ async def test_a_missing_name_is_refused(rest: RestClient, widgets: Widgets) -> 
 
 
 @pytest.mark.parametrize("name", ["Upper", "under_score", "-dash", "dot.", "a" * 254])
-async def test_a_name_that_is_no_subdomain_is_refused(rest: RestClient, widgets: Widgets, name: str) -> None:
+async def test_create_rejects_invalid_name(rest: RestClient, widgets: Widgets, name: str) -> None:
     message = (await rest.post(widgets.path, widgets.make(name))).assert_error(422, "Invalid")
     assert f'metadata.name: Invalid value: "{name}": ' in message
 
 
-async def test_every_fault_is_in_one_refusal(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_reports_all_validation_errors(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", size=0, color="pink", tags=["a", "a"], metadata={"labels": {"k": "bad value"}})
     reply = await rest.post(widgets.path, manifest)
     message = reply.assert_error(422, "Invalid")
@@ -86,7 +86,7 @@ async def test_every_fault_is_in_one_refusal(rest: RestClient, widgets: Widgets)
     assert {"metadata.labels", "spec.size", "spec.color", "spec.tags[1]"} <= fields
 
 
-async def test_a_required_field_is_named(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_reports_missing_required_field(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one")
     del manifest["spec"]["size"]
     reply = await rest.post(widgets.path, manifest)
@@ -105,21 +105,19 @@ async def test_unknown_fields_are_dropped_with_a_warning(rest: RestClient, widge
     assert reply.warnings == ('299 - "unknown field \\"spec.wight\\""',)
 
 
-async def test_unknown_fields_are_refused_when_validation_is_strict(rest: RestClient, widgets: Widgets) -> None:
+async def test_strict_field_validation_rejects_unknown_fields(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", wight=3, metadata={"lables": {}})
     message = (await rest.post(widgets.path, manifest, fieldValidation="Strict")).assert_error(400, "BadRequest")
     assert 'strict decoding error: unknown field "metadata.lables", unknown field "spec.wight"' in message
 
 
-async def test_unknown_fields_are_dropped_in_silence_when_validation_is_ignored(
-    rest: RestClient, widgets: Widgets
-) -> None:
+async def test_ignore_field_validation_drops_unknown_fields_silently(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.post(widgets.path, widgets.make("one", wight=3), fieldValidation="Ignore")
     assert "wight" not in reply.ok()["spec"]
     assert reply.warnings == ()
 
 
-async def test_a_field_twice_is_refused_when_validation_is_strict(rest: RestClient, widgets: Widgets) -> None:
+async def test_field_validation_reports_duplicate_fields(rest: RestClient, widgets: Widgets) -> None:
     text = f'{{"apiVersion":"{widgets.api_version}","kind":"Widget","metadata":{{"name":"one"}},"spec":{{"size":1,"size":2}}}}'
     message = (await rest.post(widgets.path, text.encode(), fieldValidation="Strict")).assert_error(400, "BadRequest")
     assert 'duplicate field "spec.size"' in message
@@ -128,7 +126,7 @@ async def test_a_field_twice_is_refused_when_validation_is_strict(rest: RestClie
     assert reply.warnings == ('299 - "duplicate field \\"spec.size\\""',)
 
 
-async def test_a_dry_run_answers_and_stores_nothing(rest: RestClient, widgets: Widgets) -> None:
+async def test_dry_run_create_does_not_persist(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.post(widgets.path, widgets.make("one"), dryRun="All")
     assert reply.code == 201
     assert reply.body["spec"]["color"] == "grey"
@@ -136,20 +134,20 @@ async def test_a_dry_run_answers_and_stores_nothing(rest: RestClient, widgets: W
     assert (await rest.get(widgets.object_path("one"))).code == 404
 
 
-async def test_a_dry_run_is_refused_as_the_real_one_would_be(rest: RestClient, widgets: Widgets) -> None:
+async def test_dry_run_create_reports_errors(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one", size=0), dryRun="All")).assert_error(422, "Invalid")
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.post(widgets.path, widgets.make("one"), dryRun="All")).assert_error(409, "AlreadyExists")
 
 
-async def test_a_resource_version_on_create_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_resource_version(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", metadata={"resourceVersion": "5"})
     reply = await rest.post(widgets.path, manifest)
     assert reply.code in (400, 500)
     assert reply.body["message"] == "resourceVersion should not be set on objects to be created"
 
 
-async def test_another_version_or_kind_than_that_of_the_path_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_mismatched_api_version_or_kind(rest: RestClient, widgets: Widgets) -> None:
     other_version = widgets.make("one") | {"apiVersion": f"{widgets.group}/v2"}
     message = (await rest.post(widgets.path, other_version)).assert_error(400, "BadRequest")
     assert f"the API version in the data ({widgets.group}/v2) does not match the expected API version" in message
@@ -157,13 +155,13 @@ async def test_another_version_or_kind_than_that_of_the_path_is_refused(rest: Re
     assert 'kind: Invalid value: "Gadget": must be Widget' in message
 
 
-async def test_another_namespace_than_that_of_the_path_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_mismatched_namespace(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", metadata={"namespace": "elsewhere"})
     message = (await rest.post(widgets.path, manifest)).assert_error(400, "BadRequest")
     assert message == "the namespace of the provided object does not match the namespace sent on the request"
 
 
-async def test_metadata_of_a_wrong_type_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_wrong_metadata_types(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make("one", metadata={"labels": {"a": 1}})
     message = (await rest.post(widgets.path, manifest)).assert_error(400, "BadRequest")
     assert "json: cannot unmarshal number into Go struct field" in message
@@ -171,35 +169,35 @@ async def test_metadata_of_a_wrong_type_is_refused(rest: RestClient, widgets: Wi
 
 
 @pytest.mark.parametrize("body", [b"{", b"", b"[]"])
-async def test_a_body_that_is_no_object_is_refused(rest: RestClient, widgets: Widgets, body: bytes) -> None:
+async def test_create_rejects_non_object_body(rest: RestClient, widgets: Widgets, body: bytes) -> None:
     assert (await rest.post(widgets.path, body)).code == 400
 
 
-async def test_yaml_is_read(rest: RestClient, namespace: str) -> None:
+async def test_create_accepts_yaml(rest: RestClient, namespace: str) -> None:
     text = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: one}\ndata: {a: b}\n"
     reply = await rest.post(config_maps(namespace), text.encode(), content_type="application/yaml")
     assert reply.ok()["data"] == {"a": "b"}
 
 
-async def test_an_unknown_content_type_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_rejects_unknown_content_type(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.post(widgets.path, b"<widget/>", content_type="application/xml")
     reply.assert_error(415, "UnsupportedMediaType")
 
 
-async def test_an_object_over_the_limit_is_refused_and_one_below_it_is_not(rest: RestClient, namespace: str) -> None:
+async def test_create_enforces_object_size_limit(rest: RestClient, namespace: str) -> None:
     path = config_maps(namespace)
     (await rest.post(path, config_map("small", a="x" * 900_000))).ok()
     assert (await rest.post(path, config_map("big", a="x" * 2_000_000))).code in (413, 422, 500)
     assert (await rest.get(f"{path}/big")).code == 404
 
 
-async def test_empty_parts_of_metadata_are_not_kept(rest: RestClient, widgets: Widgets) -> None:
+async def test_create_drops_empty_metadata_fields(rest: RestClient, widgets: Widgets) -> None:
     sent: dict[str, Any] = {"labels": {}, "annotations": {}, "finalizers": [], "ownerReferences": []}
     metadata = (await rest.post(widgets.path, widgets.make("one", metadata=sent))).ok()["metadata"]
     assert not sent.keys() & metadata.keys()
 
 
-async def test_owner_references_have_to_be_complete(rest: RestClient, widgets: Widgets) -> None:
+async def test_owner_reference_requires_uid(rest: RestClient, widgets: Widgets) -> None:
     manifest = widgets.make(
         "one", metadata={"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "x"}]}
     )
@@ -208,8 +206,8 @@ async def test_owner_references_have_to_be_complete(rest: RestClient, widgets: W
     assert "metadata.ownerReferences[0].uid: Required value" in message or "ownerReferences.uid: Invalid" in message
 
 
-async def test_values_of_nothing_are_empty_text(rest: RestClient, namespace: str) -> None:
-    """What a manifest leaves empty is null in JSON; text has no null."""
+async def test_null_map_values_become_empty_strings(rest: RestClient, namespace: str) -> None:
+    """An empty value in a YAML manifest reaches the server as null."""
     manifest = config_map("one", metadata={"labels": {"a": None}, "annotations": {"b": None}}) | {"data": {"c": None}}
     created = (await rest.post(config_maps(namespace), manifest)).ok()
     assert (created["metadata"]["labels"], created["metadata"]["annotations"]) == ({"a": ""}, {"b": ""})
@@ -224,17 +222,17 @@ async def test_values_of_nothing_are_empty_text(rest: RestClient, namespace: str
 
 
 @pytest.mark.parametrize("data", [{"a": 1}, {"a": []}, [], "x"])
-async def test_wrong_types_in_a_built_in_kind_are_a_bad_request(rest: RestClient, namespace: str, data: Any) -> None:
+async def test_builtin_kind_rejects_wrong_field_types(rest: RestClient, namespace: str, data: Any) -> None:
     reply = await rest.post(config_maps(namespace), config_map("one") | {"data": data})
     assert 'ConfigMap in version "v1" cannot be handled as a ConfigMap' in reply.assert_error(400, "BadRequest")
 
 
-async def test_data_that_is_not_base64_is_a_bad_request(rest: RestClient, namespace: str) -> None:
+async def test_create_rejects_invalid_base64(rest: RestClient, namespace: str) -> None:
     reply = await rest.post(config_maps(namespace), config_map("one") | {"binaryData": {"a": "!"}})
     assert "illegal base64 data" in reply.assert_error(400, "BadRequest")
 
 
-async def test_a_built_in_kind_need_not_be_named(rest: RestClient, widgets: Widgets) -> None:
+async def test_kind_field_is_optional_only_for_builtin_resources(rest: RestClient, widgets: Widgets) -> None:
     body = {"metadata": {"name": "one"}, "data": {"a": "b"}}
     created = (await rest.post(config_maps(widgets.namespace), body)).ok()
     assert (created["apiVersion"], created["kind"]) == ("v1", "ConfigMap")
@@ -242,20 +240,20 @@ async def test_a_built_in_kind_need_not_be_named(rest: RestClient, widgets: Widg
     assert "Object 'Kind' is missing" in (await rest.post(widgets.path, nameless)).assert_error(400, "BadRequest")
 
 
-async def test_empty_data_is_no_data(rest: RestClient, namespace: str) -> None:
+async def test_empty_config_map_data_is_omitted(rest: RestClient, namespace: str) -> None:
     created = (await rest.post(config_maps(namespace), config_map("one") | {"binaryData": {}})).ok()
     assert not {"data", "binaryData"} & created.keys()
     assert "managedFields" not in created["metadata"]
 
 
-async def test_whole_numbers_are_stored_as_such(rest: RestClient, widgets: Widgets) -> None:
+async def test_whole_floats_are_stored_as_integers(rest: RestClient, widgets: Widgets) -> None:
     text = f'{{"apiVersion":"{widgets.api_version}","kind":"Widget","metadata":{{"name":"one"}},"spec":{{"size":3.0}}}}'
     created = (await rest.post(widgets.path, text.encode())).ok()
     assert (created["spec"]["size"], type(created["spec"]["size"])) == (3, int)
 
 
 @pytest.mark.parametrize(
-    ("option", "value", "said"),
+    ("option", "value", "message_text"),
     [
         ("dryRun", "Some", 'dryRun: Unsupported value: ["Some"]: supported values: "All"'),
         ("dryRun", "", 'dryRun: Unsupported value: [""]: supported values: "All"'),
@@ -264,16 +262,18 @@ async def test_whole_numbers_are_stored_as_such(rest: RestClient, widgets: Widge
         ("fieldValidation", "strict", 'Unsupported value: "strict": supported values: "", "Ignore", "Strict", "Warn"'),
     ],
 )
-async def test_options_are_judged(rest: RestClient, widgets: Widgets, option: str, value: str, said: str) -> None:
+async def test_create_rejects_invalid_options(
+    rest: RestClient, widgets: Widgets, option: str, value: str, message_text: str
+) -> None:
     reply = await rest.post(widgets.path, widgets.make("one"), **{option: value})
     message = reply.assert_error(422, "Invalid")
     assert message.startswith('CreateOptions.meta.k8s.io "" is invalid: ')
-    assert said in message
+    assert message_text in message
     assert [cause["field"] for cause in reply.body["details"]["causes"]] == [option]
 
 
-async def test_a_refusal_comes_with_its_warnings(rest: RestClient, widgets: Widgets) -> None:
-    """A name that is written wrong is why the right one is missing."""
+async def test_error_response_includes_warnings(rest: RestClient, widgets: Widgets) -> None:
+    """The warning about a misspelled field explains why a required field is missing."""
     manifest = widgets.make("one", sise=1)
     del manifest["spec"]["size"]
     reply = await rest.post(widgets.path, manifest)
@@ -285,7 +285,9 @@ async def test_a_refusal_comes_with_its_warnings(rest: RestClient, widgets: Widg
     assert again.warnings == reply.warnings
 
 
-async def test_finalizers_say_whose_they_are(rest: RestClient, widgets: Widgets) -> None:
+async def test_unqualified_finalizer_fails_for_core_kinds_and_warns_for_custom_resources(
+    rest: RestClient, widgets: Widgets
+) -> None:
     bare: dict[str, Any] = {"finalizers": ["mine"]}
     reply = await rest.post(config_maps(widgets.namespace), config_map("one", metadata=bare))
     assert "name is neither a standard finalizer name nor is it fully qualified" in reply.assert_error(422, "Invalid")
@@ -295,7 +297,7 @@ async def test_finalizers_say_whose_they_are(rest: RestClient, widgets: Widgets)
     assert not (await rest.patch(widgets.object_path("one"), {"metadata": {"labels": {"a": "b"}}})).warnings
 
 
-async def test_repeated_owners_are_dropped_with_a_warning(rest: RestClient, namespace: str) -> None:
+async def test_duplicate_owner_references_are_dropped_with_warning(rest: RestClient, namespace: str) -> None:
     owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "other", "uid": "u-1"}
     reply = await rest.post(
         config_maps(namespace), config_map("one", metadata={"ownerReferences": [owner, owner]}), dryRun="All"
@@ -304,7 +306,7 @@ async def test_repeated_owners_are_dropped_with_a_warning(rest: RestClient, name
     assert "duplicate UID(s) observed: u-1" in reply.warnings[0]
 
 
-async def test_a_body_without_a_media_type_is_json(rest: RestClient, namespace: str) -> None:
+async def test_content_type_defaults_to_json(rest: RestClient, namespace: str) -> None:
     assert (await rest.post(config_maps(namespace), config_map("one"), content_type="")).code == 201
 
 
@@ -323,7 +325,7 @@ async def test_a_body_without_a_media_type_is_json(rest: RestClient, namespace: 
         ("v1 Service", "services", {"spec": {"type": "Odd", "ports": [{"port": 1}]}}, "spec.type"),
     ],
 )
-async def test_built_in_kinds_that_nobody_could_use_are_refused(
+async def test_invalid_builtin_objects_are_rejected(
     rest: RestClient, namespace: str, kind: str, plural: str, content: dict[str, Any], field: str
 ) -> None:
     version, name = kind.split()
@@ -334,7 +336,7 @@ async def test_built_in_kinds_that_nobody_could_use_are_refused(
     assert [cause["field"] for cause in reply.body["details"]["causes"]] == [field]
 
 
-async def test_services_get_what_their_type_implies(rest: RestClient, namespace: str) -> None:
+async def test_service_defaults_depend_on_type(rest: RestClient, namespace: str) -> None:
     spec = {"type": "LoadBalancer", "sessionAffinity": "ClientIP", "ports": [{"port": 80}]}
     body = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "one"}, "spec": spec}
     stored = (await rest.post(f"/api/v1/namespaces/{namespace}/services", body)).ok()["spec"]
@@ -356,17 +358,17 @@ async def test_services_get_what_their_type_implies(rest: RestClient, namespace:
     ],
     ids=["EndpointSlice", "ConfigMap", "Secret", "Service", "Lease"],
 )
-async def test_null_is_nothing_in_a_built_in_kind(
+async def test_builtin_kind_treats_null_as_unset(
     rest: RestClient, namespace: str, path: str, manifest: dict[str, Any]
 ) -> None:
-    """Clients of Go write it for lists and maps that are empty, and a real server for the ports of an EndpointSlice."""
+    """Go clients send null for empty lists and maps. kube-apiserver also returns null EndpointSlice ports."""
     stored = (await rest.post(path.format(namespace), {"metadata": {"name": "one"}, **manifest})).ok()
     assert {key for key, value in stored.items() if value is None} <= {"ports"}
     (await rest.put(f"{path.format(namespace)}/one", {**manifest, "metadata": stored["metadata"]})).ok()
 
 
-async def test_a_definition_may_have_nulls_for_its_status(rest: RestClient, widgets: Widgets) -> None:
-    """Generators of manifests wrote it so for years."""
+async def test_crd_accepts_null_status_fields(rest: RestClient, widgets: Widgets) -> None:
+    """Older CRD generators emit these nulls."""
     definition = (await rest.get(widgets.crd_path)).ok()
     names = {"plural": "others", "kind": "Other", "shortNames": None}
     manifest = {

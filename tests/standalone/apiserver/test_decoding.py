@@ -1,4 +1,4 @@
-"""Bodies in YAML: aliases stand for what they stand for, as long as that is no more than an object may be."""
+"""Tests for YAML request body decoding."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from standalone.apiserver.status import ApiError
 
 
 def bomb(depth: int) -> bytes:
-    """Ten times ten times ten …, in a line each."""
+    """Build a YAML document whose aliases expand to 10 ** depth items."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{each}: &a{each} [{', '.join([f'*a{each - 1}'] * 10)}]" for each in range(1, depth)]
     return "\n".join(lines).encode()
 
 
-def test_aliases_are_read() -> None:
+def test_yaml_aliases_are_expanded() -> None:
     assert decode_yaml(b"a: &a {x: 1}\nb: *a\nc: '* & *'\n") == {"a": {"x": 1}, "b": {"x": 1}, "c": "* & *"}
 
 
@@ -23,19 +23,19 @@ def test_aliases_are_read() -> None:
 @pytest.mark.parametrize(
     ("content", "why"),
     [
-        (bomb(12), "written out"),
-        (b"a: &a '" + b"x" * (MAX_EXPANDED_YAML_SIZE // 8) + b"'\nb: [" + b"*a, " * 9 + b"]", "written out"),
-        (b"a: &a [*a]", "within"),
-        (b"a: &a {b: {c: *a}}", "within"),
+        (bomb(12), "expand to more than"),
+        (b"a: &a '" + b"x" * (MAX_EXPANDED_YAML_SIZE // 8) + b"'\nb: [" + b"*a, " * 9 + b"]", "expand to more than"),
+        (b"a: &a [*a]", "refers to itself"),
+        (b"a: &a {b: {c: *a}}", "refers to itself"),
         (b"a: *b # &", "undefined alias"),
         (b"[" * 100_000 + b"]" * 100_000, "nesting"),
     ],
-    ids=["lists", "a long text", "itself", "itself, deeper", "nobody", "depth"],
+    ids=["nested-aliases", "long-string", "recursive", "indirectly-recursive", "undefined-alias", "deep-nesting"],
 )
-def test_bodies_that_stand_for_too_much_are_refused(content: bytes, why: str) -> None:
-    with pytest.raises(ApiError, match=why) as refused:
+def test_yaml_with_unsafe_aliases_or_nesting_is_rejected(content: bytes, why: str) -> None:
+    with pytest.raises(ApiError, match=why) as exc_info:
         decode_yaml(content)
-    assert refused.value.code == 400
+    assert exc_info.value.code == 400
 
 
 @pytest.mark.parametrize(
@@ -57,13 +57,13 @@ def test_bodies_that_stand_for_too_much_are_refused(content: bytes, why: str) ->
         ("{2: a, 1.5: b, true: c}", {"2": "a", "1.5": "b", "true": "c"}),
     ],
 )
-def test_yaml_is_read_as_json(text: str, value: object) -> None:
+def test_yaml_scalars_are_converted_to_json_values(text: str, value: object) -> None:
     decoded = decode_yaml(f"v: {text}".encode())["v"]
     assert (decoded, type(decoded)) == (value, type(value))
 
 
 @pytest.mark.parametrize("text", [".inf", ".nan", "!!binary aGk=", "!!set {a, b}", "{null: a}", "{[a]: b}"])
-def test_yaml_that_json_cannot_say_is_refused(text: str) -> None:
-    with pytest.raises(ApiError) as refused:
+def test_yaml_without_json_equivalent_is_rejected(text: str) -> None:
+    with pytest.raises(ApiError) as exc_info:
         decode_yaml(f"v: {text}".encode())
-    assert refused.value.code == 400
+    assert exc_info.value.code == 400

@@ -1,4 +1,4 @@
-"""Deleting: preconditions, finalizers, collections."""
+"""Tests for the delete and deletecollection verbs."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import pytest
 from tests.standalone.rest_client import RestClient
 from tests.standalone.widget import Widgets, config_map, config_maps
 
-HELD: dict[str, Any] = {"finalizers": ["example.com/hold"]}
+WITH_FINALIZER: dict[str, Any] = {"finalizers": ["example.com/hold"]}
 
 
-async def test_delete_answers_what_went(rest: RestClient, widgets: Widgets) -> None:
+async def test_delete_returns_success_status(rest: RestClient, widgets: Widgets) -> None:
     stored = (await rest.post(widgets.path, widgets.make("one"))).ok()
     body = (await rest.delete(widgets.object_path("one"))).ok()
     assert (body["kind"], body["status"]) == ("Status", "Success")
@@ -22,8 +22,8 @@ async def test_delete_answers_what_went(rest: RestClient, widgets: Widgets) -> N
     (await rest.delete(widgets.object_path("one"))).assert_error(404, "NotFound")
 
 
-async def test_finalizers_hold_an_object(rest: RestClient, widgets: Widgets) -> None:
-    (await rest.post(widgets.path, widgets.make("one", metadata=HELD))).ok()
+async def test_finalizer_blocks_deletion(rest: RestClient, widgets: Widgets) -> None:
+    (await rest.post(widgets.path, widgets.make("one", metadata=WITH_FINALIZER))).ok()
     marked = (await rest.delete(widgets.object_path("one"))).ok()
     assert marked["kind"] == "Widget"
     assert marked["metadata"]["deletionTimestamp"]
@@ -35,7 +35,7 @@ async def test_finalizers_hold_an_object(rest: RestClient, widgets: Widgets) -> 
     assert again.assert_error(409, "AlreadyExists").startswith("object is being deleted: ")
 
 
-async def test_the_last_finalizer_lets_it_go(rest: RestClient, widgets: Widgets) -> None:
+async def test_removing_last_finalizer_deletes_object(rest: RestClient, widgets: Widgets) -> None:
     two = {"finalizers": ["example.com/a", "example.com/b"]}
     (await rest.post(widgets.path, widgets.make("one", metadata=two))).ok()
     (await rest.delete(widgets.object_path("one"))).ok()
@@ -46,8 +46,8 @@ async def test_the_last_finalizer_lets_it_go(rest: RestClient, widgets: Widgets)
     assert (await rest.get(widgets.object_path("one"))).code == 404
 
 
-async def test_a_terminating_object_takes_no_new_finalizers(rest: RestClient, widgets: Widgets) -> None:
-    (await rest.post(widgets.path, widgets.make("one", metadata=HELD))).ok()
+async def test_terminating_object_rejects_new_finalizers(rest: RestClient, widgets: Widgets) -> None:
+    (await rest.post(widgets.path, widgets.make("one", metadata=WITH_FINALIZER))).ok()
     (await rest.delete(widgets.object_path("one"))).ok()
     patch = {"metadata": {"finalizers": ["example.com/hold", "example.com/more"]}}
     message = (await rest.patch(widgets.object_path("one"), patch)).assert_error(422, "Invalid")
@@ -58,9 +58,7 @@ async def test_a_terminating_object_takes_no_new_finalizers(rest: RestClient, wi
 
 
 @pytest.mark.parametrize("zone", ["+00:00", ".000Z", ".000000+00:00"])
-async def test_finalizers_are_taken_away_by_a_client_that_writes_times_in_another_form(
-    rest: RestClient, namespace: str, zone: str
-) -> None:
+async def test_finalizer_removal_accepts_reformatted_timestamps(rest: RestClient, namespace: str, zone: str) -> None:
     path = config_maps(namespace)
     manifest = config_map("one")
     manifest["metadata"]["finalizers"] = ["example.com/hold"]
@@ -74,8 +72,8 @@ async def test_finalizers_are_taken_away_by_a_client_that_writes_times_in_anothe
     assert (await rest.get(f"{path}/one")).code == 404
 
 
-async def test_a_terminating_object_can_still_be_changed(rest: RestClient, widgets: Widgets) -> None:
-    (await rest.post(widgets.path, widgets.make("one", metadata=HELD))).ok()
+async def test_terminating_object_can_be_updated(rest: RestClient, widgets: Widgets) -> None:
+    (await rest.post(widgets.path, widgets.make("one", metadata=WITH_FINALIZER))).ok()
     marked = (await rest.delete(widgets.object_path("one"))).ok()
     patch = {"metadata": {"deletionTimestamp": None}, "spec": {"size": 4}, "status": {"seen": 1}}
     patched = (await rest.patch(widgets.object_path("one"), patch)).ok()
@@ -83,7 +81,7 @@ async def test_a_terminating_object_can_still_be_changed(rest: RestClient, widge
     assert patched["metadata"]["deletionTimestamp"] == marked["metadata"]["deletionTimestamp"]
 
 
-async def test_a_name_is_free_again(rest: RestClient, widgets: Widgets) -> None:
+async def test_recreated_object_gets_new_uid(rest: RestClient, widgets: Widgets) -> None:
     first = (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.delete(widgets.object_path("one"))).ok()
     second = (await rest.post(widgets.path, widgets.make("one"))).ok()
@@ -91,7 +89,7 @@ async def test_a_name_is_free_again(rest: RestClient, widgets: Widgets) -> None:
 
 
 @pytest.mark.parametrize("field", ["uid", "resourceVersion"])
-async def test_preconditions_must_hold(rest: RestClient, widgets: Widgets, field: str) -> None:
+async def test_delete_enforces_preconditions(rest: RestClient, widgets: Widgets, field: str) -> None:
     stored = (await rest.post(widgets.path, widgets.make("one"))).ok()
     wrong = {"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {field: "1"}}
     message = (await rest.delete(widgets.object_path("one"), wrong)).assert_error(409, "Conflict")
@@ -101,7 +99,7 @@ async def test_preconditions_must_hold(rest: RestClient, widgets: Widgets, field
     (await rest.delete(widgets.object_path("one"), right)).ok()
 
 
-async def test_a_dry_run_deletes_nothing(rest: RestClient, widgets: Widgets) -> None:
+async def test_dry_run_delete_keeps_object(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.delete(widgets.object_path("one"), dryRun="All")).ok()
     options = {"kind": "DeleteOptions", "apiVersion": "v1", "dryRun": ["All"]}
@@ -109,12 +107,12 @@ async def test_a_dry_run_deletes_nothing(rest: RestClient, widgets: Widgets) -> 
     (await rest.get(widgets.object_path("one"))).ok()
 
 
-async def test_an_unknown_propagation_is_refused(rest: RestClient, widgets: Widgets) -> None:
+async def test_delete_rejects_unknown_propagation_policy(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.delete(widgets.object_path("one"), propagationPolicy="Sideways")).assert_error(422, "Invalid")
 
 
-async def test_a_collection_is_deleted_by_selector(rest: RestClient, widgets: Widgets) -> None:
+async def test_delete_collection_honors_label_selector(rest: RestClient, widgets: Widgets) -> None:
     for name, color in (("a", "red"), ("b", "blue"), ("c", "red")):
         (await rest.post(widgets.path, widgets.make(name, metadata={"labels": {"color": color}}))).ok()
     body = (await rest.delete(widgets.path, labelSelector="color=red")).ok()
@@ -122,8 +120,8 @@ async def test_a_collection_is_deleted_by_selector(rest: RestClient, widgets: Wi
     assert [item["metadata"]["name"] for item in (await rest.get(widgets.path)).ok()["items"]] == ["b"]
 
 
-async def test_a_collection_marks_what_finalizers_hold(rest: RestClient, widgets: Widgets) -> None:
-    (await rest.post(widgets.path, widgets.make("held", metadata=HELD))).ok()
+async def test_delete_collection_honors_finalizers(rest: RestClient, widgets: Widgets) -> None:
+    (await rest.post(widgets.path, widgets.make("held", metadata=WITH_FINALIZER))).ok()
     (await rest.post(widgets.path, widgets.make("free"))).ok()
     (await rest.delete(widgets.path)).ok()
     (left,) = (await rest.get(widgets.path)).ok()["items"]
@@ -143,14 +141,14 @@ async def test_a_collection_marks_what_finalizers_hold(rest: RestClient, widgets
         ({"propagationPolicy": "Orphan", "orphanDependents": True}, 422),
     ],
 )
-async def test_options_that_cannot_be_read_delete_nothing(
+async def test_delete_keeps_object_when_options_are_invalid(
     rest: RestClient, namespace: str, options: dict[str, Any], code: int
 ) -> None:
-    """What was sent may have asked for a dry run."""
+    """Malformed options may have been intended as a dry run."""
     path = config_maps(namespace)
     (await rest.post(path, config_map("one"))).ok()
-    refusal = await rest.delete(f"{path}/one", options)
-    if (code, refusal.code) == (400, 500) and int((await rest.get("/version")).ok()["minor"]) < 37:
+    response = await rest.delete(f"{path}/one", options)
+    if (code, response.code) == (400, 500) and int((await rest.get("/version")).ok()["minor"]) < 37:
         code = 500  # Older releases report undecodable options as an internal error.
-    assert refusal.code == code, refusal.body
+    assert response.code == code, response.body
     assert (await rest.get(f"{path}/one")).code == 200

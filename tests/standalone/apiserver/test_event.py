@@ -1,4 +1,4 @@
-"""Events: one object in two groups, with fields of different names."""
+"""Tests for Events in the core and events.k8s.io API groups."""
 
 from __future__ import annotations
 
@@ -48,21 +48,21 @@ def newer_event(name: str, namespace: str, about: str) -> dict[str, Any]:
     }
 
 
-async def test_a_core_event_is_shown_in_the_newer_group(rest: RestClient, namespace: str) -> None:
+async def test_core_event_is_readable_through_events_api(rest: RestClient, namespace: str) -> None:
     (await rest.post(_core(namespace), core_event("one", namespace, "a"))).ok()
     shown = (await rest.get(f"{_newer(namespace)}/one")).ok()
     assert (shown["apiVersion"], shown["note"], shown["regarding"]["name"]) == ("events.k8s.io/v1", "all is well", "a")
     assert (shown["deprecatedCount"], shown["deprecatedSource"]) == (1, {"component": "tester"})
 
 
-async def test_a_newer_event_is_shown_in_the_core_group(rest: RestClient, namespace: str) -> None:
+async def test_events_api_event_is_readable_through_core_api(rest: RestClient, namespace: str) -> None:
     (await rest.post(_newer(namespace), newer_event("one", namespace, "a"))).ok()
     (shown,) = (await rest.get(_core(namespace))).ok()["items"]
     assert (shown["message"], shown["involvedObject"]["name"], shown["action"]) == ("all is well", "a", "Check")
     assert shown["reportingComponent"] == "example.com/tester"
 
 
-async def test_fields_select_events_of_either_group(rest: RestClient, namespace: str) -> None:
+async def test_field_selector_matches_events_from_both_groups(rest: RestClient, namespace: str) -> None:
     (await rest.post(_core(namespace), core_event("one", namespace, "a"))).ok()
     (await rest.post(_newer(namespace), newer_event("two", namespace, "a"))).ok()
     (await rest.post(_core(namespace), core_event("three", namespace, "b"))).ok()
@@ -71,13 +71,13 @@ async def test_fields_select_events_of_either_group(rest: RestClient, namespace:
     assert [item["metadata"]["name"] for item in found] == ["one", "two"]
 
 
-async def test_a_watch_shows_events_of_either_group(rest: RestClient, namespace: str) -> None:
+async def test_core_watch_receives_events_created_through_events_api(rest: RestClient, namespace: str) -> None:
     async with rest.watch(_core(namespace), fieldSelector="involvedObject.name=a") as stream:
         (await rest.post(_newer(namespace), newer_event("one", namespace, "a"))).ok()
         event_type, shown = await stream.next()
     assert (event_type, shown["apiVersion"], shown["message"]) == ("ADDED", "v1", "all is well")
 
 
-async def test_an_event_lies_where_its_object_lies(rest: RestClient, namespace: str) -> None:
+async def test_event_namespace_must_match_involved_object(rest: RestClient, namespace: str) -> None:
     message = (await rest.post(_core(namespace), core_event("one", "elsewhere", "a"))).assert_error(422, "Invalid")
     assert 'involvedObject.namespace: Invalid value: "elsewhere": does not match event.namespace' in message

@@ -1,4 +1,4 @@
-"""Events are forgotten an hour after they last happened."""
+"""Tests for Event expiry."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.standalone.apiserver.test_event import core_event
 
 
 class Clock:
-    """A time that stands until it is set."""
+    """A fake clock that tests set manually."""
 
     def __init__(self) -> None:
         self.time = "2026-01-01T00:00:00Z"
@@ -31,7 +31,7 @@ class Clock:
 
 
 @pytest.mark.parametrize(("time", "left"), [("2026-01-01T01:30:00Z", 1), ("2026-01-01T01:30:01Z", 0)])
-async def test_an_event_is_kept_for_an_hour_after_it_was_last_seen(tmp_path: Path, time: str, left: int) -> None:
+async def test_event_expires_one_hour_after_last_occurrence(tmp_path: Path, time: str, left: int) -> None:
     store, clock = await Store.open(tmp_path), Clock()
     api = ApiContext(store, Registry(), now=clock)
     await ensure_namespaces(api)
@@ -43,7 +43,7 @@ async def test_an_event_is_kept_for_an_hour_after_it_was_last_seen(tmp_path: Pat
     await store.close()
 
 
-async def test_what_the_disk_refuses_is_forgotten_later(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_event_sweep_retries_after_commit_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     store = await Store.open(tmp_path)
     swept, tries = asyncio.Event(), 0
 

@@ -1,4 +1,4 @@
-"""Garbage collection by owner references, and the three ways of propagation."""
+"""Tests for garbage collection and propagation policies."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.standalone.widget import Widgets, config_map, config_maps
 
 
 def owned_by(*owners: dict[str, Any], blocking: bool = False) -> dict[str, Any]:
-    """Metadata that names these stored objects as owners."""
+    """Return metadata with ownerReferences to the given objects."""
     references = [
         {
             "apiVersion": owner["apiVersion"],
@@ -28,7 +28,7 @@ async def _owner(rest: RestClient, widgets: Widgets, name: str = "owner") -> dic
     return body
 
 
-async def test_what_is_owned_goes_after_its_owner(rest: RestClient, widgets: Widgets) -> None:
+async def test_deleting_owner_cascades_to_dependents(rest: RestClient, widgets: Widgets) -> None:
     owner = await _owner(rest, widgets)
     path = config_maps(widgets.namespace)
     dependent = (await rest.post(path, config_map("dependent", metadata=owned_by(owner)))).ok()
@@ -40,7 +40,7 @@ async def test_what_is_owned_goes_after_its_owner(rest: RestClient, widgets: Wid
     (await rest.get(f"{path}/stranger")).ok()
 
 
-async def test_one_living_owner_is_enough(rest: RestClient, widgets: Widgets) -> None:
+async def test_dependent_is_kept_while_any_owner_exists(rest: RestClient, widgets: Widgets) -> None:
     first, second = await _owner(rest, widgets, "first"), await _owner(rest, widgets, "second")
     path = config_maps(widgets.namespace)
     (await rest.post(path, config_map("dependent", metadata=owned_by(first, second)))).ok()
@@ -54,26 +54,26 @@ async def test_one_living_owner_is_enough(rest: RestClient, widgets: Widgets) ->
     await rest.wait_deleted(f"{path}/dependent")
 
 
-def _waits_for_its_holder_only(reply: Response) -> bool:
-    """Nothing belongs to the dependent itself, so the collector's own finalizer goes from it in time."""
+def _has_only_test_finalizer(reply: Response) -> bool:
+    """Return whether the object is terminating and its foregroundDeletion finalizer has been removed."""
     metadata = reply.body["metadata"]
     return "deletionTimestamp" in metadata and metadata["finalizers"] == ["example.com/hold"]
 
 
-async def test_an_owner_waits_in_the_foreground(rest: RestClient, widgets: Widgets) -> None:
+async def test_foreground_deletion_waits_for_dependents(rest: RestClient, widgets: Widgets) -> None:
     owner = await _owner(rest, widgets)
     held = owned_by(owner, blocking=True) | {"finalizers": ["example.com/hold"]}
     (await rest.post(widgets.path, widgets.make("dependent", metadata=held))).ok()
     marked = (await rest.delete(widgets.object_path("owner"), propagationPolicy="Foreground")).ok()
     assert marked["metadata"]["finalizers"] == ["foregroundDeletion"]
-    await rest.wait_until(widgets.object_path("dependent"), _waits_for_its_holder_only)
+    await rest.wait_until(widgets.object_path("dependent"), _has_only_test_finalizer)
     (await rest.get(widgets.object_path("owner"))).ok()
     (await rest.patch(widgets.object_path("dependent"), {"metadata": {"finalizers": []}})).ok()
     await rest.wait_deleted(widgets.object_path("dependent"))
     await rest.wait_deleted(widgets.object_path("owner"))
 
 
-async def test_orphans_stay(rest: RestClient, widgets: Widgets) -> None:
+async def test_orphan_policy_keeps_dependents(rest: RestClient, widgets: Widgets) -> None:
     owner = await _owner(rest, widgets)
     path = config_maps(widgets.namespace)
     (await rest.post(path, config_map("dependent", metadata=owned_by(owner)))).ok()
@@ -82,7 +82,7 @@ async def test_orphans_stay(rest: RestClient, widgets: Widgets) -> None:
     assert "ownerReferences" not in (await rest.get(f"{path}/dependent")).ok()["metadata"]
 
 
-async def test_a_reference_to_an_owner_that_never_was_is_collected(rest: RestClient, widgets: Widgets) -> None:
+async def test_dependent_is_deleted_when_owner_uid_does_not_exist(rest: RestClient, widgets: Widgets) -> None:
     owner = await _owner(rest, widgets)
     owner["metadata"]["uid"] = "11111111-2222-3333-4444-555555555555"
     path = config_maps(widgets.namespace)
@@ -90,7 +90,7 @@ async def test_a_reference_to_an_owner_that_never_was_is_collected(rest: RestCli
     await rest.wait_deleted(f"{path}/dependent")
 
 
-async def test_an_owner_of_an_unknown_kind_counts_as_there(rest: RestClient, widgets: Widgets) -> None:
+async def test_dependent_is_kept_when_owner_kind_is_unknown(rest: RestClient, widgets: Widgets) -> None:
     ghost = {"apiVersion": "nowhere.example.com/v1", "kind": "Ghost", "metadata": {"name": "g", "uid": "1234"}}
     path = config_maps(widgets.namespace)
     (await rest.post(path, config_map("kept", metadata=owned_by(ghost)))).ok()

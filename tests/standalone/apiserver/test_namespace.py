@@ -1,4 +1,4 @@
-"""Namespaces: what they must be, what they do not take any more, and how they end."""
+"""Tests for Namespace validation and deletion."""
 
 from __future__ import annotations
 
@@ -18,35 +18,35 @@ def _namespace(name: str) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
 
 
-async def test_a_new_namespace_is_active(rest: RestClient, namespace: str) -> None:
+async def test_new_namespace_is_active(rest: RestClient, namespace: str) -> None:
     body = (await rest.get(f"{NAMESPACES}/{namespace}")).ok()
     assert body["status"] == {"phase": "Active"}
     assert body["spec"] == {"finalizers": ["kubernetes"]}
     assert body["metadata"]["labels"] == {"kubernetes.io/metadata.name": namespace}
 
 
-async def test_the_standard_namespaces_exist(rest: RestClient) -> None:
+async def test_default_namespaces_exist(rest: RestClient) -> None:
     for name in ("default", "kube-system", "kube-public"):
         (await rest.get(f"{NAMESPACES}/{name}")).ok()
 
 
-async def test_its_name_has_to_be_a_label(rest: RestClient) -> None:
+async def test_namespace_name_must_be_dns_label(rest: RestClient) -> None:
     message = (await rest.post(NAMESPACES, _namespace("a.b"))).assert_error(422, "Invalid")
     assert 'metadata.name: Invalid value: "a.b": must not contain dots' in message
 
 
-async def test_content_needs_an_existing_namespace(rest: RestClient) -> None:
+async def test_create_fails_when_namespace_is_missing(rest: RestClient) -> None:
     reply = await rest.post(config_maps("nowhere"), config_map("one"))
     assert reply.assert_error(404, "NotFound") == 'namespaces "nowhere" not found'
 
 
-async def test_an_empty_namespace_goes(rest: RestClient, namespace: str) -> None:
+async def test_empty_namespace_is_deleted(rest: RestClient, namespace: str) -> None:
     marked = (await rest.delete(f"{NAMESPACES}/{namespace}")).ok()
     assert marked["status"]["phase"] == "Terminating"
     await rest.wait_deleted(f"{NAMESPACES}/{namespace}")
 
 
-async def test_its_content_goes_with_it(rest: RestClient, widgets: Widgets) -> None:
+async def test_deleting_namespace_deletes_its_objects(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("one"))).ok()
     (await rest.post(config_maps(widgets.namespace), config_map("two"))).ok()
     (await rest.delete(f"{NAMESPACES}/{widgets.namespace}")).ok()
@@ -55,15 +55,15 @@ async def test_its_content_goes_with_it(rest: RestClient, widgets: Widgets) -> N
     assert (await rest.get(f"{config_maps(widgets.namespace)}/two")).code == 404
 
 
-async def test_finalizers_hold_it_and_are_named(rest: RestClient, widgets: Widgets) -> None:
+async def test_terminating_namespace_reports_remaining_finalizers(rest: RestClient, widgets: Widgets) -> None:
     path = f"{NAMESPACES}/{widgets.namespace}"
     (await rest.post(widgets.path, widgets.make("held", metadata={"finalizers": ["example.com/hold"]}))).ok()
     (await rest.delete(path)).ok()
 
-    def says_what_remains(reply: Any) -> bool:
+    def reports_finalizers(reply: Any) -> bool:
         return "NamespaceFinalizersRemaining" in {each["type"] for each in reply.body["status"].get("conditions", ())}
 
-    body = await rest.wait_until(path, says_what_remains)
+    body = await rest.wait_until(path, reports_finalizers)
     conditions = {each["type"]: each for each in body["status"]["conditions"]}
     remaining = conditions["NamespaceContentRemaining"]
     assert (remaining["status"], remaining["reason"]) == ("True", "SomeResourcesRemain")
@@ -79,7 +79,7 @@ async def test_finalizers_hold_it_and_are_named(rest: RestClient, widgets: Widge
     await rest.wait_deleted(path)
 
 
-async def test_a_terminating_namespace_takes_no_new_content(rest: RestClient, widgets: Widgets) -> None:
+async def test_terminating_namespace_rejects_creates(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("held", metadata={"finalizers": ["example.com/hold"]}))).ok()
     (await rest.delete(f"{NAMESPACES}/{widgets.namespace}")).ok()
     reply = await rest.post(widgets.path, widgets.make("late"))
@@ -98,7 +98,7 @@ async def test_a_terminating_namespace_takes_no_new_content(rest: RestClient, wi
     await rest.wait_deleted(f"{NAMESPACES}/{widgets.namespace}")
 
 
-async def test_a_namespaces_own_finalizers_hold_it_too(rest: RestClient, namespace: str) -> None:
+async def test_metadata_finalizer_blocks_namespace_deletion(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}"
     (await rest.patch(path, {"metadata": {"finalizers": ["example.com/hold"]}})).ok()
     (await rest.delete(path)).ok()
@@ -107,13 +107,13 @@ async def test_a_namespaces_own_finalizers_hold_it_too(rest: RestClient, namespa
     await rest.wait_deleted(path)
 
 
-async def test_its_finalizers_are_not_for_clients_to_change(rest: RestClient, namespace: str) -> None:
+async def test_namespace_patch_ignores_spec_finalizers_and_status(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}"
     patched = (await rest.patch(path, {"spec": {"finalizers": []}, "status": {"phase": "Odd"}})).ok()
     assert (patched["spec"], patched["status"]) == ({"finalizers": ["kubernetes"]}, {"phase": "Active"})
 
 
-async def test_who_finalizes_a_namespace_changes_its_finalizers(rest: RestClient, namespace: str) -> None:
+async def test_finalize_subresource_updates_spec_finalizers(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}"
     body = _namespace(namespace) | {"spec": {"finalizers": ["kubernetes", "example.com/mine"]}}
     held = (await rest.put(f"{path}/finalize", body)).ok()
@@ -125,24 +125,24 @@ async def test_who_finalizes_a_namespace_changes_its_finalizers(rest: RestClient
     (await rest.patch(f"{NAMESPACES}/default/finalize", {})).assert_error(405, "MethodNotAllowed")
 
 
-async def test_its_name_is_free_again(rest: RestClient, namespace: str) -> None:
+async def test_deleted_namespace_can_be_recreated(rest: RestClient, namespace: str) -> None:
     (await rest.delete(f"{NAMESPACES}/{namespace}")).ok()
     await rest.wait_deleted(f"{NAMESPACES}/{namespace}")
     (await rest.post(NAMESPACES, _namespace(namespace))).ok()
 
 
-async def test_namespaces_are_not_deleted_as_a_collection(rest: RestClient) -> None:
+async def test_namespaces_do_not_support_delete_collection(rest: RestClient) -> None:
     (await rest.delete(NAMESPACES)).assert_error(405, "MethodNotAllowed")
 
 
 @pytest.mark.parametrize("cleaner", ["namespace", "crd"])
-async def test_what_the_disk_refuses_is_deleted_later(
+async def test_cleanup_retries_after_commit_failure(
     rest: RestClient, server: ApiServer, widgets: Widgets, monkeypatch: pytest.MonkeyPatch, cleaner: str
 ) -> None:
     del server
     tries = 0
 
-    async def delete_at_last(*arguments: Any) -> WriteResult:
+    async def flaky_delete(*arguments: Any) -> WriteResult:
         nonlocal tries
         tries += 1
         if tries < 3:
@@ -150,7 +150,7 @@ async def test_what_the_disk_refuses_is_deleted_later(
         return await delete(*arguments)
 
     monkeypatch.setattr("standalone.apiserver.cleanup.namespace.RETRY_DELAY_S", 0.01)
-    monkeypatch.setattr(f"standalone.apiserver.cleanup.{cleaner}.delete", delete_at_last)
+    monkeypatch.setattr(f"standalone.apiserver.cleanup.{cleaner}.delete", flaky_delete)
     for name in ("one", "two"):
         (await rest.post(widgets.path, widgets.make(name))).ok()
     path = f"{NAMESPACES}/{widgets.namespace}" if cleaner == "namespace" else widgets.crd_path

@@ -1,4 +1,4 @@
-"""Patches: JSON patch, merge patch, strategic merge patch, and which kind takes which."""
+"""HTTP tests for the patch verb."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ async def stored(rest: RestClient, widgets: Widgets) -> dict[str, Any]:
     return body
 
 
-async def test_a_merge_patch_merges_and_removes(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_merge_patch_sets_and_removes_fields(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     patch = {"metadata": {"labels": {"k": None, "l": "w"}}, "spec": {"size": 2, "tags": ["c"]}}
     patched = (await rest.patch(widgets.object_path("one"), patch)).ok()
     assert patched["metadata"]["labels"] == {"l": "w"}
@@ -25,7 +25,7 @@ async def test_a_merge_patch_merges_and_removes(rest: RestClient, widgets: Widge
     assert patched["metadata"]["generation"] == 2
 
 
-async def test_a_json_patch_edits_by_path(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_json_patch_applies_operations(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     operations = [
         {"op": "test", "path": "/spec/size", "value": 1},
         {"op": "replace", "path": "/spec/size", "value": 8},
@@ -37,7 +37,9 @@ async def test_a_json_patch_edits_by_path(rest: RestClient, widgets: Widgets, st
     assert "labels" not in patched["metadata"]
 
 
-async def test_a_failed_test_changes_nothing(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_json_patch_is_not_applied_when_test_operation_fails(
+    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
+) -> None:
     operations = [
         {"op": "replace", "path": "/spec/size", "value": 8},
         {"op": "test", "path": "/spec/color", "value": "red"},
@@ -47,25 +49,23 @@ async def test_a_failed_test_changes_nothing(rest: RestClient, widgets: Widgets,
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_a_patch_of_a_missing_path_is_refused(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_json_patch_rejects_missing_path(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     reply = await rest.patch(widgets.object_path("one"), [{"op": "remove", "path": "/spec/nothing"}], JSON_PATCH)
     reply.assert_error(422, "Invalid")
 
 
-async def test_a_malformed_patch_is_refused(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_malformed_patch_is_rejected(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     assert (await rest.patch(widgets.object_path("one"), b"{nope", JSON_PATCH)).code == 400
     assert (await rest.patch(widgets.object_path("one"), b"{nope", MERGE_PATCH)).code == 400
 
 
-async def test_a_patch_that_changes_nothing_writes_nothing(
-    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
-) -> None:
+async def test_no_op_patch_keeps_resource_version(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     assert (await rest.patch(widgets.object_path("one"), {"spec": {"size": 1}})).ok() == stored
     assert (await rest.patch(widgets.object_path("one"), {})).ok() == stored
     assert (await rest.patch(widgets.object_path("one"), [], JSON_PATCH)).ok() == stored
 
 
-async def test_a_patch_may_name_the_version_it_is_for(
+async def test_patch_enforces_resource_version_precondition(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     version = stored["metadata"]["resourceVersion"]
@@ -76,7 +76,7 @@ async def test_a_patch_may_name_the_version_it_is_for(
     reply.assert_error(409, "Conflict")
 
 
-async def test_a_patch_is_pruned_defaulted_and_validated(
+async def test_patched_object_is_pruned_defaulted_and_validated(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     patched = (await rest.patch(widgets.object_path("one"), {"spec": {"color": None, "wight": 1}})).ok()
@@ -88,34 +88,34 @@ async def test_a_patch_is_pruned_defaulted_and_validated(
     assert 'unknown field "spec.wight"' in strict.body["message"]
 
 
-async def test_status_is_patched_apart(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_status_patch_changes_only_status(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     patch = {"spec": {"size": 5}, "status": {"seen": 3}, "metadata": {"labels": {"k": "changed"}}}
     patched = (await rest.patch(widgets.object_path("one", "status"), patch)).ok()
     assert (patched["spec"]["size"], patched["status"], patched["metadata"]["labels"]) == (1, {"seen": 3}, {"k": "v"})
     assert patched["metadata"]["generation"] == 1
 
 
-async def test_names_cannot_be_patched(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_patch_cannot_rename_object(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     assert (await rest.patch(widgets.object_path("one"), {"metadata": {"name": "two"}})).code in (400, 422)
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_an_absent_object_is_not_patched(rest: RestClient, widgets: Widgets) -> None:
+async def test_patch_returns_404_for_missing_object(rest: RestClient, widgets: Widgets) -> None:
     (await rest.patch(widgets.object_path("none"), {"spec": {"size": 1}})).assert_error(404, "NotFound")
 
 
-async def test_custom_resources_take_no_strategic_patch(
+async def test_custom_resource_rejects_strategic_merge_patch(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     reply = await rest.patch(widgets.object_path("one"), {"spec": {"size": 2}}, STRATEGIC_PATCH)
     assert "application/json-patch+json" in reply.assert_error(415, "UnsupportedMediaType")
 
 
-async def test_an_unknown_patch_format_is_refused(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_unknown_patch_type_is_rejected(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     (await rest.patch(widgets.object_path("one"), {}, "application/json")).assert_error(415, "UnsupportedMediaType")
 
 
-async def test_a_strategic_patch_merges_lists_by_key(rest: RestClient, namespace: str) -> None:
+async def test_strategic_patch_merges_lists_by_key(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}/services"
     ports = [{"name": "dns", "port": 53, "protocol": "UDP"}, {"name": "web", "port": 80}]
     manifest = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "one"}, "spec": {"ports": ports}}
@@ -125,19 +125,21 @@ async def test_a_strategic_patch_merges_lists_by_key(rest: RestClient, namespace
     assert [(port["name"], port["port"]) for port in patched["spec"]["ports"]] == [("http", 80)]
 
 
-async def test_a_strategic_patch_merges_maps(rest: RestClient, namespace: str) -> None:
+async def test_strategic_patch_merges_maps(rest: RestClient, namespace: str) -> None:
     path = config_maps(namespace)
     (await rest.post(path, config_map("one", a="1", b="2"))).ok()
     patched = (await rest.patch(f"{path}/one", {"data": {"a": None, "c": "3"}}, STRATEGIC_PATCH)).ok()
     assert patched["data"] == {"b": "2", "c": "3"}
 
 
-async def test_a_dry_run_changes_nothing(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_dry_run_patch_does_not_persist(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     shown = (await rest.patch(widgets.object_path("one"), {"spec": {"size": 6}}, dryRun="All")).ok()
     assert shown["spec"]["size"] == 6
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_force_is_for_apply_only(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_force_is_rejected_for_non_apply_patch(
+    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
+) -> None:
     message = (await rest.patch(widgets.object_path("one"), {}, force="true")).assert_error(422, "Invalid")
     assert "force: Forbidden: may not be specified for non-apply patch" in message

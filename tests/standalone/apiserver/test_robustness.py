@@ -1,4 +1,4 @@
-"""Whatever is sent, the answer is an answer: never an internal error, and never a change of what stays unnamed."""
+"""Fuzz tests that check that malformed requests do not cause internal errors or modify stored objects."""
 
 from __future__ import annotations
 
@@ -85,16 +85,16 @@ FUZZ = settings(
 )
 
 
-def places(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    """Every path inside a JSON value."""
+def iter_paths(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
+    """Yield the path of every value nested in a JSON value."""
     members = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, member in members:
         yield (*path, key)
-        yield from places(member, (*path, key))
+        yield from iter_paths(member, (*path, key))
 
 
-def spoiled(manifest: dict[str, Any], path: tuple[Any, ...], junk: Any) -> dict[str, Any]:
-    """A copy with junk at one place."""
+def with_value(manifest: dict[str, Any], path: tuple[Any, ...], junk: Any) -> dict[str, Any]:
+    """Return a copy of the manifest with the value at `path` replaced."""
     result = copy.deepcopy(manifest)
     inner: Any = result
     for key in path[:-1]:
@@ -103,23 +103,23 @@ def spoiled(manifest: dict[str, Any], path: tuple[Any, ...], junk: Any) -> dict[
     return result
 
 
-def whole(path: str, name: str) -> dict[str, Any]:
+def full_manifest(path: str, name: str) -> dict[str, Any]:
     manifest = copy.deepcopy(MANIFESTS[path])
     manifest["metadata"] = {**copy.deepcopy(METADATA), "name": name} | (manifest.get("metadata") or {})
     return manifest
 
 
-def answered(reply: Response) -> bool:
-    """Whether the server knew what to make of the request.
+def is_handled(reply: Response) -> bool:
+    """Return whether the response is a success or an expected error.
 
-    kube-apiserver answers 500 when types do not fit a server-side apply, or the lists of a strategic merge patch, or have no key there.
+    kube-apiserver returns 500 for type mismatches in server-side apply and strategic merge patch.
     """
     known = ("failed to ", "list element", "merge key")
     return reply.code in (200, 201, 400, 404, 409, 422) or any(each in str(reply.body) for each in known)
 
 
-def declared(obj: dict[str, Any]) -> dict[str, Any]:
-    """What a person says of an object, without what controllers of a real server write beside it."""
+def user_fields(obj: dict[str, Any]) -> dict[str, Any]:
+    """Return the object without the fields that a real cluster's controllers may update."""
     labels = {key: obj["metadata"].get(key) for key in ("labels", "annotations", "generation", "deletionTimestamp")}
     return {**{key: value for key, value in obj.items() if key not in ("metadata", "status")}, "metadata": labels}
 
@@ -127,61 +127,63 @@ def declared(obj: dict[str, Any]) -> dict[str, Any]:
 @pytest.mark.parametrize("path", MANIFESTS)
 @FUZZ
 @given(data=st.data())
-async def test_a_spoiled_manifest_of_a_built_in_kind_is_answered(
+async def test_fuzzed_builtin_manifest_causes_no_internal_error(
     rest: RestClient, path: str, data: st.DataObject
 ) -> None:
-    manifest = whole(path, "one")
-    place = data.draw(st.sampled_from([*places(manifest)]))
-    reply = await rest.post(path, spoiled(manifest, place, data.draw(JUNK)), dryRun="All")
-    assert answered(reply), reply
+    manifest = full_manifest(path, "one")
+    field_path = data.draw(st.sampled_from([*iter_paths(manifest)]))
+    reply = await rest.post(path, with_value(manifest, field_path, data.draw(JUNK)), dryRun="All")
+    assert is_handled(reply), reply
 
 
 @pytest.mark.parametrize("path", [path for path in MANIFESTS if "reviews" not in path])
 @FUZZ
 @given(data=st.data())
-async def test_a_patch_of_junk_to_a_built_in_kind_is_answered(rest: RestClient, path: str, data: st.DataObject) -> None:
-    manifest = whole(path, "default" if path.endswith("/namespaces") else "one")
+async def test_fuzzed_builtin_patch_causes_no_internal_error(rest: RestClient, path: str, data: st.DataObject) -> None:
+    manifest = full_manifest(path, "default" if path.endswith("/namespaces") else "one")
     manifest["metadata"].pop("ownerReferences", None)
     target = f"{path}/{manifest['metadata']['name']}"
     if (await rest.get(target)).code == 404:
         (await rest.post(path, manifest)).ok()
     stored = (await rest.get(target)).ok()
     content_type = data.draw(st.sampled_from([MERGE_PATCH, STRATEGIC_PATCH, APPLY_PATCH, JSON_PATCH]))
-    place = data.draw(st.sampled_from([*places(manifest)]))
+    field_path = data.draw(st.sampled_from([*iter_paths(manifest)]))
     junk = data.draw(JUNK)
-    patch: Any = spoiled(manifest, place, junk)
+    patch: Any = with_value(manifest, field_path, junk)
     if content_type == JSON_PATCH:
-        pointer = "".join(f"/{str(key).replace('~', '~0').replace('/', '~1')}" for key in place)
+        pointer = "".join(f"/{str(key).replace('~', '~0').replace('/', '~1')}" for key in field_path)
         patch = [{"op": data.draw(st.sampled_from(["add", "replace", "test"])), "path": pointer, "value": junk}]
     force = {"fieldManager": "fuzz", "force": "true"} if content_type == APPLY_PATCH else {}
     try:
         reply = await rest.patch(target, patch, content_type, dryRun="All", **force)
-        assert answered(reply), reply
+        assert is_handled(reply), reply
     except ServerDisconnectedError:
-        # kube-apiserver panics over a strategic merge patch that has a list or a map for the key of a list's item
+        # kube-apiserver panics if a strategic merge key is a list or map.
         if not (REAL_URL and content_type == STRATEGIC_PATCH and isinstance(junk, list | dict)):
             raise
-    assert declared((await rest.get(target)).ok()) == declared(stored)
+    assert user_fields((await rest.get(target)).ok()) == user_fields(stored)
 
 
 @FUZZ
 @given(data=st.data())
-async def test_a_spoiled_custom_resource_is_answered(rest: RestClient, widgets: Widgets, data: st.DataObject) -> None:
+async def test_fuzzed_custom_resource_causes_no_internal_error(
+    rest: RestClient, widgets: Widgets, data: st.DataObject
+) -> None:
     manifest = widgets.make("one", color="red", tags=["a"], parts=[{"name": "a", "weight": 1}], frozen="x")
     manifest["metadata"] |= METADATA
-    place = data.draw(st.sampled_from([*places(manifest)]))
-    sent = spoiled(manifest, place, data.draw(JUNK))
+    field_path = data.draw(st.sampled_from([*iter_paths(manifest)]))
+    sent = with_value(manifest, field_path, data.draw(JUNK))
     for reply in (
         await rest.post(widgets.path, sent, dryRun="All"),
         await rest.post(widgets.path, sent, dryRun="All", fieldValidation="Strict"),
         await rest.apply(widgets.object_path("one"), sent, "me", dryRun="All"),
     ):
-        assert answered(reply), reply
+        assert is_handled(reply), reply
 
 
 @FUZZ
 @given(query=st.dictionaries(st.sampled_from(PARAMETERS), st.sampled_from(ARGUMENTS)))
-async def test_any_query_is_answered(rest: RestClient, query: dict[str, str]) -> None:
+async def test_fuzzed_query_causes_no_internal_error(rest: RestClient, query: dict[str, str]) -> None:
     if query.get("watch"):
         query["timeoutSeconds"] = "x"
     reply = await rest.get("/api/v1/namespaces/default/configmaps", **query)
@@ -199,13 +201,13 @@ async def test_any_query_is_answered(rest: RestClient, query: dict[str, str]) ->
         "/api/v1/%ff",
     ],
 )
-async def test_odd_paths_are_answered(rest: RestClient, path: str) -> None:
+async def test_malformed_path_causes_no_internal_error(rest: RestClient, path: str) -> None:
     assert (await rest.get(path)).code in (200, 404)
 
 
 @pytest.mark.timeout(90)
-async def test_a_body_that_nests_too_deeply_is_refused(rest: RestClient, server: ApiServer, widgets: Widgets) -> None:
-    del server  # a real one takes more
+async def test_deeply_nested_body_is_rejected(rest: RestClient, server: ApiServer, widgets: Widgets) -> None:
+    del server  # Embedded server only: kube-apiserver allows deeper nesting.
     definition = (await rest.get(widgets.crd_path)).ok()
     schema = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     schema["properties"]["spec"]["properties"]["any"] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
@@ -223,7 +225,7 @@ async def test_a_body_that_nests_too_deeply_is_refused(rest: RestClient, server:
 
 
 @pytest.mark.timeout(90)
-async def test_a_client_may_wait_to_be_asked_for_its_body(rest: RestClient, server: ApiServer) -> None:
+async def test_expect_100_continue_is_supported(rest: RestClient, server: ApiServer) -> None:
     body = orjson.dumps(config_map("one", text="x" * 100_000))
     async with ClientSession() as session:
         for code in (201, 409):
@@ -234,7 +236,7 @@ async def test_a_client_may_wait_to_be_asked_for_its_body(rest: RestClient, serv
     (await rest.get(f"{config_maps('default')}/one")).ok()
 
 
-async def test_a_fault_of_the_server_is_not_put_down_to_the_body(
+async def test_internal_type_error_returns_500(
     rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> None:

@@ -1,4 +1,4 @@
-"""No request keeps the event loop, and with it everything else in the process, for long."""
+"""Tests that expensive requests do not block the event loop."""
 
 from __future__ import annotations
 
@@ -22,37 +22,37 @@ from tests.standalone.widget import CRDS, Widgets
 
 OBJECTS = 2_000
 LIMIT_S = 0.1
-"""In seconds of the processor, of which a busy machine does not make more. What is looked at here takes a multiple in one go."""
+"""Measured in CPU time, so machine load has no effect. Without yielding, these requests take several times as long."""
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
 @asynccontextmanager
-async def attended(what: str) -> AsyncIterator[None]:
-    """Fail when the loop does not come round within the limit."""
+async def assert_loop_responsive(label: str) -> AsyncIterator[None]:
+    """Fail if the event loop is blocked for LIMIT_S or longer."""
     longest_s = 0.0
 
-    async def attend() -> None:
+    async def measure() -> None:
         nonlocal longest_s
         while True:
             began_s = time.thread_time()
             await asyncio.sleep(0.001)
             longest_s = max(longest_s, time.thread_time() - began_s)
 
-    task = asyncio.create_task(attend())
+    task = asyncio.create_task(measure())
     await asyncio.sleep(0)
-    gc.disable()  # collecting what earlier tests left behind is not the server's work
+    gc.disable()  # Exclude the time spent collecting garbage from earlier tests.
     try:
         yield
         await asyncio.sleep(0.002)
     finally:
         gc.enable()
         task.cancel()
-    assert longest_s < LIMIT_S, what
+    assert longest_s < LIMIT_S, label
 
 
 @pytest.fixture
-async def many(rest: RestClient, server: ApiServer) -> Widgets:
-    """A kind with many objects, straight into the store; `spec.color` can be selected by."""
+async def many_widgets(rest: RestClient, server: ApiServer) -> Widgets:
+    """Write OBJECTS widgets directly to the store, with `spec.color` as a selectable field."""
     widgets = Widgets("many.example.com", "default")
     definition = widgets.crd
     definition["spec"]["versions"][0]["selectableFields"] = [{"jsonPath": ".spec.color"}]
@@ -70,33 +70,31 @@ async def many(rest: RestClient, server: ApiServer) -> Widgets:
     return widgets
 
 
-async def test_long_answers_let_others_have_their_turn(many: Widgets, server: ApiServer) -> None:
+async def test_large_responses_do_not_block_event_loop(many_widgets: Widgets, server: ApiServer) -> None:
     assert server._store is not None
     start = server._store.version - OBJECTS - 1
     queries = {
-        "a printed list": (TABLE, {}, OBJECTS + 1),
-        "a state that is watched as a Table": (TABLE, {"watch": "true", "timeoutSeconds": "1"}, OBJECTS + 1),
-        "what was missed as a Table": (
+        "list as Table": (TABLE, {}, OBJECTS + 1),
+        "initial watch events as Table": (TABLE, {"watch": "true", "timeoutSeconds": "1"}, OBJECTS + 1),
+        "watch backlog as Table": (
             TABLE,
             {"watch": "true", "timeoutSeconds": "1", "resourceVersion": str(start)},
             OBJECTS + 1,
         ),
-        "nothing that is selected": ("application/json", {"fieldSelector": "spec.color=blue"}, 0),
+        "selector without matches": ("application/json", {"fieldSelector": "spec.color=blue"}, 0),
     }
     async with aiohttp.ClientSession() as session:
-        for what, (accept, query, count) in queries.items():
+        for label, (accept, query, count) in queries.items():
             async with (
-                attended(what),
-                session.get(server.url + many.path, params=query, headers={"Accept": accept}) as response,
+                assert_loop_responsive(label),
+                session.get(server.url + many_widgets.path, params=query, headers={"Accept": accept}) as response,
             ):
                 content = b"".join([chunk async for chunk in response.content.iter_chunked(2**16)])
             assert response.status == 200
-            assert content.count(b"uid") == count, what
+            assert content.count(b"uid") == count, label
 
 
-async def test_a_rule_that_would_take_minutes_is_ended(
-    rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_slow_cel_rule_times_out(rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "BUDGET_S", 0.2)
     widgets = Widgets("slow.example.com", "default")
     definition = widgets.crd
@@ -106,24 +104,24 @@ async def test_a_rule_that_would_take_minutes_is_ended(
     spec["x-kubernetes-validations"] = [{"rule": f"!has(self.text) || self.tags.all(tag, ({copies}).size() > 0)"}]
     (await rest.post(CRDS, definition)).ok()
     tags = [str(number) for number in range(2_000)]
-    async with attended("a long rule"):
+    async with assert_loop_responsive("slow CEL rule"):
         refused = await rest.post(widgets.path, widgets.make("slow", tags=tags, text="x" * 300_000))
     assert "running out of cost budget" in refused.assert_error(422, "Invalid")
     (await rest.post(widgets.path, widgets.make("quick", tags=tags, text="x"))).ok()
     del server
 
 
-async def test_slow_rules_hold_up_no_large_objects_of_other_kinds(
+async def test_slow_cel_rule_does_not_delay_other_kinds(
     rest: RestClient, server: ApiServer, widgets: Widgets, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked, answered = threading.Event(), threading.Event()
+    started, release = threading.Event(), threading.Event()
 
-    def ask(*_: object) -> list[FieldError]:
-        asked.set()
-        answered.wait()
+    def evaluate(*_: object) -> list[FieldError]:
+        started.set()
+        release.wait()
         return []
 
-    monkeypatch.setattr(sandbox._WORKER, "evaluate", ask)
+    monkeypatch.setattr(sandbox._WORKER, "evaluate", evaluate)
     slow = Widgets("slow.example.com", "default")
     definition = slow.crd
     spec = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
@@ -132,16 +130,16 @@ async def test_slow_rules_hold_up_no_large_objects_of_other_kinds(
     tags = [str(number) for number in range(3_000)]
     writing = asyncio.create_task(rest.post(slow.path, slow.make("slow", tags=tags)))
     try:
-        assert await asyncio.to_thread(asked.wait, 30)
+        assert await asyncio.to_thread(started.wait, 30)
         async with asyncio.timeout(30):
             (await rest.post(widgets.path, widgets.make("large", tags=tags))).ok()
     finally:
-        answered.set()
+        release.set()
     (await writing).ok()
     del server
 
 
-async def test_a_large_object_is_judged_beside_the_others(widgets: Widgets, server: ApiServer) -> None:
+async def test_large_object_validation_does_not_block_event_loop(widgets: Widgets, server: ApiServer) -> None:
     parts = [{"name": f"p{number}", "weight": number} for number in range(3_000)]
     body = orjson.dumps(widgets.make("large", parts=parts))
     headers = {"Content-Type": APPLY_PATCH}
@@ -149,7 +147,7 @@ async def test_a_large_object_is_judged_beside_the_others(widgets: Widgets, serv
         for manager, code in (("one", 201), ("one", 200), ("two", 200)):
             url = f"{server.url}{widgets.object_path('large')}?fieldManager={manager}"
             async with (
-                attended(manager),
+                assert_loop_responsive(manager),
                 session.patch(url, data=body.replace(b"2999}", b"%d}" % len(manager)), headers=headers) as response,
             ):
                 await response.read()

@@ -1,4 +1,4 @@
-"""Replacing objects, and what an update may and may not change."""
+"""Tests for the update verb."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ async def stored(rest: RestClient, widgets: Widgets) -> dict[str, Any]:
     return body
 
 
-async def test_update_replaces_and_counts(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_update_replaces_spec_and_increments_generation(
+    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
+) -> None:
     changed = stored | {"spec": {"size": 5, "color": "red"}}
     updated = (await rest.put(widgets.object_path("one"), changed)).ok()
     assert updated["spec"] == {"size": 5, "color": "red"}
@@ -26,20 +28,18 @@ async def test_update_replaces_and_counts(rest: RestClient, widgets: Widgets, st
     assert updated["metadata"]["uid"] == stored["metadata"]["uid"]
 
 
-async def test_an_update_that_changes_nothing_writes_nothing(
-    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
-) -> None:
+async def test_no_op_update_keeps_resource_version(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     assert (await rest.put(widgets.object_path("one"), stored)).ok() == stored
 
 
-async def test_a_number_is_not_a_truth_value(rest: RestClient, namespace: str) -> None:
-    """What only looks equal is a change."""
+async def test_update_distinguishes_zero_from_false(rest: RestClient, namespace: str) -> None:
+    """Python considers `0 == False`, so a naive comparison would skip validation."""
     path = config_maps(namespace)
     (await rest.post(path, config_map("one") | {"immutable": False})).ok()
     assert (await rest.patch(f"{path}/one", {"immutable": 0})).code in (400, 422)
 
 
-async def test_a_stale_resource_version_is_a_conflict(
+async def test_update_conflicts_on_stale_resource_version(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     (await rest.put(widgets.object_path("one"), stored | {"spec": {"size": 2}})).ok()
@@ -51,34 +51,32 @@ async def test_a_stale_resource_version_is_a_conflict(
     assert (await rest.get(widgets.object_path("one"))).ok()["spec"]["size"] == 2
 
 
-async def test_of_many_writers_with_one_version_one_wins(
-    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
-) -> None:
+async def test_only_one_concurrent_update_succeeds(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     replies = await asyncio.gather(
         *(rest.put(widgets.object_path("one"), stored | {"spec": {"size": size}}) for size in range(2, 12))
     )
     assert sorted(reply.code for reply in replies) == [200] + [409] * 9
 
 
-async def test_a_custom_resource_needs_a_resource_version(
+async def test_custom_resource_update_requires_resource_version(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     message = (await rest.put(widgets.object_path("one"), widgets.make("one", size=2))).assert_error(422, "Invalid")
     assert "metadata.resourceVersion: Invalid value: 0: must be specified for an update" in message
 
 
-async def test_a_built_in_kind_does_not_need_one(rest: RestClient, namespace: str) -> None:
+async def test_builtin_update_allows_missing_resource_version(rest: RestClient, namespace: str) -> None:
     path = config_maps(namespace)
     (await rest.post(path, config_map("one", a="1"))).ok()
     assert (await rest.put(f"{path}/one", config_map("one", b="2"))).ok()["data"] == {"b": "2"}
 
 
-async def test_an_absent_object_is_not_found(rest: RestClient, widgets: Widgets) -> None:
+async def test_update_fails_for_missing_object(rest: RestClient, widgets: Widgets) -> None:
     reply = await rest.put(widgets.object_path("none"), widgets.make("none", metadata={"resourceVersion": "1"}))
     assert reply.code in (404, 409)
 
 
-async def test_identity_cannot_be_changed(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_update_cannot_change_name_or_uid(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     renamed = stored | {"metadata": stored["metadata"] | {"name": "two"}}
     message = (await rest.put(widgets.object_path("one"), renamed)).assert_error(400, "BadRequest")
     assert message == "the name of the object (two) does not match the name on the URL (one)"
@@ -87,7 +85,9 @@ async def test_identity_cannot_be_changed(rest: RestClient, widgets: Widgets, st
     assert "Precondition failed: UID in precondition: 11111111-2222-3333-4444-555555555555" in message
 
 
-async def test_server_fields_are_carried_over(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_update_preserves_server_managed_metadata(
+    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
+) -> None:
     bare = widgets.make("one", size=3, metadata={"resourceVersion": stored["metadata"]["resourceVersion"]})
     metadata = (await rest.put(widgets.object_path("one"), bare)).ok()["metadata"]
     for name in ("uid", "creationTimestamp", "namespace"):
@@ -95,7 +95,7 @@ async def test_server_fields_are_carried_over(rest: RestClient, widgets: Widgets
     assert metadata["generation"] == 2
 
 
-async def test_labels_do_not_count_as_a_new_generation(
+async def test_label_change_does_not_increment_generation(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     labelled = stored | {"metadata": stored["metadata"] | {"labels": {"a": "b"}}}
@@ -104,7 +104,7 @@ async def test_labels_do_not_count_as_a_new_generation(
     assert metadata["generation"] == 1
 
 
-async def test_status_and_the_rest_are_written_apart(
+async def test_spec_and_status_are_updated_independently(
     rest: RestClient, widgets: Widgets, stored: dict[str, Any]
 ) -> None:
     both = stored | {"spec": {"size": 9}, "status": {"seen": 1}}
@@ -118,11 +118,11 @@ async def test_status_and_the_rest_are_written_apart(
     assert "labels" not in after_status["metadata"]
 
 
-async def test_the_status_subresource_is_read_too(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_status_subresource_supports_get(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     assert (await rest.get(widgets.object_path("one", "status"))).ok() == stored
 
 
-async def test_an_update_is_validated(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_update_validates_object(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     message = (await rest.put(widgets.object_path("one"), stored | {"spec": {"size": 0}})).assert_error(422, "Invalid")
     assert "spec.size: Invalid value: 0: spec.size in body should be greater than or equal to 1" in message
 
@@ -135,13 +135,13 @@ async def test_transition_rules_see_the_old_object(rest: RestClient, widgets: Wi
     assert 'spec.frozen: Invalid value: "b": frozen is immutable' in message.replace('"string"', '"b"')
 
 
-async def test_a_dry_run_changes_nothing(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_dry_run_update_does_not_persist(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     shown = (await rest.put(widgets.object_path("one"), stored | {"spec": {"size": 7}}, dryRun="All")).ok()
     assert (shown["spec"]["size"], shown["metadata"]["generation"]) == (7, 2)
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_an_immutable_config_map_keeps_its_data(rest: RestClient, namespace: str) -> None:
+async def test_immutable_config_map_rejects_data_change(rest: RestClient, namespace: str) -> None:
     path = config_maps(namespace)
     (await rest.post(path, config_map("one", a="1") | {"immutable": True})).ok()
     message = (await rest.put(f"{path}/one", config_map("one", a="2") | {"immutable": True})).assert_error(
@@ -150,14 +150,14 @@ async def test_an_immutable_config_map_keeps_its_data(rest: RestClient, namespac
     assert "data: Forbidden: field is immutable when `immutable` is set" in message
 
 
-async def test_plain_text_becomes_the_data_of_a_secret(rest: RestClient, namespace: str) -> None:
+async def test_secret_string_data_is_merged_into_data(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}/secrets"
     manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "one"}, "stringData": {"a": "b"}}
     created = (await rest.post(path, manifest)).ok()
     assert (created["data"], created["type"], "stringData" in created) == ({"a": "Yg=="}, "Opaque", False)
 
 
-async def test_a_secret_keeps_its_type(rest: RestClient, namespace: str) -> None:
+async def test_secret_type_is_immutable(rest: RestClient, namespace: str) -> None:
     path = f"{NAMESPACES}/{namespace}/secrets"
     manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "one"}, "type": "example.com/a"}
     created = (await rest.post(path, manifest)).ok()
@@ -165,14 +165,12 @@ async def test_a_secret_keeps_its_type(rest: RestClient, namespace: str) -> None
     assert 'type: Invalid value: "example.com/b": field is immutable' in message
 
 
-async def test_a_subresource_cannot_be_deleted(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_status_subresource_rejects_delete(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     (await rest.delete(widgets.object_path("one", "status"))).assert_error(405, "MethodNotAllowed")
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_an_object_without_its_name_is_not_taken_for_the_one_at_the_url(
-    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
-) -> None:
+async def test_update_requires_name_in_body(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     nameless = {"resourceVersion": stored["metadata"]["resourceVersion"]}
     message = (await rest.put(widgets.object_path("one"), stored | {"metadata": nameless})).assert_error(
         400, "BadRequest"
@@ -185,7 +183,9 @@ async def test_an_object_without_its_name_is_not_taken_for_the_one_at_the_url(
     assert (await rest.get(widgets.object_path("one"))).ok() == stored
 
 
-async def test_version_zero_is_no_version(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
+async def test_resource_version_zero_is_treated_as_unset(
+    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
+) -> None:
     created = await rest.post(widgets.path, widgets.make("two", metadata={"resourceVersion": "0"}))
     assert created.code == 201
     zero = stored | {"metadata": stored["metadata"] | {"resourceVersion": "0"}}
@@ -194,9 +194,7 @@ async def test_version_zero_is_no_version(rest: RestClient, widgets: Widgets, st
     )
 
 
-async def test_a_client_cannot_mark_an_object_as_terminating(
-    rest: RestClient, widgets: Widgets, stored: dict[str, Any]
-) -> None:
+async def test_update_cannot_set_deletion_timestamp(rest: RestClient, widgets: Widgets, stored: dict[str, Any]) -> None:
     marked = stored | {"metadata": stored["metadata"] | {"deletionTimestamp": "2020-01-01T00:00:00Z"}}
     message = (await rest.put(widgets.object_path("one"), marked)).assert_error(422, "Invalid")
     assert 'metadata.deletionTimestamp: Invalid value: "2020-01-01T00:00:00Z": field is immutable' in message

@@ -1,4 +1,4 @@
-"""Resources whose objects are answered at their creation: served like any other, stored nowhere."""
+"""Tests for virtual resources, which are computed on create and never stored."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ SCHEMA = {
 def add(obj: Mapping[str, Any]) -> dict[str, Any]:
     total = sum(obj["spec"]["terms"])
     if total > 100:
-        raise ValueError(f"found a sum of {total}, allowed are sums up to 100")
+        raise ValueError(f"the maximum is 100, got a sum of {total}")
     return {**obj, "status": {"sum": total}}
 
 
@@ -44,42 +44,42 @@ async def client(tmp_path: Path) -> AsyncIterator[Client]:
         yield client
 
 
-def question(*terms: int, **more: Any) -> dict[str, Any]:
+def sum_request(*terms: int, **more: Any) -> dict[str, Any]:
     return {"apiVersion": SUMS.api_version, "kind": SUMS.kind, "metadata": {}, "spec": {"terms": list(terms)}, **more}
 
 
-async def test_an_object_is_answered_and_not_stored(client: Client) -> None:
+async def test_virtual_resource_returns_status_without_persisting(client: Client) -> None:
     before = (await client.get_raw("/api/v1/namespaces"))["metadata"]["resourceVersion"]
-    assert (await client.create(SUMS, question(1, 2)))["status"] == {"sum": 3}
+    assert (await client.create(SUMS, sum_request(1, 2)))["status"] == {"sum": 3}
     assert (await client.get_raw("/api/v1/namespaces"))["metadata"]["resourceVersion"] == before
 
 
-async def test_it_can_be_created_only(client: Client) -> None:
-    with pytest.raises(KubeError) as refused:
+async def test_virtual_resource_supports_only_create(client: Client) -> None:
+    with pytest.raises(KubeError) as exc_info:
         await client.list(SUMS)
-    assert refused.value.code == 405
-    with pytest.raises(KubeError) as refused:
+    assert exc_info.value.code == 405
+    with pytest.raises(KubeError) as exc_info:
         await client.get(SUMS, name="one")
-    assert refused.value.code == 405
+    assert exc_info.value.code == 405
 
 
-async def test_discovery_and_openapi_tell_of_it(client: Client) -> None:
+async def test_virtual_resource_appears_in_discovery_and_openapi(client: Client) -> None:
     assert await Discovery(client).resolve_kind(SUMS.api_version, SUMS.kind) == SUMS
     document = await client.get_raw("/openapi/v3/apis/sums.test/v1")
     assert set(document["paths"]["/apis/sums.test/v1/sums"]) >= {"post"}
 
 
-async def test_what_is_wrong_is_named(client: Client) -> None:
-    with pytest.raises(Invalid) as refused:
-        await client.create(SUMS, question())
-    assert [each.field for each in refused.value.causes] == ["spec.terms"]
-    with pytest.raises(Invalid) as refused:
-        await client.create(SUMS, question(99, 2))
-    assert "a sum of 101" in refused.value.message
+async def test_virtual_resource_reports_validation_errors(client: Client) -> None:
+    with pytest.raises(Invalid) as exc_info:
+        await client.create(SUMS, sum_request())
+    assert [each.field for each in exc_info.value.causes] == ["spec.terms"]
+    with pytest.raises(Invalid) as exc_info:
+        await client.create(SUMS, sum_request(99, 2))
+    assert "a sum of 101" in exc_info.value.message
     with pytest.raises(BadRequest):
-        await client.create(SUMS, {**question(1), "apiVersion": "sums.test/v2"})
+        await client.create(SUMS, {**sum_request(1), "apiVersion": "sums.test/v2"})
 
 
-async def test_what_is_not_registered_is_not_served(client: Client) -> None:
+async def test_unregistered_resource_is_not_served(client: Client) -> None:
     with pytest.raises(ResourceNotServed):
-        await client.create(ResourceRef("sums.test", "v1", "others", "Other", namespaced=False), question(1))
+        await client.create(ResourceRef("sums.test", "v1", "others", "Other", namespaced=False), sum_request(1))

@@ -1,4 +1,4 @@
-"""Watching: where a stream begins, what it shows, how it ends."""
+"""Tests for the watch verb."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ async def version_of(rest: RestClient, path: str) -> str:
     return version
 
 
-async def test_changes_come_in_order(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_delivers_events_in_order(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start) as stream:
         created = (await rest.post(widgets.path, widgets.make("one"))).ok()
@@ -31,7 +31,7 @@ async def test_changes_come_in_order(rest: RestClient, widgets: Widgets) -> None
 
 
 @pytest.mark.parametrize("query", [{}, {"resourceVersion": "0"}])
-async def test_without_a_version_the_state_comes_first(
+async def test_watch_without_resource_version_starts_with_existing_objects(
     rest: RestClient, widgets: Widgets, query: dict[str, str]
 ) -> None:
     for name in ("a", "b"):
@@ -42,7 +42,7 @@ async def test_without_a_version_the_state_comes_first(
         assert await stream.names(1) == [("DELETED", "a")]
 
 
-async def test_from_an_older_version_what_was_missed_comes_first(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_replays_events_since_resource_version(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     (await rest.post(widgets.path, widgets.make("a"))).ok()
     (await rest.patch(widgets.object_path("a"), {"spec": {"size": 2}})).ok()
@@ -51,7 +51,7 @@ async def test_from_an_older_version_what_was_missed_comes_first(rest: RestClien
         assert await stream.names(3) == [("ADDED", "a"), ("MODIFIED", "a"), ("DELETED", "a")]
 
 
-async def test_nothing_is_written_for_an_update_that_changes_nothing(rest: RestClient, widgets: Widgets) -> None:
+async def test_no_op_update_emits_no_event(rest: RestClient, widgets: Widgets) -> None:
     stored = (await rest.post(widgets.path, widgets.make("a"))).ok()
     async with rest.watch(widgets.path, resourceVersion=stored["metadata"]["resourceVersion"]) as stream:
         (await rest.put(widgets.object_path("a"), stored)).ok()
@@ -59,7 +59,7 @@ async def test_nothing_is_written_for_an_update_that_changes_nothing(rest: RestC
         assert await stream.names(1) == [("ADDED", "b")]
 
 
-async def test_a_selector_shows_coming_and_going(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_emits_added_and_deleted_when_selector_match_changes(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start, labelSelector="on=yes") as stream:
         (await rest.post(widgets.path, widgets.make("a"))).ok()
@@ -76,7 +76,7 @@ async def test_a_selector_shows_coming_and_going(rest: RestClient, widgets: Widg
     assert gone["metadata"]["resourceVersion"] == left["metadata"]["resourceVersion"]
 
 
-async def test_one_object_is_watched_by_name(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_filters_by_name(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start, fieldSelector="metadata.name=b") as stream:
         for name in ("a", "b", "c"):
@@ -85,14 +85,14 @@ async def test_one_object_is_watched_by_name(rest: RestClient, widgets: Widgets)
         assert await stream.names(2) == [("ADDED", "b"), ("DELETED", "b")]
 
 
-async def test_all_namespaces_are_watched_together(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_across_all_namespaces(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.all_namespaces_path)
     async with rest.watch(widgets.all_namespaces_path, resourceVersion=start) as stream:
         (await rest.post(widgets.path, widgets.make("a"))).ok()
         assert await stream.names(1) == [("ADDED", "a")]
 
 
-async def test_other_namespaces_are_not_shown(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_excludes_other_namespaces(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     elsewhere = widgets.path.replace(widgets.namespace, "default")
     async with rest.watch(elsewhere, resourceVersion=start) as stream:
@@ -115,31 +115,33 @@ async def test_initial_events_end_with_a_bookmark(rest: RestClient, widgets: Wid
         assert await stream.names(1) == [("ADDED", "b")]
 
 
-async def test_initial_events_need_their_companion_option(rest: RestClient, widgets: Widgets) -> None:
+async def test_send_initial_events_and_resource_version_match_require_each_other(
+    rest: RestClient, widgets: Widgets
+) -> None:
     (await rest.get(widgets.path, watch="true", sendInitialEvents="true")).assert_error(422, "Invalid")
     reply = await rest.get(widgets.path, watch="true", resourceVersionMatch="NotOlderThan", resourceVersion="1")
     reply.assert_error(422, "Invalid")
 
 
-async def test_a_stream_ends_at_its_timeout(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_closes_after_timeout(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start, timeoutSeconds="1") as stream:
         await stream.wait_closed()
 
 
-async def test_a_watch_ends_with_its_definition(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_closes_when_crd_is_deleted(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start) as stream:
         (await rest.delete(widgets.crd_path)).ok()
         await stream.wait_closed()
 
 
-async def test_the_path_of_an_object_is_for_reading_it(rest: RestClient, widgets: Widgets) -> None:
+async def test_get_ignores_watch_parameter(rest: RestClient, widgets: Widgets) -> None:
     made = (await rest.post(widgets.path, widgets.make("a"))).ok()
     assert (await rest.get(widgets.object_path("a"), watch="true")).ok() == made
 
 
-async def test_one_object_is_watched_by_its_name(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_by_name_starts_with_existing_object(rest: RestClient, widgets: Widgets) -> None:
     (await rest.post(widgets.path, widgets.make("a"))).ok()
     async with rest.watch(widgets.path, fieldSelector="metadata.name=a") as stream:
         (await rest.post(widgets.path, widgets.make("b"))).ok()
@@ -147,7 +149,7 @@ async def test_one_object_is_watched_by_its_name(rest: RestClient, widgets: Widg
         assert await stream.names(2) == [("ADDED", "a"), ("DELETED", "a")]
 
 
-async def test_a_large_state_comes_whole(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_sends_all_initial_events_for_large_collection(rest: RestClient, widgets: Widgets) -> None:
     for number in range(450):
         (await rest.post(widgets.path, widgets.make(f"n{number:03}"))).ok()
     query = {"sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan", "allowWatchBookmarks": "true"}
@@ -156,7 +158,7 @@ async def test_a_large_state_comes_whole(rest: RestClient, widgets: Widgets) -> 
         assert (await stream.next())[0] == "BOOKMARK"
 
 
-async def test_table_events(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_supports_table_format(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, accept=TABLE, resourceVersion=start) as stream:
         (await rest.post(widgets.path, widgets.make("a"))).ok()
@@ -165,7 +167,7 @@ async def test_table_events(rest: RestClient, widgets: Widgets) -> None:
     assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Age"]
 
 
-async def test_a_watch_sees_each_write_once_under_load(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_delivers_each_write_exactly_once(rest: RestClient, widgets: Widgets) -> None:
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start) as stream:
         for number in range(50):
@@ -176,7 +178,7 @@ async def test_a_watch_sees_each_write_once_under_load(rest: RestClient, widgets
     assert [obj["metadata"]["name"] for _, obj in events] == [f"n{number}" for number in range(50)]
 
 
-async def test_a_finalized_object_is_shown_until_it_goes(rest: RestClient, widgets: Widgets) -> None:
+async def test_watch_emits_deleted_only_after_finalizers_are_removed(rest: RestClient, widgets: Widgets) -> None:
     held: dict[str, Any] = {"finalizers": ["example.com/hold"]}
     start = await version_of(rest, widgets.path)
     async with rest.watch(widgets.path, resourceVersion=start) as stream:
@@ -189,12 +191,12 @@ async def test_a_finalized_object_is_shown_until_it_goes(rest: RestClient, widge
 
 
 @pytest.mark.parametrize("version", ["", "0"])
-async def test_a_watcher_is_told_where_the_state_ends_also_when_it_did_not_ask(
+async def test_watch_sends_initial_events_end_bookmark_by_default(
     rest: RestClient, namespace: str, version: str
 ) -> None:
     path = config_maps(namespace)
     (await rest.post(path, config_map("a"))).ok()
-    await rest.wait_until(f"{path}/a?resourceVersion=0", lambda reply: reply.code == 200)  # what a watch may begin with
+    await rest.wait_until(f"{path}/a?resourceVersion=0", lambda reply: reply.code == 200)  # Wait for the watch cache.
     query = {"allowWatchBookmarks": "true", "resourceVersion": version, "fieldSelector": "metadata.name=a"}
     async with rest.watch(path, **query) as stream:
         assert (await stream.next())[0] == "ADDED"
@@ -203,7 +205,7 @@ async def test_a_watcher_is_told_where_the_state_ends_also_when_it_did_not_ask(
         assert obj["metadata"]["annotations"] == {"k8s.io/initial-events-end": "true"}
 
 
-async def test_a_watcher_may_ask_for_no_state(rest: RestClient, namespace: str) -> None:
+async def test_watch_skips_existing_objects_when_send_initial_events_is_false(rest: RestClient, namespace: str) -> None:
     path = config_maps(namespace)
     created = (await rest.post(path, config_map("a"))).ok()
     (await rest.post(path, config_map("b"))).ok()
@@ -212,5 +214,5 @@ async def test_a_watcher_may_ask_for_no_state(rest: RestClient, namespace: str) 
         assert await stream.names(1) == [("ADDED", "b")]
 
 
-async def test_events_are_not_sent_as_yaml(rest: RestClient, namespace: str) -> None:
+async def test_watch_rejects_yaml_format(rest: RestClient, namespace: str) -> None:
     assert (await rest.get(config_maps(namespace), watch="true", accept="application/yaml")).code == 406

@@ -1,4 +1,4 @@
-"""Small builders and a seat at the API for the tests of standalone.fields."""
+"""Schemas, write helpers and Hypothesis strategies for field ownership tests."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def apply(
     now: str = "2026-01-01T00:00:00Z",
     schema: StructuralSchema | None = SCHEMA,
 ) -> dict[str, Any]:
-    """Apply, and hold that nothing given was changed."""
+    """Run server-side apply and assert that the inputs were not modified."""
     before = copy.deepcopy((live, applied))
     result = server_side_apply(
         live,
@@ -98,7 +98,7 @@ def update(
     schema: StructuralSchema | None = SCHEMA,
     **options: Any,
 ) -> dict[str, Any]:
-    """Store `new` over `live`, as a PUT does, and hold that only managedFields were touched."""
+    """Simulate a PUT and assert that field tracking changed only managedFields."""
     before = copy.deepcopy(live)
     result = copy.deepcopy(new)
     track_update(
@@ -121,13 +121,13 @@ def stored(manifest: dict[str, Any]) -> dict[str, Any]:
 
 
 def content(manifest: dict[str, Any]) -> dict[str, Any]:
-    """An object without what the server itself writes."""
+    """Return the object without its uid and managedFields."""
     metadata = {name: value for name, value in manifest["metadata"].items() if name not in ("uid", "managedFields")}
     return {**manifest, "metadata": metadata}
 
 
 def owners(manifest: dict[str, Any]) -> dict[tuple[str, str], Any]:
-    """The fields of each manager, by manager and operation."""
+    """Return the owned fields by (manager, operation)."""
     entries = manifest["metadata"].get("managedFields", [])
     return {(entry["manager"], entry["operation"]): entry["fieldsV1"] for entry in entries}
 

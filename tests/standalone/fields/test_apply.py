@@ -1,4 +1,4 @@
-"""Server-side apply: merging, ownership, conflicts, removal."""
+"""Unit tests for server-side apply."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.standalone.vectors import load_vectors
 
 
 @pytest.mark.parametrize("case", load_vectors(Path(__file__).parent / "apply_vectors.jsonl"))
-def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) -> None:
+def test_apply_and_update_match_recorded_kubernetes_results(case: dict[str, Any]) -> None:
     schema = StructuralSchema(parse_node(case["schema"]))  # Merging ignores value validations, supported or not.
     live: dict[str, Any] | None = None
     for step in case["steps"]:
@@ -36,9 +36,9 @@ def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) 
         if step["kind"] == "update":
             live = update(live, step["obj"], step["manager"], **options)
         elif "causes" in expected:
-            with pytest.raises(ApplyConflictError) as refused:
+            with pytest.raises(ApplyConflictError) as exc_info:
                 apply(live, step["obj"], step["manager"], force=step["force"], **options)
-            assert sorted([each["field"], each["message"]] for each in refused.value.causes) == expected["causes"]
+            assert sorted([each["field"], each["message"]] for each in exc_info.value.causes) == expected["causes"]
             continue
         else:
             live = apply(live, step["obj"], step["manager"], force=step["force"], **options)
@@ -46,7 +46,7 @@ def test_sequences_of_applies_and_updates_end_as_recorded(case: dict[str, Any]) 
 
 
 def _without_times(made: dict[str, Any]) -> dict[str, Any]:
-    """Objects as recorded: the recorder kept no times and no order among entries of one time."""
+    """Remove timestamps and sort managedFields, because the recorded vectors omit times."""
     kept = copy.deepcopy(made)
     kept["metadata"].pop("uid", None)
     for entry in kept["metadata"].get("managedFields", []):
@@ -55,7 +55,7 @@ def _without_times(made: dict[str, Any]) -> dict[str, Any]:
     return kept
 
 
-def test_creating_by_apply_owns_what_is_applied() -> None:
+def test_first_apply_owns_applied_fields() -> None:
     live = apply(None, obj(zone="z", records=[{"name": "www", "ttl": 5}], labels={"x": "y"}))
     assert owners(live) == {
         ("alice", "Apply"): {
@@ -76,7 +76,7 @@ def test_creating_by_apply_owns_what_is_applied() -> None:
     }
 
 
-def test_a_second_applier_adds_its_fields_and_leaves_the_first_ones() -> None:
+def test_apply_merges_fields_from_two_managers() -> None:
     live = apply(None, obj(zone="z", tags=["a"], records=[{"name": "www", "ttl": 5}]))
     live = apply(live, obj(ttl=7, tags=["b"], records=[{"name": "mail"}, {"name": "www", "values": ["x"]}]), "bob")
     assert live["spec"] == {
@@ -87,31 +87,31 @@ def test_a_second_applier_adds_its_fields_and_leaves_the_first_ones() -> None:
     }
 
 
-def test_another_value_for_an_owned_field_is_a_conflict_that_names_owner_and_field() -> None:
+def test_apply_conflict_reports_manager_and_field() -> None:
     live = apply(None, obj(zone="z", records=[{"name": "www", "ttl": 5}]))
-    with pytest.raises(ApplyConflictError) as refused:
+    with pytest.raises(ApplyConflictError) as exc_info:
         apply(live, obj(zone="other", records=[{"name": "www", "ttl": 6}]), "bob")
-    assert refused.value.status_code == 409
-    assert refused.value.message == (
+    assert exc_info.value.status_code == 409
+    assert exc_info.value.message == (
         'Apply failed with 2 conflicts: conflicts with "alice":\n- .spec.records[name="www",type="A"].ttl\n- .spec.zone'
     )
-    assert refused.value.causes[1] == {
+    assert exc_info.value.causes[1] == {
         "reason": "FieldManagerConflict",
         "message": 'conflict with "alice"',
         "field": ".spec.zone",
     }
 
 
-def test_one_conflict_is_told_in_one_line_and_updaters_with_their_version() -> None:
+def test_conflict_with_update_manager_includes_api_version() -> None:
     live = update(None, obj(zone="z"), "kubectl-edit")
-    with pytest.raises(ApplyConflictError) as refused:
+    with pytest.raises(ApplyConflictError) as exc_info:
         apply(live, obj(zone="other"), "bob")
-    assert refused.value.message == (
+    assert exc_info.value.message == (
         'Apply failed with 1 conflict: conflict with "kubectl-edit" using example.org/v1: .spec.zone'
     )
 
 
-def test_force_takes_the_field_over() -> None:
+def test_forced_apply_takes_field_ownership() -> None:
     live = apply(None, obj(zone="z", ttl=1))
     live = apply(live, obj(zone="other"), "bob", force=True)
     assert live["spec"] == {"zone": "other", "ttl": 1}
@@ -121,7 +121,7 @@ def test_force_takes_the_field_over() -> None:
     }
 
 
-def test_equal_values_are_owned_together_and_stay_until_the_last_owner_lets_go() -> None:
+def test_shared_field_remains_until_last_manager_omits_it() -> None:
     live = apply(None, obj(zone="z", ttl=1))
     live = apply(live, obj(zone="z"), "bob")
     live = apply(live, obj(ttl=1))
@@ -130,7 +130,7 @@ def test_equal_values_are_owned_together_and_stay_until_the_last_owner_lets_go()
     assert live["spec"] == {"ttl": 1}
 
 
-def test_fields_no_longer_applied_are_removed_and_emptied_items_with_them() -> None:
+def test_apply_removes_omitted_fields_and_list_items() -> None:
     live = apply(
         None, obj(zone="z", labels={"a": "1", "b": "2"}, records=[{"name": "www"}, {"name": "mail"}], tags=["x", "y"])
     )
@@ -138,21 +138,21 @@ def test_fields_no_longer_applied_are_removed_and_emptied_items_with_them() -> N
     assert live["spec"] == {"zone": "z", "labels": {"a": "1"}, "records": [{"name": "mail"}], "tags": ["y"]}
 
 
-def test_fields_of_updaters_are_not_removed_with_those_of_appliers() -> None:
+def test_apply_keeps_fields_owned_by_update_managers() -> None:
     live = apply(None, obj(zone="z", labels={"a": "1"}))
     live = update(live, {**live, "spec": {**live["spec"], "labels": {"a": "1", "b": "2"}}}, "bob")
     live = apply(live, obj(zone="z"))
     assert live["spec"] == {"zone": "z", "labels": {"b": "2"}}
 
 
-def test_atomic_lists_and_maps_are_replaced_as_units() -> None:
+def test_apply_replaces_atomic_lists_and_maps() -> None:
     live = apply(None, obj(values=["a", "b"], selector={"a": "1", "b": "2"}))
     live = apply(live, obj(values=["c"], selector={"c": "3"}))
     assert live["spec"] == {"values": ["c"], "selector": {"c": "3"}}
     assert owners(live)[("alice", "Apply")] == {"f:spec": {"f:values": {}, "f:selector": {}}}
 
 
-def test_free_form_maps_are_owned_member_by_member() -> None:
+def test_schemaless_maps_are_owned_per_key() -> None:
     live = apply(None, obj(free={"a": {"b": 1}, "l": [1]}))
     live = apply(live, obj(free={"c": 2}), "bob")
     assert live["spec"]["free"] == {"a": {"b": 1}, "l": [1], "c": 2}
@@ -160,7 +160,7 @@ def test_free_form_maps_are_owned_member_by_member() -> None:
     assert live["spec"]["free"] == {"l": [1], "c": 2}
 
 
-def test_status_belongs_to_the_status_subresource() -> None:
+def test_status_is_owned_only_through_status_subresource() -> None:
     live = apply(None, with_status(obj(zone="z"), "Ready"))
     assert owners(live) == {("alice", "Apply"): {"f:spec": {"f:zone": {}}}}
     live = apply(live, with_status(obj(), "Ready"), "controller", subresource="status")
@@ -169,7 +169,7 @@ def test_status_belongs_to_the_status_subresource() -> None:
     assert entry["fieldsV1"] == {"f:status": {"f:phase": {}}}
 
 
-def test_the_first_apply_gives_unowned_fields_a_manager() -> None:
+def test_first_apply_assigns_existing_fields_to_placeholder_manager() -> None:
     live = {**obj(zone="z", ttl=1)}
     live["metadata"]["uid"] = "uid-1"
     live = apply(live, obj(zone="z"))
@@ -179,33 +179,32 @@ def test_the_first_apply_gives_unowned_fields_a_manager() -> None:
     }
 
 
-def test_kubectl_takes_over_what_it_applied_from_the_client() -> None:
-    """`kubectl apply --server-side` after plain `kubectl apply`: no conflict with itself, and the annotation follows."""
+def test_kubectl_migrates_from_client_side_apply_without_conflict() -> None:
     configuration = obj(zone="z", ttl=1)
     created = obj(zone="z", ttl=1)
     created["metadata"]["annotations"] = {LAST_APPLIED: json.dumps(configuration)}
     live = update(None, created, "kubectl-client-side-apply")
     changed = obj(zone="other", ttl=1)
     with pytest.raises(ApplyConflictError):
-        apply(live, changed, "somebody-else")
+        apply(live, changed, "other-manager")
     live = apply(live, changed, "kubectl")
     assert live["spec"]["zone"] == "other"
     noted = json.loads(live["metadata"]["annotations"][LAST_APPLIED])
     assert (noted["spec"], "annotations" in noted["metadata"]) == ({"zone": "other", "ttl": 1}, False)
 
 
-def test_kubectl_does_not_take_over_what_others_changed_since() -> None:
+def test_kubectl_migration_conflicts_with_later_edits() -> None:
     created = obj(zone="z", ttl=1)
     created["metadata"]["annotations"] = {LAST_APPLIED: json.dumps(obj(zone="z", ttl=1))}
     live = update(None, created, "kubectl-client-side-apply")
     live = update(live, {**live, "spec": {"zone": "z", "ttl": 2}}, "kubectl-edit")
-    with pytest.raises(ApplyConflictError) as refused:
+    with pytest.raises(ApplyConflictError) as exc_info:
         apply(live, obj(zone="other", ttl=3), "kubectl")
-    assert [conflict.field for conflict in refused.value.conflicts] == [".spec.ttl"]
+    assert [conflict.field for conflict in exc_info.value.conflicts] == [".spec.ttl"]
 
 
 @pytest.mark.parametrize(
-    ("applied", "status", "said"),
+    ("applied", "status", "message_text"),
     [
         ({**obj(zone="z"), "apiVersion": "example.org/v2"}, 400, "Incorrect version specified in apply patch"),
         (obj(zoen="z"), 500, ".spec.zoen: field not declared in schema"),
@@ -224,8 +223,8 @@ def test_kubectl_does_not_take_over_what_others_changed_since() -> None:
         ),
     ],
 )
-def test_a_configuration_that_cannot_be_applied_is_refused(applied: dict[str, Any], status: int, said: str) -> None:
-    with pytest.raises(ApplyError) as refused:
+def test_invalid_apply_patch_is_rejected(applied: dict[str, Any], status: int, message_text: str) -> None:
+    with pytest.raises(ApplyError) as exc_info:
         server_side_apply(
             None,
             applied,
@@ -237,11 +236,11 @@ def test_a_configuration_that_cannot_be_applied_is_refused(applied: dict[str, An
             subresource="",
             now="2026-01-01T00:00:00Z",
         )
-    assert refused.value.status_code == status
-    assert said in refused.value.message
+    assert exc_info.value.status_code == status
+    assert message_text in exc_info.value.message
 
 
-def test_managed_fields_cannot_be_applied() -> None:
+def test_apply_rejects_managed_fields() -> None:
     applied = obj(zone="z")
     applied["metadata"]["managedFields"] = []
     with pytest.raises(ApplyError, match="managedFields must be nil"):
@@ -249,20 +248,20 @@ def test_managed_fields_cannot_be_applied() -> None:
 
 
 @given(OBJECTS)
-def test_applying_again_changes_nothing(applied: dict[str, Any]) -> None:
+def test_apply_is_idempotent(applied: dict[str, Any]) -> None:
     first = apply(None, applied, now="2026-01-01T00:00:00Z")
     assert apply(first, applied, now="2026-01-02T00:00:00Z") == first
 
 
 @given(OBJECTS, OBJECTS)
-def test_applying_again_over_another_owner_changes_nothing(one: dict[str, Any], two: dict[str, Any]) -> None:
+def test_apply_is_idempotent_with_multiple_managers(one: dict[str, Any], two: dict[str, Any]) -> None:
     live = apply(None, one, "alice")
     live = apply(live, two, "bob", force=True)
     assert apply(live, two, "bob", now="2026-01-02T00:00:00Z") == live
 
 
 @given(OBJECTS, OBJECTS)
-def test_force_never_conflicts_and_the_applied_values_win(one: dict[str, Any], two: dict[str, Any]) -> None:
+def test_forced_apply_always_sets_applied_values(one: dict[str, Any], two: dict[str, Any]) -> None:
     live = apply(apply(None, one, "alice"), two, "bob", force=True)
     for name, value in two["spec"].items():
         if not isinstance(value, dict | list):
@@ -272,7 +271,7 @@ def test_force_never_conflicts_and_the_applied_values_win(one: dict[str, Any], t
 
 
 @given(OBJECTS, OBJECTS)
-def test_a_conflict_is_raised_exactly_when_something_owned_would_change(
+def test_apply_conflicts_exactly_when_another_manager_would_lose_fields(
     one: dict[str, Any], two: dict[str, Any]
 ) -> None:
     live = apply(None, one, "alice")
@@ -287,7 +286,7 @@ def test_a_conflict_is_raised_exactly_when_something_owned_would_change(
 
 
 @given(OBJECTS, OBJECTS)
-def test_what_only_one_manager_applied_goes_when_it_applies_nothing(one: dict[str, Any], two: dict[str, Any]) -> None:
+def test_empty_apply_removes_solely_owned_fields(one: dict[str, Any], two: dict[str, Any]) -> None:
     live = apply(apply(None, one, "alice"), two, "bob", force=True)
     alone = apply(live, obj(), "alice", force=True)
     assert owners(alone)[("alice", "Apply")] == {"f:spec": {}}
@@ -296,7 +295,7 @@ def test_what_only_one_manager_applied_goes_when_it_applies_nothing(one: dict[st
 
 
 def _unordered(value: Any) -> Any:
-    """Lists as bags, and empty containers as nothing: an emptied container may stay behind as null."""
+    """Sort lists and drop empty containers, which pruning can leave as null."""
     if isinstance(value, dict):
         members = {name: _unordered(member) for name, member in value.items()}
         return {name: member for name, member in members.items() if member not in (None, {}, [])}

@@ -1,4 +1,4 @@
-"""The cost of a small change follows the change, not the object."""
+"""Tests that small changes to large objects do little work."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def _track(old: dict[str, Any] | None, new: dict[str, Any]) -> None:
 
 
 def _write(new: dict[str, Any], old: dict[str, Any]) -> None:
-    """What the server does with a changed object besides storing it."""
+    """Run the pruning, defaulting, field tracking and validation steps of an update."""
     assert SCHEMA.prune(new, old) == []
     SCHEMA.default(new, old)
     _track(old, new)

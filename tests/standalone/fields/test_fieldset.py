@@ -1,4 +1,4 @@
-"""The algebra of field sets, held against sets of paths."""
+"""Property tests that compare FieldSet operations with Python sets."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PATHS = st.sets(st.lists(st.sampled_from(["f:a", "f:b", 'v:"c"']), min_size=1, m
 
 
 def trie(members: Any) -> FieldSet:
-    """Build the FieldsV1 form from paths, one by one."""
+    """Build a FieldSet from a set of paths."""
     built: FieldSet = {}
     for path in sorted(members, key=len, reverse=True):
         here = built
@@ -38,39 +38,39 @@ def members(fields: FieldSet) -> set[tuple[str, ...]]:
 
 
 @given(PATHS)
-def test_paths_read_back(one: Any) -> None:
+def test_field_set_round_trips_paths(one: Any) -> None:
     assert members(trie(one)) == one
     assert all(has_path(trie(one), path) for path in one)
 
 
 @given(PATHS, PATHS)
-def test_union(one: Any, two: Any) -> None:
+def test_union_matches_python_set(one: Any, two: Any) -> None:
     assert union(trie(one), trie(two)) == trie(one | two)
 
 
 @given(PATHS, PATHS)
-def test_difference(one: Any, two: Any) -> None:
+def test_difference_matches_python_set(one: Any, two: Any) -> None:
     assert difference(trie(one), trie(two)) == trie(one - two)
 
 
 @given(PATHS, PATHS)
-def test_recursive_difference(one: Any, two: Any) -> None:
+def test_recursive_difference_removes_descendants(one: Any, two: Any) -> None:
     kept = {path for path in one if not any(path[: len(other)] == other for other in two)}
     assert recursive_difference(trie(one), trie(two)) == trie(kept)
 
 
 @given(PATHS, PATHS)
-def test_intersection(one: Any, two: Any) -> None:
+def test_intersection_matches_python_set(one: Any, two: Any) -> None:
     assert intersection(trie(one), trie(two)) == trie(one & two)
 
 
 @given(PATHS, PATHS)
-def test_contains(one: Any, two: Any) -> None:
+def test_contains_matches_python_subset(one: Any, two: Any) -> None:
     assert contains(trie(one), trie(two)) == (two <= one)
 
 
 @given(PATHS, PATHS)
-def test_nothing_given_is_changed(one: Any, two: Any) -> None:
+def test_set_operations_do_not_mutate_inputs(one: Any, two: Any) -> None:
     left, right = trie(one), trie(two)
     for operation in (union, difference, recursive_difference, intersection, contains):
         operation(left, right)

@@ -1,4 +1,4 @@
-"""Field ownership of writes that are not applies."""
+"""Tests for managedFields tracking on create and update."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from standalone.fields.managed_fields import MAX_UPDATE_MANAGERS
 from tests.standalone.fields.builder import OBJECTS, apply, obj, owners, update, with_status
 
 
-def test_creating_owns_everything_containers_included() -> None:
+def test_create_owns_all_fields_including_containers() -> None:
     live = update(None, obj(zone="z", records=[{"name": "www", "type": "A"}], nested={}, labels={"a": "b"}))
     assert owners(live) == {
         ("alice", "Update"): {
@@ -27,7 +27,7 @@ def test_creating_owns_everything_containers_included() -> None:
     }
 
 
-def test_what_identifies_an_object_is_never_owned() -> None:
+def test_system_metadata_is_never_owned() -> None:
     made = obj()
     made["metadata"] |= {"labels": {"a": "b"}, "resourceVersion": "5", "generation": 1, "finalizers": ["f"]}
     live = update(None, made)
@@ -37,7 +37,7 @@ def test_what_identifies_an_object_is_never_owned() -> None:
     }
 
 
-def test_changing_a_field_takes_it_from_its_owner() -> None:
+def test_update_takes_ownership_of_changed_field() -> None:
     live = update(None, obj(zone="z", ttl=1), now="2026-01-01T00:00:00Z")
     live = update(live, {**live, "spec": {"zone": "other", "ttl": 1}}, "bob", now="2026-01-02T00:00:00Z")
     assert owners(live) == {
@@ -50,19 +50,19 @@ def test_changing_a_field_takes_it_from_its_owner() -> None:
     ]
 
 
-def test_removing_a_field_removes_it_from_every_owner() -> None:
+def test_deleted_field_is_removed_from_all_managers() -> None:
     live = apply(apply(None, obj(zone="z", ttl=1)), obj(zone="z"), "bob")
     live = update(live, {**live, "spec": {"ttl": 1}}, "carol")
     assert owners(live) == {("alice", "Apply"): {"f:spec": {"f:ttl": {}}}}
 
 
-def test_moving_an_item_in_a_map_list_changes_no_owner() -> None:
+def test_reordering_map_list_keeps_ownership() -> None:
     live = update(None, obj(records=[{"name": "a", "type": "A"}, {"name": "b", "type": "A"}]))
     moved = {**live, "spec": {"records": [{"name": "b", "type": "A"}, {"name": "a", "type": "A"}]}}
     assert update(live, moved, "bob")["metadata"] == live["metadata"]
 
 
-def test_status_changes_are_not_counted_for_the_main_resource() -> None:
+def test_status_is_owned_only_through_status_subresource() -> None:
     live = update(None, with_status(obj(zone="z"), "a"))
     assert owners(live) == {("alice", "Update"): {"f:spec": {".": {}, "f:zone": {}}}}
     live = update(live, {**live, "status": {"phase": "b"}}, "controller", subresource="status")
@@ -74,38 +74,38 @@ def test_status_changes_are_not_counted_for_the_main_resource() -> None:
     )
 
 
-def test_kinds_without_a_status_subresource_own_status_like_any_field() -> None:
+def test_status_is_owned_normally_without_status_subresource() -> None:
     live = update(None, with_status(obj(), "a"), has_status=False)
     assert owners(live)[("alice", "Update")]["f:status"] == {".": {}, "f:phase": {}}
 
 
-def test_a_client_that_drops_managed_fields_does_not_lose_them() -> None:
+def test_stored_managed_fields_are_kept_when_request_omits_or_corrupts_them() -> None:
     live = apply(None, obj(zone="z"))
     dropped = copy.deepcopy(live)
     del dropped["metadata"]["managedFields"]
     assert update(live, dropped, "bob")["metadata"] == live["metadata"]
-    spoilt = copy.deepcopy(live)
-    spoilt["metadata"]["managedFields"][0]["operation"] = "Spam"
-    assert update(live, spoilt, "bob")["metadata"] == live["metadata"]
+    malformed = copy.deepcopy(live)
+    malformed["metadata"]["managedFields"][0]["operation"] = "Spam"
+    assert update(live, malformed, "bob")["metadata"] == live["metadata"]
 
 
-def test_a_client_may_start_ownership_anew() -> None:
+def test_client_can_reset_managed_fields() -> None:
     live = apply(None, obj(zone="z"))
     cleared = copy.deepcopy(live)
     cleared["metadata"]["managedFields"] = [{}]
     assert "managedFields" not in update(live, cleared, "bob")["metadata"]
     cleared["metadata"]["managedFields"] = []
-    assert update(live, cleared, "bob") == live, "no entry asks for nothing"
+    assert update(live, cleared, "bob") == live, "an empty list must not reset managedFields"
 
 
-def test_objects_without_owners_stay_so_until_the_first_apply() -> None:
+def test_update_does_not_add_managed_fields_to_untracked_object() -> None:
     live = obj(zone="z")
     live["metadata"]["uid"] = "uid-1"
     live = update(live, {**live, "spec": {"zone": "other"}}, "bob")
     assert "managedFields" not in live["metadata"]
 
 
-def test_the_oldest_updaters_are_merged_when_there_are_too_many() -> None:
+def test_oldest_update_managers_are_merged_above_limit() -> None:
     live = update(None, obj(labels={}))
     for number in range(MAX_UPDATE_MANAGERS + 3):
         labels = {**live["spec"]["labels"], f"l{number}": "x"}
@@ -118,7 +118,7 @@ def test_the_oldest_updaters_are_merged_when_there_are_too_many() -> None:
     assert {"f:l0", "f:l1"} <= set(merged["fieldsV1"]["f:spec"]["f:labels"])
 
 
-def test_built_in_kinds_know_their_lists() -> None:
+def test_service_ports_are_tracked_by_port_and_protocol() -> None:
     service = {
         "apiVersion": "v1",
         "kind": "Service",
@@ -142,7 +142,7 @@ def test_built_in_kinds_know_their_lists() -> None:
     }
 
 
-def test_secrets_and_config_maps_are_owned_key_by_key() -> None:
+def test_config_map_data_is_owned_per_key() -> None:
     first = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}, "data": {"a": "1"}}
     live = apply(None, first, schema=None)
     live = apply(live, {**first, "data": {"b": "2"}}, "bob", schema=None)
@@ -151,13 +151,13 @@ def test_secrets_and_config_maps_are_owned_key_by_key() -> None:
 
 
 @given(OBJECTS, OBJECTS)
-def test_an_update_that_changes_nothing_keeps_managed_fields(one: dict[str, Any], two: dict[str, Any]) -> None:
+def test_no_op_update_keeps_managed_fields(one: dict[str, Any], two: dict[str, Any]) -> None:
     live = update(update(None, one), two, "bob")
     assert update(live, live, "carol", now="2026-02-01T00:00:00Z") == live
 
 
 @given(OBJECTS, OBJECTS)
-def test_after_an_update_every_field_has_an_owner(one: dict[str, Any], two: dict[str, Any]) -> None:
+def test_every_field_has_an_owner_after_update(one: dict[str, Any], two: dict[str, Any]) -> None:
     live = update(update(None, one), two, "bob")
     fresh = update(None, two)
     together: dict[str, Any] = {}

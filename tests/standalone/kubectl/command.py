@@ -1,4 +1,4 @@
-"""Runs kubectl and helm as a person would, and holds them to silence on stderr."""
+"""Subprocess helpers for kubectl and Helm."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TIMEOUT_S = 90.0
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """How a command ended and what it said."""
+    """A command's exit code and output."""
 
     code: int
     stdout: str
@@ -29,7 +29,7 @@ class Result:
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A program with its configuration directory; `namespace` is where its objects are, None for cluster-scoped ones."""
+    """A program with an isolated home directory and an optional `--namespace` argument."""
 
     program: Path
     home: Path
@@ -51,13 +51,13 @@ class Command:
         return Result(done.returncode, done.stdout, done.stderr)
 
     def ok(self, *arguments: str, stdin: str | None = None, environment: dict[str, str] | None = None) -> str:
-        """What it printed; it has to succeed without a word on stderr."""
+        """Run the command, assert that it succeeds with empty stderr, and return stdout."""
         result = self.run(*arguments, stdin=stdin, environment=environment)
         assert (result.code, result.stderr) == (0, ""), f"{' '.join(arguments)}: {result}"
         return result.stdout
 
     def fails(self, *arguments: str, stdin: str | None = None, code: int = 1) -> str:
-        """What it said on stderr; it has to fail."""
+        """Run the command, assert that it exits with `code`, and return stderr."""
         result = self.run(*arguments, stdin=stdin)
         assert result.code == code, f"{' '.join(arguments)}: {result}"
         return result.stderr
@@ -67,7 +67,7 @@ class Command:
 
     @contextmanager
     def stream(self, *arguments: str) -> Iterator[LineReader]:
-        """The running command's output line by line; it is ended at the end of the block."""
+        """Run the command in the background and yield its output. The process is stopped on exit."""
         process = subprocess.Popen(
             self._build_argv(arguments),
             env=self._environment(None),
@@ -89,13 +89,13 @@ class Command:
         return [str(self.program), *scope, *arguments]
 
     def _environment(self, extra: dict[str, str] | None) -> dict[str, str]:
-        """Nothing of the person who runs the tests: neither configuration nor caches nor proxies."""
+        """Build an environment without the user's configuration, caches or proxies."""
         own = {"HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig"), "PATH": os.environ["PATH"]}
         return own | GO_ENV | (extra or {})
 
 
 class LineReader:
-    """Lines of a running program, waited for with a limit."""
+    """A line reader with timeouts for a running process."""
 
     def __init__(self, process: subprocess.Popen[bytes], output: IO[bytes]) -> None:
         self._process = process
@@ -104,7 +104,7 @@ class LineReader:
         self.seen: list[str] = []
 
     def wait_for_line(self, predicate: Callable[[str], bool]) -> str:
-        """The first line from here on that is wanted; fails with all lines so far when it does not come in time."""
+        """Return the next line that matches `predicate`, or fail after TIMEOUT_S."""
         deadline = time.monotonic() + TIMEOUT_S
         with selectors.DefaultSelector() as selector:
             selector.register(self._output, selectors.EVENT_READ)
@@ -116,12 +116,12 @@ class LineReader:
                         return line
                 elif selector.select(timeout=0.5):
                     part = os.read(self._output.fileno(), 65536)
-                    assert part, f"the program ended; it said {self.seen} {self._buffer!r}"
+                    assert part, f"process exited early; output: {self.seen} {self._buffer!r}"
                     self._buffer += part
-        raise AssertionError(f"the wanted line did not come; the program said {self.seen} {self._buffer!r}")
+        raise AssertionError(f"timed out waiting for a matching line; output: {self.seen} {self._buffer!r}")
 
     def wait_for_exit(self) -> int:
-        """The exit code of the program, which has to end by itself."""
+        """Wait for the process to exit and return its exit code."""
         return self._process.wait(TIMEOUT_S)
 
     def _next_line(self) -> str | None:

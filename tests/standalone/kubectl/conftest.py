@@ -1,6 +1,6 @@
-"""One API server for all tests of this folder, and a namespace of its own for each test.
+"""Fixtures that share one API server and give each test its own namespace.
 
-KUBE_TARGET=/path/to/kubeconfig aims the tests at another API server, to tell whether they hold for Kubernetes itself.
+Set KUBE_TARGET=/path/to/kubeconfig to check the tests against another API server.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def bin_dir() -> Path:
 
 @pytest.fixture(scope="session")
 def kubeconfig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The kubeconfig of the embedded server, or the one that KUBE_TARGET names."""
+    """Provide the kubeconfig for the embedded server, or for KUBE_TARGET if set."""
     if TARGET is not None:
         yield Path(TARGET).read_text()
         return
@@ -48,7 +48,7 @@ def kubeconfig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 @contextmanager
 def _embedded_server(data_dir: Path) -> Iterator[ApiServer]:
-    """A running server. It has a thread of its own because the tests block on the programs they run."""
+    """Run the server in a separate thread, because the tests block on subprocesses."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="api-server", daemon=True)
     thread.start()
@@ -65,7 +65,7 @@ def _embedded_server(data_dir: Path) -> Iterator[ApiServer]:
 
 @pytest.fixture(scope="session")
 def home(kubeconfig: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A home directory with that kubeconfig and nothing else."""
+    """Create a home directory that contains only the kubeconfig."""
     directory = tmp_path_factory.mktemp("home")
     (directory / "kubeconfig").write_text(kubeconfig)
     return directory
@@ -73,7 +73,7 @@ def home(kubeconfig: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def cluster(bin_dir: Path, home: Path) -> Command:
-    """kubectl with the test's custom resource definition in place."""
+    """Install the CronTab CRD and return a kubectl command with no namespace."""
     command = Command(bin_dir / "kubectl", home)
     command.ok("apply", "-f", "-", stdin=DEFINITION)
     command.ok("wait", "--for=condition=Established", "crd/crontabs.stable.example.com", "--timeout=20s")
@@ -82,7 +82,7 @@ def cluster(bin_dir: Path, home: Path) -> Command:
 
 @pytest.fixture
 def kubectl(cluster: Command) -> Command:
-    """kubectl in a fresh namespace."""
+    """Return a kubectl command for a new namespace."""
     name = f"test-{_run}-{next(_counter)}"
     cluster.ok("create", "namespace", name)
     return cluster.with_namespace(name)
@@ -90,5 +90,5 @@ def kubectl(cluster: Command) -> Command:
 
 @pytest.fixture
 def helm(bin_dir: Path, kubectl: Command) -> Command:
-    """helm in the namespace of this test's kubectl."""
+    """Return a Helm command for the same namespace as `kubectl`."""
     return Command(bin_dir / "helm", kubectl.home, kubectl.namespace)

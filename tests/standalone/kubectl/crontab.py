@@ -1,4 +1,4 @@
-"""The custom resource of these tests, and manifests of it."""
+"""The CronTab CRD used by the kubectl and Helm tests."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ spec:
 
 
 def crontab(name: str = "nightly", *, labels: dict[str, str] | None = None, **spec: Any) -> str:
-    """A manifest; JSON is YAML too."""
+    """Return a CronTab manifest as JSON."""
     metadata: dict[str, Any] = {"name": name} | ({"labels": labels} if labels else {})
     return json.dumps(
         {

@@ -1,4 +1,4 @@
-"""Declared state: apply on either side, diff, replace, and what is refused."""
+"""Tests for kubectl apply, diff and replace."""
 
 import json
 
@@ -6,7 +6,7 @@ from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
 
 
-def test_apply_creates_then_leaves_alone_then_configures(kubectl: Command) -> None:
+def test_apply_reports_created_unchanged_and_configured(kubectl: Command) -> None:
     assert kubectl.ok("apply", "-f", "-", stdin=crontab()) == "crontab.stable.example.com/nightly created\n"
     assert kubectl.ok("apply", "-f", "-", stdin=crontab()) == "crontab.stable.example.com/nightly unchanged\n"
     before = kubectl.json("get", "ct", "nightly")
@@ -17,7 +17,7 @@ def test_apply_creates_then_leaves_alone_then_configures(kubectl: Command) -> No
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
 
 
-def test_apply_removes_what_the_manifest_no_longer_says(kubectl: Command) -> None:
+def test_apply_removes_omitted_fields(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab(image="alpine", labels={"team": "a"}))
     kubectl.ok("apply", "-f", "-", stdin=crontab())
     found = kubectl.json("get", "ct", "nightly")
@@ -25,7 +25,7 @@ def test_apply_removes_what_the_manifest_no_longer_says(kubectl: Command) -> Non
     assert "labels" not in found["metadata"]
 
 
-def test_apply_of_built_in_kinds_merges_their_lists_by_key(kubectl: Command) -> None:
+def test_apply_merges_service_ports_by_key(kubectl: Command) -> None:
     service = """
 apiVersion: v1
 kind: Service
@@ -44,11 +44,11 @@ spec:
     assert ports["http"]["appProtocol"] == "h2c"
 
 
-def test_server_side_apply_owns_fields_and_conflicts_name_the_owner(kubectl: Command) -> None:
+def test_server_side_apply_conflict_reports_manager(kubectl: Command) -> None:
     apply = ("apply", "--server-side", "-f", "-")
     assert kubectl.ok(*apply, stdin=crontab(replicas=2)).endswith(" serverside-applied\n")
-    complaint = kubectl.fails(*apply, "--field-manager=other", stdin=crontab(replicas=4))
-    assert 'conflict with "kubectl": .spec.replicas' in complaint
+    stderr = kubectl.fails(*apply, "--field-manager=other", stdin=crontab(replicas=4))
+    assert 'conflict with "kubectl": .spec.replicas' in stderr
     assert kubectl.ok(*apply, "--field-manager=other", "--force-conflicts", stdin=crontab(replicas=4))
     managers = kubectl.json("get", "ct", "nightly", "--show-managed-fields")["metadata"]["managedFields"]
     owners = {entry["manager"] for entry in managers if "f:replicas" in entry["fieldsV1"].get("f:spec", {})}
@@ -65,7 +65,7 @@ def test_server_side_apply_takes_over_from_client_side_apply(kubectl: Command) -
     assert {entry["manager"] for entry in found["metadata"]["managedFields"]} <= {"kubectl", "kubectl-last-applied"}
 
 
-def test_diff_shows_the_change_without_making_it(kubectl: Command) -> None:
+def test_diff_shows_changes_without_applying_them(kubectl: Command) -> None:
     kubectl.ok("apply", "-f", "-", stdin=crontab())
     assert kubectl.ok("diff", "-f", "-", stdin=crontab()) == ""
     result = kubectl.run("diff", "-f", "-", stdin=crontab(replicas=7))
@@ -78,7 +78,7 @@ def test_diff_shows_the_change_without_making_it(kubectl: Command) -> None:
     assert kubectl.json("get", "ct", "nightly")["spec"]["replicas"] == 1
 
 
-def test_replace_sets_the_whole_object_and_needs_it_to_be_there(kubectl: Command) -> None:
+def test_replace_overwrites_only_existing_object(kubectl: Command) -> None:
     assert "Error from server (NotFound)" in kubectl.fails("replace", "-f", "-", stdin=crontab())
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine", labels={"team": "a"}))
     assert kubectl.ok("replace", "-f", "-", stdin=crontab(replicas=2)).endswith(" replaced\n")
@@ -88,21 +88,21 @@ def test_replace_sets_the_whole_object_and_needs_it_to_be_there(kubectl: Command
     assert "crontab.stable.example.com/nightly replaced" in kubectl.ok("replace", "--force", "-f", "-", stdin=crontab())
 
 
-def test_a_wrong_manifest_gets_one_refusal_with_every_fault(kubectl: Command) -> None:
+def test_invalid_manifest_reports_all_errors(kubectl: Command) -> None:
     wrong = crontab(schedule="x", replicas=11, steps=[{"name": "a"}, {"name": "b", "command": 7}])
     for command in (("create",), ("apply",)):
-        complaint = kubectl.fails(*command, "-f", "-", stdin=wrong)
-        assert complaint.startswith('The CronTab "nightly" is invalid: ')
-        assert "spec.schedule: Invalid value" in complaint
-        assert "spec.replicas: Invalid value: 11" in complaint
-        assert "spec.steps[1].command: Invalid value" in complaint
-    complaint = kubectl.fails("apply", "--server-side", "-f", "-", stdin=crontab(schedule="x", replicas=11))
-    assert "spec.schedule" in complaint
-    assert "spec.replicas" in complaint
+        stderr = kubectl.fails(*command, "-f", "-", stdin=wrong)
+        assert stderr.startswith('The CronTab "nightly" is invalid: ')
+        assert "spec.schedule: Invalid value" in stderr
+        assert "spec.replicas: Invalid value: 11" in stderr
+        assert "spec.steps[1].command: Invalid value" in stderr
+    stderr = kubectl.fails("apply", "--server-side", "-f", "-", stdin=crontab(schedule="x", replicas=11))
+    assert "spec.schedule" in stderr
+    assert "spec.replicas" in stderr
     assert "NotFound" in kubectl.fails("get", "ct", "nightly")
 
 
-def test_an_unknown_field_is_refused_or_warned_of_as_asked(kubectl: Command) -> None:
+def test_validate_flag_controls_unknown_field_handling(kubectl: Command) -> None:
     wrong = crontab(unheard=1)
     assert 'unknown field "spec.unheard"' in kubectl.fails("apply", "-f", "-", stdin=wrong)
     warned = kubectl.run("apply", "--validate=warn", "-f", "-", stdin=wrong)
@@ -112,7 +112,7 @@ def test_an_unknown_field_is_refused_or_warned_of_as_asked(kubectl: Command) -> 
     assert "unheard" not in kubectl.json("get", "ct", "other")["spec"]
 
 
-def test_a_dry_run_on_the_server_says_what_would_be_and_keeps_nothing(kubectl: Command) -> None:
+def test_server_dry_run_returns_defaults_without_persisting(kubectl: Command) -> None:
     output = kubectl.ok("apply", "--dry-run=server", "-f", "-", stdin=crontab())
     assert output == "crontab.stable.example.com/nightly created (server dry run)\n"
     assert "NotFound" in kubectl.fails("get", "ct", "nightly")
@@ -120,7 +120,7 @@ def test_a_dry_run_on_the_server_says_what_would_be_and_keeps_nothing(kubectl: C
     assert defaulted == "busybox"
 
 
-def test_apply_prunes_what_is_no_longer_in_the_set(kubectl: Command) -> None:
+def test_apply_prune_deletes_omitted_objects(kubectl: Command) -> None:
     labels = {"app": "cron"}
     prune = ("apply", "--prune", "-l", "app=cron", "--prune-allowlist=stable.example.com/v1/CronTab", "-f", "-")
     kubectl.ok(*prune, stdin=crontab("a", labels=labels) + "\n---\n" + crontab("b", labels=labels))
@@ -128,7 +128,7 @@ def test_apply_prunes_what_is_no_longer_in_the_set(kubectl: Command) -> None:
     assert kubectl.ok("get", "ct", "-o", "name") == "crontab.stable.example.com/a\n"
 
 
-def test_a_list_in_one_document_is_applied_item_by_item(kubectl: Command) -> None:
+def test_apply_creates_each_item_of_list_manifest(kubectl: Command) -> None:
     items = [json.loads(crontab(f"job-{number}")) for number in range(3)]
     manifest = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
     assert kubectl.ok("apply", "-f", "-", stdin=manifest).count(" created\n") == 3

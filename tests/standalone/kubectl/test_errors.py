@@ -1,4 +1,4 @@
-"""What the server refuses, in the words that Kubernetes has for it."""
+"""Tests that kubectl shows the same errors as with kube-apiserver."""
 
 import json
 from typing import Any
@@ -13,29 +13,29 @@ def config_map(name: str = "settings", **more: Any) -> str:
     return json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} | more)
 
 
-def test_labels_that_are_none(kubectl: Command) -> None:
+def test_invalid_labels_are_rejected(kubectl: Command) -> None:
     wrong = json.dumps(
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "labels": {"a b": "c", "d": "e f"}}}
     )
-    complaint = kubectl.fails("create", "-f", "-", stdin=wrong)
-    assert 'metadata.labels: Invalid value: "a b"' in complaint
-    assert 'metadata.labels: Invalid value: "e f"' in complaint
+    stderr = kubectl.fails("create", "-f", "-", stdin=wrong)
+    assert 'metadata.labels: Invalid value: "a b"' in stderr
+    assert 'metadata.labels: Invalid value: "e f"' in stderr
 
 
 @pytest.mark.parametrize("name", ["default", "kube-system"])
-def test_the_namespaces_the_server_lives_on_stay(cluster: Command, name: str) -> None:
-    complaint = cluster.fails("delete", "namespace", name)
-    assert "this namespace may not be deleted" in complaint
+def test_system_namespaces_cannot_be_deleted(cluster: Command, name: str) -> None:
+    stderr = cluster.fails("delete", "namespace", name)
+    assert "this namespace may not be deleted" in stderr
     assert cluster.json("get", "namespace", name)["status"]["phase"] == "Active"
 
 
-def test_annotations_past_their_limit(kubectl: Command) -> None:
-    complaint = kubectl.fails("apply", "-f", "-", stdin=config_map(data={"a": "x" * 270_000}))
-    assert "metadata.annotations: Too long: may not be more than 262144 bytes" in complaint
+def test_oversized_annotations_are_rejected(kubectl: Command) -> None:
+    stderr = kubectl.fails("apply", "-f", "-", stdin=config_map(data={"a": "x" * 270_000}))
+    assert "metadata.annotations: Too long: may not be more than 262144 bytes" in stderr
     assert kubectl.ok("apply", "--server-side", "-f", "-", stdin=config_map(data={"a": "x" * 270_000}))
 
 
-def test_a_secret_keeps_its_type_and_an_immutable_one_its_data(kubectl: Command) -> None:
+def test_secret_rejects_changes_to_immutable_fields(kubectl: Command) -> None:
     kubectl.ok("create", "secret", "generic", "login", "--from-literal=a=b")
     retyped = kubectl.fails("patch", "secret", "login", "--type=merge", "-p", '{"type":"kubernetes.io/tls"}')
     assert "type: Invalid value" in retyped
@@ -45,7 +45,7 @@ def test_a_secret_keeps_its_type_and_an_immutable_one_its_data(kubectl: Command)
     assert "data: Forbidden: field is immutable when `immutable` is set" in changed
 
 
-def test_a_definition_whose_schema_is_not_structural(cluster: Command) -> None:
+def test_non_structural_crd_schema_is_rejected(cluster: Command) -> None:
     definition = {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -64,18 +64,18 @@ def test_a_definition_whose_schema_is_not_structural(cluster: Command) -> None:
             ],
         },
     }
-    complaint = cluster.fails("create", "-f", "-", stdin=json.dumps(definition))
-    assert 'The CustomResourceDefinition "broken.example.org" is invalid' in complaint
+    stderr = cluster.fails("create", "-f", "-", stdin=json.dumps(definition))
+    assert 'The CustomResourceDefinition "broken.example.org" is invalid' in stderr
     assert (
-        "spec.validation.openAPIV3Schema.properties[spec].type: Required value" in complaint
-        or "spec.versions[0].schema.openAPIV3Schema.properties[spec].type: Required value" in complaint
+        "spec.validation.openAPIV3Schema.properties[spec].type: Required value" in stderr
+        or "spec.versions[0].schema.openAPIV3Schema.properties[spec].type: Required value" in stderr
     )
 
 
-def test_a_validation_rule_says_its_message(kubectl: Command) -> None:
+def test_failed_cel_rule_reports_its_message(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine"))
-    complaint = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"mode":"loud"}}')
-    assert complaint.startswith('The CronTab "nightly" is invalid: spec: Invalid value: ')
-    assert complaint.endswith(": loud jobs need two replicas\n")
+    stderr = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"mode":"loud"}}')
+    assert stderr.startswith('The CronTab "nightly" is invalid: spec: Invalid value: ')
+    assert stderr.endswith(": loud jobs need two replicas\n")
     wrong = kubectl.fails("patch", "ct", "nightly", "--type=merge", "-p", '{"spec":{"mode":"shrill"}}')
     assert 'spec.mode: Unsupported value: "shrill": supported values: "quiet", "loud"' in wrong

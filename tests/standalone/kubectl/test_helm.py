@@ -1,4 +1,4 @@
-"""helm: a chart with a custom resource and a ConfigMap goes in, changes and goes out again."""
+"""Tests for Helm releases on the embedded API server."""
 
 import json
 from pathlib import Path
@@ -74,11 +74,10 @@ def write_chart(root: Path, content: dict[str, str]) -> str:
 
 @pytest.fixture(scope="session")
 def chart(tmp_path_factory: pytest.TempPathFactory) -> str:
-    """The directory of a small chart."""
     return write_chart(tmp_path_factory.mktemp("chart"), CHART)
 
 
-def test_a_release_is_installed_upgraded_rolled_back_and_removed(helm: Command, kubectl: Command, chart: str) -> None:
+def test_helm_installs_upgrades_rolls_back_and_uninstalls_release(helm: Command, kubectl: Command, chart: str) -> None:
     installed = helm.ok("install", "demo", chart)
     assert "STATUS: deployed" in installed
     assert kubectl.json("get", "ct", "demo")["spec"]["replicas"] == 1
@@ -98,7 +97,7 @@ def test_a_release_is_installed_upgraded_rolled_back_and_removed(helm: Command, 
     assert kubectl.ok("get", "ct,configmap,secret", "-o", "name") == ""
 
 
-def test_a_release_waits_for_its_objects(helm: Command, kubectl: Command, chart: str) -> None:
+def test_helm_wait_flag_succeeds(helm: Command, kubectl: Command, chart: str) -> None:
     assert "STATUS: deployed" in helm.ok("upgrade", "--install", "patient", chart, "--wait", "--timeout", "25s")
     assert "STATUS: deployed" in helm.ok("status", "patient")
     assert "kind: CronTab" in helm.ok("get", "manifest", "patient")
@@ -106,13 +105,13 @@ def test_a_release_waits_for_its_objects(helm: Command, kubectl: Command, chart:
     assert kubectl.ok("get", "ct", "-o", "name") == ""
 
 
-def test_a_refused_object_fails_the_release_with_the_servers_words(helm: Command, chart: str) -> None:
-    complaint = helm.fails("install", "wrong", chart, "--set", "replicas=99")
-    assert "spec.replicas" in complaint
-    assert "should be less than or equal to 10" in complaint
+def test_helm_install_reports_validation_error(helm: Command, chart: str) -> None:
+    stderr = helm.fails("install", "wrong", chart, "--set", "replicas=99")
+    assert "spec.replicas" in stderr
+    assert "should be less than or equal to 10" in stderr
 
 
-def test_a_chart_brings_its_definitions_and_uses_them_at_once(helm: Command, kubectl: Command, tmp_path: Path) -> None:
+def test_helm_installs_crd_and_custom_resource_in_one_release(helm: Command, kubectl: Command, tmp_path: Path) -> None:
     chart = write_chart(tmp_path, WITH_DEFINITION)
     assert "STATUS: deployed" in helm.ok("install", "first", chart, "--timeout", "25s")
     assert kubectl.json("get", "gadget", "first")["spec"] == {"size": 3}
@@ -121,7 +120,7 @@ def test_a_chart_brings_its_definitions_and_uses_them_at_once(helm: Command, kub
     assert kubectl.ok("get", "gadgets", "-o", "name") == ""
 
 
-def test_a_dry_run_on_the_server_installs_nothing(helm: Command, kubectl: Command, chart: str) -> None:
+def test_helm_server_dry_run_installs_nothing(helm: Command, kubectl: Command, chart: str) -> None:
     assert "kind: CronTab" in helm.ok("install", "dry", chart, "--dry-run=server")
     assert kubectl.ok("get", "ct,configmap,secret", "-o", "name") == ""
     assert json.loads(helm.ok("list", "-o", "json")) == []

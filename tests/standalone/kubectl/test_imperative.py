@@ -1,4 +1,4 @@
-"""Single changes: create, edit, patch, label, annotate, delete, and waiting for what follows."""
+"""Tests for kubectl create, edit, patch, delete and wait."""
 
 import base64
 import json
@@ -10,7 +10,7 @@ from tests.standalone.kubectl.command import Command
 from tests.standalone.kubectl.crontab import crontab
 
 
-def test_create_secret_keeps_its_bytes(kubectl: Command, tmp_path: Path) -> None:
+def test_create_secret_preserves_binary_data(kubectl: Command, tmp_path: Path) -> None:
     content = bytes(range(256))
     (tmp_path / "blob").write_bytes(content)
     arguments = ("--from-literal=user=me", f"--from-file={tmp_path / 'blob'}")
@@ -36,7 +36,7 @@ def test_create_service_and_service_account(kubectl: Command) -> None:
     assert kubectl.ok("create", "serviceaccount", "robot") == "serviceaccount/robot created\n"
 
 
-def test_edit_saves_what_the_editor_leaves(kubectl: Command, tmp_path: Path) -> None:
+def test_edit_saves_editor_changes(kubectl: Command, tmp_path: Path) -> None:
     editor = tmp_path / "editor"
     editor.write_text("#!/bin/sh\nsed -i 's/replicas: 1/replicas: 5/' \"$1\"\n")
     editor.chmod(0o755)
@@ -53,23 +53,23 @@ def test_edit_saves_what_the_editor_leaves(kubectl: Command, tmp_path: Path) -> 
         ("json", [{"op": "replace", "path": "/spec/replicas", "value": 4}, {"op": "remove", "path": "/spec/image"}]),
     ],
 )
-def test_patch_by_each_type_that_custom_resources_have(kubectl: Command, patch_type: str, patch: object) -> None:
+def test_custom_resource_supports_merge_and_json_patch(kubectl: Command, patch_type: str, patch: object) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab(image="alpine"))
     output = kubectl.ok("patch", "ct", "nightly", f"--type={patch_type}", "-p", json.dumps(patch))
     assert output == "crontab.stable.example.com/nightly patched\n"
     assert kubectl.json("get", "ct", "nightly")["spec"] == {"schedule": "0 3 * * *", "image": "busybox", "replicas": 4}
 
 
-def test_patch_without_a_type_is_for_built_in_kinds(kubectl: Command) -> None:
+def test_strategic_patch_works_only_for_builtin_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
-    complaint = kubectl.fails("patch", "ct", "nightly", "-p", '{"spec":{"replicas":2}}')
-    assert "application/strategic-merge-patch+json is not supported by stable.example.com/v1, Kind=CronTab" in complaint
+    stderr = kubectl.fails("patch", "ct", "nightly", "-p", '{"spec":{"replicas":2}}')
+    assert "application/strategic-merge-patch+json is not supported by stable.example.com/v1, Kind=CronTab" in stderr
     kubectl.ok("create", "configmap", "settings", "--from-literal=a=1")
     kubectl.ok("patch", "configmap", "settings", "-p", '{"data":{"b":"2"}}')
     assert kubectl.json("get", "configmap", "settings")["data"] == {"a": "1", "b": "2"}
 
 
-def test_the_status_is_written_apart(kubectl: Command) -> None:
+def test_spec_and_status_are_patched_independently(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
     status = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}, "spec": {"replicas": 9}}
     patch = ("patch", "ct", "nightly", "--type=merge", "-p", json.dumps(status))
@@ -82,7 +82,7 @@ def test_the_status_is_written_apart(kubectl: Command) -> None:
     assert kubectl.json("get", "ct", "nightly", "--subresource=status")["status"] == status["status"]
 
 
-def test_delete_waits_for_finalizers_and_ends_when_they_go(kubectl: Command) -> None:
+def test_delete_blocks_until_finalizers_are_removed(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=crontab())
     finalize = ("patch", "ct", "nightly", "--type=merge", "-p")
     kubectl.ok(*finalize, '{"metadata":{"finalizers":["example.com/hold"]}}')
@@ -110,7 +110,7 @@ def _owner_and_dependent(kubectl: Command) -> None:
     kubectl.ok("create", "-f", "-", stdin=json.dumps(manifest))
 
 
-def test_wait_for_a_condition_a_field_and_a_creation(kubectl: Command) -> None:
+def test_wait_supports_create_condition_and_jsonpath(kubectl: Command) -> None:
     ready = '{"status":{"conditions":[{"type":"Ready","status":"True"}]}}'
     with kubectl.stream("wait", "--for=create", "ct/nightly", "--timeout=25s") as creation:
         kubectl.ok("create", "-f", "-", stdin=crontab())

@@ -1,4 +1,4 @@
-"""Reading: tables and other output, selection, watching, describing, explaining, and what one may do."""
+"""Tests for read-only kubectl commands."""
 
 import json
 
@@ -10,8 +10,8 @@ from tests.standalone.kubectl.crontab import crontab
 
 
 @pytest.fixture
-def three(kubectl: Command) -> Command:
-    """kubectl in a namespace with three jobs."""
+def populated(kubectl: Command) -> Command:
+    """Return a kubectl command for a namespace with three CronTabs."""
     manifests = (
         crontab("a", replicas=3, labels={"team": "x"}),
         crontab("b", replicas=1, labels={"team": "x"}, image="alpine"),
@@ -25,10 +25,10 @@ def columns(line: str) -> list[str]:
     return line.split()
 
 
-def test_get_prints_the_columns_of_the_definition(three: Command) -> None:
+def test_get_prints_crd_printer_columns(populated: Command) -> None:
     ready = '{"status":{"conditions":[{"type":"Other","status":"False"},{"type":"Ready","status":"True"}]}}'
-    three.ok("patch", "ct", "a", "--subresource=status", "--type=merge", "-p", ready)
-    header, first, second, _ = three.ok("get", "crontabs").splitlines()
+    populated.ok("patch", "ct", "a", "--subresource=status", "--type=merge", "-p", ready)
+    header, first, second, _ = populated.ok("get", "crontabs").splitlines()
     assert columns(header) == ["NAME", "SCHEDULE", "REPLICAS", "READY", "AGE"]
     assert first.split()[:1] == ["a"]
     assert first.split()[-3:-1] == ["3", "True"]
@@ -36,50 +36,50 @@ def test_get_prints_the_columns_of_the_definition(three: Command) -> None:
     assert second.split()[-2] == "1"
 
 
-def test_lists_are_sorted_by_a_field_and_read_in_pages(three: Command) -> None:
-    by_replicas = three.ok("get", "ct", "--sort-by=.spec.replicas", "--no-headers").splitlines()
+def test_get_supports_sort_by_and_chunk_size(populated: Command) -> None:
+    by_replicas = populated.ok("get", "ct", "--sort-by=.spec.replicas", "--no-headers").splitlines()
     assert [line.split()[0] for line in by_replicas] == ["b", "c", "a"]
-    in_pages = three.ok("get", "ct", "--chunk-size=1", "--no-headers").splitlines()
+    in_pages = populated.ok("get", "ct", "--chunk-size=1", "--no-headers").splitlines()
     assert [line.split()[0] for line in in_pages] == ["a", "b", "c"]
 
 
-def test_get_all_takes_in_every_kind_of_that_category(three: Command) -> None:
-    output = three.ok("get", "all")
+def test_get_all_includes_custom_resources_in_category(populated: Command) -> None:
+    output = populated.ok("get", "all")
     assert "crontab.stable.example.com/a" in output
 
 
-def test_watch_shows_the_present_state_and_then_each_change(three: Command) -> None:
-    with three.stream("get", "ct", "-w") as watch:
+def test_get_watch_prints_existing_objects_then_changes(populated: Command) -> None:
+    with populated.stream("get", "ct", "-w") as watch:
         watch.wait_for_line(lambda line: line.startswith("c "))
         assert columns(watch.seen[0]) == ["NAME", "SCHEDULE", "REPLICAS", "READY", "AGE"]
-        three.ok("patch", "ct", "b", "--type=merge", "-p", '{"spec":{"replicas":9}}')
+        populated.ok("patch", "ct", "b", "--type=merge", "-p", '{"spec":{"replicas":9}}')
         changed = watch.wait_for_line(lambda line: line.startswith("b "))
         assert " 9 " in changed
-        three.ok("create", "-f", "-", stdin=crontab("d"))
+        populated.ok("create", "-f", "-", stdin=crontab("d"))
         watch.wait_for_line(lambda line: line.startswith("d "))
-        three.ok("delete", "ct", "a", "--wait=false")
+        populated.ok("delete", "ct", "a", "--wait=false")
         watch.wait_for_line(lambda line: line.startswith("a "))
 
 
-def test_describe_shows_the_object_and_its_events(three: Command) -> None:
-    uid = three.json("get", "ct", "a")["metadata"]["uid"]
-    _post_event(three, "a", uid)
-    described = three.ok("describe", "ct", "a")
+def test_describe_shows_the_object_and_its_events(populated: Command) -> None:
+    uid = populated.json("get", "ct", "a")["metadata"]["uid"]
+    _post_event(populated, "a", uid)
+    described = populated.ok("describe", "ct", "a")
     assert "API Version:  stable.example.com/v1" in described
     assert "Replicas:  3" in described
     assert "Refused" in described
     assert "the schedule is odd" in described
 
 
-def test_events_are_listed_for_an_object_and_watched(three: Command) -> None:
-    uid = three.json("get", "ct", "b")["metadata"]["uid"]
-    _post_event(three, "b", uid)
-    lines = three.ok("events", "--for", "crontab/b").splitlines()
+def test_events_command_filters_by_object_and_type(populated: Command) -> None:
+    uid = populated.json("get", "ct", "b")["metadata"]["uid"]
+    _post_event(populated, "b", uid)
+    lines = populated.ok("events", "--for", "crontab/b").splitlines()
     assert columns(lines[0]) == ["LAST", "SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]
     assert "the schedule is odd" in lines[1]
-    assert "Refused" in three.ok("get", "events")
-    assert "Refused" in three.ok("get", "events.events.k8s.io")
-    assert "CronTab/b" in three.ok("events", "--types=Warning")
+    assert "Refused" in populated.ok("get", "events")
+    assert "Refused" in populated.ok("get", "events.events.k8s.io")
+    assert "CronTab/b" in populated.ok("events", "--types=Warning")
 
 
 def _post_event(kubectl: Command, name: str, uid: str) -> None:
@@ -105,7 +105,7 @@ def _post_event(kubectl: Command, name: str, uid: str) -> None:
     kubectl.ok("create", "-f", "-", stdin=json.dumps(event))
 
 
-def test_describe_of_built_in_kinds(kubectl: Command) -> None:
+def test_describe_supports_builtin_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "secret", "generic", "login", "--from-literal=password=hunter2")
     kubectl.ok("create", "configmap", "settings", "--from-literal=a=1")
     kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080")
@@ -118,7 +118,7 @@ def test_describe_of_built_in_kinds(kubectl: Command) -> None:
         assert "hunter2" not in described, kind
 
 
-def test_describe_of_a_service_shows_its_endpoints(kubectl: Command) -> None:
+def test_describe_supports_service_and_endpoint_slice(kubectl: Command) -> None:
     kubectl.ok("create", "service", "clusterip", "web", "--tcp=80:8080")
     endpoints = {
         "apiVersion": "discovery.k8s.io/v1",
@@ -133,7 +133,7 @@ def test_describe_of_a_service_shows_its_endpoints(kubectl: Command) -> None:
     assert "192.0.2.7" in kubectl.ok("describe", "endpointslice", "web-1")
 
 
-def test_explain_tells_the_fields_of_custom_and_built_in_kinds(kubectl: Command) -> None:
+def test_explain_describes_custom_and_builtin_fields(kubectl: Command) -> None:
     root = kubectl.ok("explain", "crontab")
     assert "GROUP:      stable.example.com\nKIND:       CronTab\nVERSION:    v1\n" in root
     assert "A job that runs on a schedule." in root
@@ -165,22 +165,22 @@ def test_explain_tells_the_fields_of_custom_and_built_in_kinds(kubectl: Command)
         "validatingwebhookconfigurations",
     ],
 )
-def test_explain_knows_every_built_in_kind(kubectl: Command, kind: str) -> None:
+def test_explain_supports_all_builtin_kinds(kubectl: Command, kind: str) -> None:
     assert "FIELDS:" in kubectl.ok("explain", kind)
 
 
-def test_explain_can_be_asked_for_the_older_description(kubectl: Command) -> None:
+def test_explain_supports_openapi_v2(kubectl: Command) -> None:
     spec = kubectl.ok("explain", "crontab.spec", "--output=plaintext-openapiv2")
     assert "schedule\t<string> -required-" in spec
     assert "targetPort\t<string>" in kubectl.ok("explain", "service.spec.ports", "--output=plaintext-openapiv2")
 
 
-def test_explain_tells_the_versions_of_a_kind_apart(kubectl: Command) -> None:
+def test_explain_distinguishes_api_versions(kubectl: Command) -> None:
     assert "involvedObject" in kubectl.ok("explain", "events")
     assert "regarding" in kubectl.ok("explain", "events", "--api-version=events.k8s.io/v1")
 
 
-def test_the_served_resources_and_versions_are_listed(kubectl: Command) -> None:
+def test_api_resources_and_api_versions_list_served_apis(kubectl: Command) -> None:
     lines = [columns(line) for line in kubectl.ok("api-resources").splitlines()]
     assert ["crontabs", "ct", "stable.example.com/v1", "true", "CronTab"] in lines
     assert ["namespaces", "ns", "v1", "false", "Namespace"] in lines
@@ -197,11 +197,11 @@ def test_kubectl_reads_the_server_version(kubectl: Command) -> None:
     result = kubectl.run("version", "-o", "json")
     assert result.code == 0
     assert all("version skew" in line for line in result.stderr.splitlines())
-    told = json.loads(result.stdout)
-    assert told["serverVersion"]["major"] == told["clientVersion"]["major"]
+    versions = json.loads(result.stdout)
+    assert versions["serverVersion"]["major"] == versions["clientVersion"]["major"]
 
 
-def test_one_may_do_everything_and_is_the_administrator(kubectl: Command) -> None:
+def test_auth_commands_report_admin_access(kubectl: Command) -> None:
     assert kubectl.ok("auth", "can-i", "delete", "crontabs") == "yes\n"
     assert kubectl.ok("auth", "can-i", "get", "crontabs", "--subresource=status") == "yes\n"
     assert kubectl.ok("auth", "can-i", "get", "/version") == "yes\n"
@@ -209,7 +209,7 @@ def test_one_may_do_everything_and_is_the_administrator(kubectl: Command) -> Non
     assert "system:masters" in kubectl.ok("auth", "whoami")
 
 
-def test_a_new_definition_is_usable_as_soon_as_it_is_established_and_gone_when_deleted(cluster: Command) -> None:
+def test_crd_is_served_from_establishment_until_deletion(cluster: Command) -> None:
     definition = {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",

@@ -1,4 +1,4 @@
-"""JSON patch: RFC 6902, and where kube-apiserver is more lenient."""
+"""Tests for JSON Patch (RFC 6902) and kube-apiserver's deviations from it."""
 
 from __future__ import annotations
 
@@ -69,14 +69,14 @@ DOCUMENTS = st.dictionaries(st.text("abc/~", min_size=1, max_size=2), JSON, max_
         pytest.param({"a": [1, 2]}, [{"op": "remove", "path": "/a/-1"}], {"a": [1]}, id="lenient: index from the end"),
     ],
 )
-def test_operations(document: Any, operations: Any, result: Any) -> None:
+def test_json_patch_produces_expected_document(document: Any, operations: Any, result: Any) -> None:
     given_document = copy.deepcopy(document)
     assert json_patch(document, operations) == result
     assert document == given_document
 
 
 @pytest.mark.parametrize(
-    ("operations", "status", "said"),
+    ("operations", "status", "message_text"),
     [
         ({}, 400, "a JSON patch must be a list of operations"),
         (["add"], 400, "operation 0 must be an object"),
@@ -97,27 +97,27 @@ def test_operations(document: Any, operations: Any, result: Any) -> None:
         ([{"op": "test", "path": "/a", "value": 1}] * (MAX_OPERATIONS + 1), 413, "maximum operations"),
     ],
 )
-def test_refusals_say_what_is_wrong(operations: Any, status: int, said: str) -> None:
-    with pytest.raises(PatchError) as refused:
+def test_invalid_json_patch_reports_status_and_message(operations: Any, status: int, message_text: str) -> None:
+    with pytest.raises(PatchError) as exc_info:
         json_patch({"a": 1, "l": []}, operations)
-    assert refused.value.status_code == status
-    assert said in refused.value.message
+    assert exc_info.value.status_code == status
+    assert message_text in exc_info.value.message
 
 
-def test_a_failing_operation_leaves_nothing_of_those_before_it() -> None:
+def test_failed_json_patch_leaves_document_unchanged() -> None:
     document = {"a": {"b": [1]}}
     with pytest.raises(PatchError):
         json_patch(document, [{"op": "add", "path": "/a/b/0", "value": 0}, {"op": "test", "path": "/a", "value": 1}])
     assert document == {"a": {"b": [1]}}
 
 
-def test_copies_cannot_blow_an_object_up() -> None:
+def test_copy_operations_are_size_limited() -> None:
     doubling = [{"op": "copy", "from": "/a", "path": "/a/-"}] * 40
     with pytest.raises(PatchError, match="exceeding the limit"):
         json_patch({"a": ["x" * 1000]}, doubling)
 
 
-def test_what_is_not_touched_is_shared_and_what_is_given_stays() -> None:
+def test_json_patch_shares_unchanged_subtrees_without_mutating_inputs() -> None:
     document: dict[str, Any] = {"a": {"deep": [1]}, "b": {"x": {}}}
     value: dict[str, Any] = {"new": []}
     result = json_patch(
@@ -135,7 +135,7 @@ def test_what_is_not_touched_is_shared_and_what_is_given_stays() -> None:
 
 
 @given(DOCUMENTS, DOCUMENTS)
-def test_replacing_every_member_turns_one_document_into_another(left: Any, right: Any) -> None:
+def test_json_patch_can_transform_any_document_into_another(left: Any, right: Any) -> None:
     operations = [{"op": "remove", "path": "/" + _escaped(name)} for name in left if name not in right]
     operations += [{"op": "add", "path": "/" + _escaped(name), "value": value} for name, value in right.items()]
     operations += [{"op": "test", "path": "", "value": right}]
@@ -143,7 +143,7 @@ def test_replacing_every_member_turns_one_document_into_another(left: Any, right
 
 
 @given(DOCUMENTS)
-def test_adding_and_removing_is_nothing(document: Any) -> None:
+def test_remove_undoes_add(document: Any) -> None:
     operations = [{"op": "add", "path": "/new", "value": document}, {"op": "remove", "path": "/new"}]
     before = copy.deepcopy(document)
     assert json_patch(document, operations) == {name: value for name, value in document.items() if name != "new"}

@@ -1,4 +1,4 @@
-"""JSON merge patch: RFC 7386, appendix A and properties."""
+"""Tests for JSON Merge Patch (RFC 7386)."""
 
 from __future__ import annotations
 
@@ -34,19 +34,19 @@ OBJECTS = st.dictionaries(st.sampled_from("abcd"), JSON, max_size=4)
         ({}, {"a": {"bb": {"ccc": None}}}, {"a": {"bb": {}}}),
     ],
 )
-def test_examples_of_the_rfc(document: Any, patch: Any, result: Any) -> None:
+def test_merge_patch_matches_rfc_examples(document: Any, patch: Any, result: Any) -> None:
     assert merge_patch(document, patch) == result
 
 
 @pytest.mark.parametrize(("patch", "found"), [(None, "null"), ([], "a list"), ("x", "a string"), (1, "a number")])
-def test_only_objects_can_be_merged_into_an_object(patch: Any, found: str) -> None:
-    with pytest.raises(PatchError, match=f"must be an object, found {found}") as refused:
+def test_merge_patch_must_be_an_object(patch: Any, found: str) -> None:
+    with pytest.raises(PatchError, match=f"must be an object, got {found}") as exc_info:
         merge_patch({}, patch)
-    assert refused.value.status_code == 400
+    assert exc_info.value.status_code == 400
 
 
 @given(OBJECTS, OBJECTS)
-def test_merging_twice_is_merging_once_and_changes_nothing_given(document: Any, patch: Any) -> None:
+def test_merge_patch_is_idempotent_and_does_not_mutate_inputs(document: Any, patch: Any) -> None:
     before = copy.deepcopy((document, patch))
     once = merge_patch(document, patch)
     assert merge_patch(once, patch) == once
@@ -54,7 +54,7 @@ def test_merging_twice_is_merging_once_and_changes_nothing_given(document: Any, 
 
 
 @given(OBJECTS, OBJECTS)
-def test_every_member_follows_the_patch_or_stays(document: Any, patch: Any) -> None:
+def test_merge_patch_changes_only_patched_keys(document: Any, patch: Any) -> None:
     result = merge_patch(document, patch)
     for name in {*document, *patch}:
         if name not in patch:

@@ -26,7 +26,7 @@ ZONE = Resource("example.org", "v1", "zones", "zone", "Zone", "ZoneList", True, 
 
 
 @pytest.mark.parametrize("case", load_vectors(Path(__file__).parent / "patch_vectors.jsonl"))
-def test_patches_give_what_was_recorded(case: dict[str, Any]) -> None:
+def test_patches_match_recorded_kubernetes_results(case: dict[str, Any]) -> None:
     document, patch = case["document"], case["patch"]
     before = copy.deepcopy((document, patch))
 
@@ -54,7 +54,7 @@ def test_list_items_are_merged_by_their_key() -> None:
     }
 
 
-def test_finalizers_are_joined_and_can_be_taken_out() -> None:
+def test_strategic_patch_adds_and_removes_finalizers() -> None:
     obj = {"metadata": {"finalizers": ["a", "b"]}}
     assert strategic_merge_patch(obj, {"metadata": {"finalizers": ["c"]}}, SERVICE)["metadata"]["finalizers"] == [
         "c",
@@ -65,7 +65,7 @@ def test_finalizers_are_joined_and_can_be_taken_out() -> None:
     assert strategic_merge_patch(obj, patch, SERVICE) == {"metadata": {"finalizers": ["b"]}}
 
 
-def test_directives_replace_and_delete() -> None:
+def test_strategic_patch_honors_replace_delete_and_retain_keys() -> None:
     service = {"spec": {"ports": [{"port": 53}, {"port": 80}], "selector": {"a": "b"}}, "status": {"x": 1}}
     deleted = strategic_merge_patch(service, {"spec": {"ports": [{"port": 53, "$patch": "delete"}]}}, SERVICE)
     assert deleted["spec"]["ports"] == [{"port": 80}]
@@ -77,7 +77,7 @@ def test_directives_replace_and_delete() -> None:
     assert retained["spec"] == {"selector": {"a": "b", "c": "d"}}
 
 
-def test_keys_of_nested_lists_are_known() -> None:
+def test_nested_lists_are_merged_by_key() -> None:
     live = {"webhooks": [{"name": "w", "matchConditions": [{"name": "m", "expression": "true"}]}]}
     patch = {"webhooks": [{"name": "w", "matchConditions": [{"name": "n", "expression": "false"}]}]}
     result = strategic_merge_patch(live, patch, WEBHOOKS)
@@ -85,7 +85,7 @@ def test_keys_of_nested_lists_are_known() -> None:
 
 
 @pytest.mark.parametrize(
-    ("patch", "resource", "status", "said"),
+    ("patch", "resource", "status", "message_text"),
     [
         ({}, ZONE, 415, "application/merge-patch"),
         ([], SERVICE, 400, "must be an object"),
@@ -97,8 +97,10 @@ def test_keys_of_nested_lists_are_known() -> None:
         ({"metadata": {"$deleteFromPrimitiveList/finalizers": 5}}, SERVICE, 400, "primitive list"),
     ],
 )
-def test_refusals_say_what_is_wrong(patch: Any, resource: Resource, status: int, said: str) -> None:
-    with pytest.raises(PatchError) as refused:
+def test_invalid_strategic_patch_reports_status_and_message(
+    patch: Any, resource: Resource, status: int, message_text: str
+) -> None:
+    with pytest.raises(PatchError) as exc_info:
         strategic_merge_patch({"metadata": {}, "spec": {"ports": [{"port": 53}]}}, patch, resource)
-    assert refused.value.status_code == status
-    assert said in refused.value.message
+    assert exc_info.value.status_code == status
+    assert message_text in exc_info.value.message

@@ -1,4 +1,4 @@
-"""Server-side printing: the Table a client gets for any kind."""
+"""Tests for server-side Table output."""
 
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -31,12 +31,12 @@ def cells(resource: Resource, obj: dict[str, Any]) -> dict[str, Any]:
     return dict(zip(names, made["rows"][0]["cells"], strict=True))
 
 
-def test_a_kind_without_columns_shows_name_and_age() -> None:
+def test_table_defaults_to_name_and_age_columns() -> None:
     assert cells(custom(), {}) == {"Name": "x", "Age": "60m"}
     assert cells(builtin("Unheard"), {}) == {"Name": "x", "Age": "60m"}
 
 
-def test_declared_columns_follow_the_name_with_their_type_priority_and_description() -> None:
+def test_table_includes_crd_printer_columns() -> None:
     resource = custom(
         PrinterColumn("Spec", "string", ".spec.cron", description="The schedule."),
         PrinterColumn("Runs", "integer", ".status.runs", format="int32", priority=1),
@@ -54,13 +54,13 @@ def test_declared_columns_follow_the_name_with_their_type_priority_and_descripti
     assert ".status.runs" in made["columnDefinitions"][2]["description"]
 
 
-def test_later_watch_events_carry_no_column_definitions() -> None:
+def test_table_can_omit_column_definitions() -> None:
     made = build_table(custom(), [{"metadata": {"name": "x"}}], with_columns=False, now=NOW)
     assert made["columnDefinitions"] == []
     assert made["rows"][0]["cells"] == ["x", "<unknown>"]
 
 
-def test_rows_carry_as_much_of_the_object_as_was_asked_for() -> None:
+def test_table_rows_honor_include_object() -> None:
     obj = {"apiVersion": "stable.example.com/v1", "kind": "CronTab", "metadata": {"name": "x", "uid": "u"}, "spec": {}}
     metadata_only = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj["metadata"]}
     assert build_table(custom(), [obj])["rows"][0]["object"] == metadata_only == partial_metadata(obj)
@@ -94,9 +94,7 @@ def test_rows_carry_as_much_of_the_object_as_was_asked_for() -> None:
         ("string", None, "<no value>"),
     ],
 )
-def test_a_value_is_shown_by_its_columns_type_and_not_at_all_when_it_does_not_fit(
-    column_type: str, value: Any, shown: Any
-) -> None:
+def test_cell_is_formatted_by_column_type(column_type: str, value: Any, shown: Any) -> None:
     made = format_cell(column_type, value, NOW)
     assert made == shown
     assert type(made) is type(shown)
@@ -106,12 +104,12 @@ def test_a_value_is_shown_by_its_columns_type_and_not_at_all_when_it_does_not_fi
     ("value", "shown"),
     [(1.0, "1"), (0.25, "0.25"), (1e6, "1e+06"), (1234567.5, "1.2345675e+06"), (0.0001, "0.0001"), (0.00001, "1e-05")],
 )
-def test_numbers_in_text_columns_take_the_shortest_form(value: float, shown: str) -> None:
+def test_string_column_uses_go_number_format(value: float, shown: str) -> None:
     assert format_value(value) == shown
 
 
 @given(st.floats(allow_nan=False, allow_infinity=False))
-def test_a_shown_number_reads_back_as_the_same_number(value: float) -> None:
+def test_formatted_number_round_trips(value: float) -> None:
     assert float(format_value(value)) == value
 
 
@@ -142,7 +140,7 @@ def test_a_shown_number_reads_back_as_the_same_number(value: float) -> None:
         (252288000, "8y"),
     ],
 )
-def test_ages_read_as_in_kubectl(seconds: int, shown: str) -> None:
+def test_age_format_matches_kubectl(seconds: int, shown: str) -> None:
     assert format_duration(seconds) == shown
     stamp = (NOW - timedelta(seconds=seconds)).isoformat().replace("+00:00", "Z")
     assert format_age(stamp, NOW) == shown
@@ -239,26 +237,24 @@ BUILTIN_CELLS: list[tuple[Resource, dict[str, Any], dict[str, Any]]] = [
 @pytest.mark.parametrize(
     ("resource", "obj", "shown"), BUILTIN_CELLS, ids=[resource.kind for resource, _, _ in BUILTIN_CELLS]
 )
-def test_built_in_kinds_have_columns_of_their_own(
-    resource: Resource, obj: dict[str, Any], shown: dict[str, Any]
-) -> None:
+def test_builtin_kinds_have_specific_columns(resource: Resource, obj: dict[str, Any], shown: dict[str, Any]) -> None:
     assert cells(resource, obj) == shown
 
 
 @pytest.mark.parametrize("resource", [resource for resource, _, _ in BUILTIN_CELLS], ids=lambda each: each.kind)
 @pytest.mark.parametrize("value", [None, 7, "text", [], {}])
-def test_columns_of_built_in_kinds_stand_objects_of_any_shape(resource: Resource, value: Any) -> None:
+def test_builtin_columns_tolerate_malformed_objects(resource: Resource, value: Any) -> None:
     fields = ("spec", "status", "data", "metadata", "ports", "endpoints", "webhooks", "secrets")
     for name in fields:
         build_table(resource, [{name: value}], now=NOW)
 
 
-def test_a_secrets_values_are_in_no_cell() -> None:
+def test_table_never_contains_secret_values() -> None:
     made = build_table(builtin("Secret"), [{"metadata": {"name": "x"}, "data": {"password": "aHVudGVyMg=="}}], now=NOW)
     assert "aHVudGVyMg" not in str(made)
 
 
-def test_both_forms_of_an_event_show_the_same() -> None:
+def test_event_cells_are_identical_for_both_api_groups() -> None:
     core = {
         "type": "Warning",
         "reason": "Refused",

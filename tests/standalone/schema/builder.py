@@ -1,4 +1,4 @@
-"""Small builders of schemas and objects for the tests of standalone.schema."""
+"""Schema and object builders for validation tests."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from standalone.schema.structural import StructuralSchema
 
 
 def root(spec: Mapping[str, Any], **keywords: Any) -> dict[str, Any]:
-    """An `openAPIV3Schema` whose `spec` is the given schema."""
+    """Return an openAPIV3Schema with the given `spec` schema."""
     return {
         "type": "object",
         "properties": {
@@ -24,12 +24,12 @@ def root(spec: Mapping[str, Any], **keywords: Any) -> dict[str, Any]:
 
 
 def schema(**properties: Any) -> StructuralSchema:
-    """A schema whose `spec` has the given properties."""
+    """Parse a schema whose `spec` has the given properties."""
     return StructuralSchema.parse(root({"type": "object", "properties": properties}))
 
 
 def schema_with_rule(rule: Mapping[str, Any], **properties: Any) -> StructuralSchema:
-    """A schema with one validation rule on `spec`."""
+    """Parse a schema with one CEL rule on `spec`."""
     spec = {"type": "object", "properties": properties, "x-kubernetes-validations": [dict(rule)]}
     return StructuralSchema.parse(root(spec))
 
@@ -39,8 +39,8 @@ def obj(**spec: Any) -> dict[str, Any]:
 
 
 def messages(checked: StructuralSchema, new: dict[str, Any], old: dict[str, Any] | None = None) -> list[str]:
-    """The faults of an object, which validation must leave as it is."""
+    """Return the validation messages, asserting that validation did not modify its inputs."""
     before = copy.deepcopy((new, old))
-    found = [fault.message for fault in checked.validate(new, old)]
+    found = [error.message for error in checked.validate(new, old)]
     assert (new, old) == before
     return found

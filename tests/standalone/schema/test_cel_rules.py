@@ -1,4 +1,4 @@
-"""x-kubernetes-validations: when rules are asked, what they see, what is said when they do not hold."""
+"""Tests for x-kubernetes-validations (CEL rules)."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ KEYED = {
         "self.s.split('e')[0].matches('^h$') && self.s.substring(2) == 'llo' && self.o.namespace == 'ns'",
     ],
 )
-def test_rules_that_hold_are_silent(rule: str) -> None:
+def test_satisfied_rule_reports_no_error(rule: str) -> None:
     properties: dict[str, Any] = {
         "s": TEXT,
         "i": NUMBER,
@@ -66,18 +66,18 @@ def test_rules_that_hold_are_silent(rule: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("rule", "said"),
+    ("rule", "message_text"),
     [
         ({"rule": "self.a > 5"}, "spec: Invalid value: failed rule: self.a > 5"),
         ({"rule": "self.a > 5", "message": "a must be large"}, "spec: Invalid value: a must be large"),
         ({"rule": "1 / (self.a - 1) == 1", "message": "bad a"}, "spec: Invalid value: bad a (divide by zero)"),
     ],
 )
-def test_a_broken_rule_is_told_with_message_reason_and_path(rule: dict[str, Any], said: str) -> None:
-    assert messages(schema_with_rule(rule, a=NUMBER, b=TEXT), obj(a=1)) == [said]
+def test_failed_rule_reports_path_and_message(rule: dict[str, Any], message_text: str) -> None:
+    assert messages(schema_with_rule(rule, a=NUMBER, b=TEXT), obj(a=1)) == [message_text]
 
 
-def test_a_rule_on_a_scalar_shows_the_value() -> None:
+def test_failed_scalar_rule_includes_value() -> None:
     checked = StructuralSchema.parse(
         root(
             {
@@ -96,13 +96,13 @@ def test_a_rule_on_a_scalar_shows_the_value() -> None:
     ]
 
 
-def test_an_overload_that_is_missing_at_run_time_is_told() -> None:
+def test_missing_overload_is_reported_at_runtime() -> None:
     checked = schema_with_rule({"rule": "self.ios > 5"}, ios={"x-kubernetes-int-or-string": True})
-    (said,) = messages(checked, obj(ios="x"))
-    assert "No matching overloads" in said
+    (message_text,) = messages(checked, obj(ios="x"))
+    assert "No matching overloads" in message_text
 
 
-def test_transition_rules_speak_on_update_only() -> None:
+def test_transition_rules_run_only_on_update() -> None:
     immutable = schema_with_rule(
         {"rule": "self.zone == oldSelf.zone", "message": "zone is immutable"}, zone=TEXT, other=TEXT
     )
@@ -111,7 +111,7 @@ def test_transition_rules_speak_on_update_only() -> None:
     assert messages(immutable, obj(zone="b"), obj(zone="a")) == ["spec: Invalid value: zone is immutable"]
 
 
-def test_items_of_map_lists_are_compared_with_the_item_of_the_same_key() -> None:
+def test_transition_rules_match_list_items_by_key() -> None:
     items = {**KEYED["items"], "x-kubernetes-validations": [{"rule": "self.v >= oldSelf.v", "message": "v grows"}]}  # type: ignore[dict-item]  # the values of a schema are of many types
     checked = StructuralSchema.parse(root({"type": "object", "properties": {"lm": {**KEYED, "items": items}}}))
     old = obj(lm=[{"k": "a", "v": 5}, {"k": "b", "v": 1}])
@@ -119,7 +119,7 @@ def test_items_of_map_lists_are_compared_with_the_item_of_the_same_key() -> None
     assert messages(checked, new, old) == ["spec.lm[2]: Invalid value: v grows"]
 
 
-def test_rules_that_only_look_at_the_present_are_ratcheted_and_transition_rules_are_not() -> None:
+def test_ratcheting_skips_only_non_transition_rules() -> None:
     spec = {
         "type": "object",
         "properties": {
@@ -135,17 +135,17 @@ def test_rules_that_only_look_at_the_present_are_ratcheted_and_transition_rules_
     assert messages(checked, obj(part={"n": 1}, note="new"), obj(part={"n": 1})) == ["spec.part: Invalid value: up"]
 
 
-def test_rules_are_not_asked_of_objects_of_the_wrong_shape() -> None:
+def test_rules_are_skipped_after_type_errors() -> None:
     checked = schema_with_rule({"rule": "self.a > 5"}, a=NUMBER)
-    faults = checked.validate(obj(a="x"))
-    assert [fault.kind for fault in faults] == [FieldErrorType.TYPE_INVALID, FieldErrorType.INVALID]
-    assert faults[1].message == (
+    errors = checked.validate(obj(a="x"))
+    assert [error.kind for error in errors] == [FieldErrorType.TYPE_INVALID, FieldErrorType.INVALID]
+    assert errors[1].message == (
         "<nil>: Invalid value: null: some validation rules were not checked because the object was invalid; "
         "correct the existing errors to complete validation"
     )
 
 
-def test_the_root_rule_sees_name_and_type() -> None:
+def test_root_rule_can_read_name_and_kind() -> None:
     checked = StructuralSchema.parse(
         root(
             {"type": "object", "properties": {"a": NUMBER}},
@@ -167,21 +167,21 @@ def test_the_root_rule_sees_name_and_type() -> None:
         ("self.o.x == 1", "undefined field 'x'"),
     ],
 )
-def test_a_rule_that_cannot_mean_anything_is_refused_with_the_schema(rule: str, reason: str) -> None:
-    with pytest.raises(SchemaError) as refused:
+def test_schema_is_rejected_when_rule_does_not_compile(rule: str, reason: str) -> None:
+    with pytest.raises(SchemaError) as exc_info:
         schema_with_rule(
             {"rule": rule}, a=NUMBER, lm=KEYED, o={"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         )
-    (fault,) = refused.value.errors
-    assert fault.field == "openAPIV3Schema.properties[spec].x-kubernetes-validations[0].rule"
-    assert reason in fault.detail
+    (error,) = exc_info.value.errors
+    assert error.field == "openAPIV3Schema.properties[spec].x-kubernetes-validations[0].rule"
+    assert reason in error.detail
 
 
-def test_a_rule_that_never_ends_is_stopped() -> None:
+def test_expensive_rule_exceeds_cost_budget() -> None:
     keys = {"type": "array", "maxItems": 1000, "items": NUMBER}
     checked = schema_with_rule({"rule": "self.a.all(x, self.a.exists(y, y == x + 1000))"}, a=keys)
-    (said,) = messages(checked, obj(a=list(range(1000))))
-    assert "holds" not in said
+    (message_text,) = messages(checked, obj(a=list(range(1000))))
+    assert "holds" not in message_text
     long = schema_with_rule({"rule": "self.a.all(x, self.a.all(y, x >= 0 && y >= 0))"}, a=keys)
     (stopped,) = messages(long, obj(a=list(range(1000))))
     assert "budget" in stopped

@@ -1,4 +1,4 @@
-"""Rules that are evaluated in a process of their own: what it says comes back whole, whatever happens to it."""
+"""Tests for the CEL evaluation subprocess."""
 
 from __future__ import annotations
 
@@ -22,47 +22,47 @@ MANY = [str(number) for number in range(1_000)]
 
 
 @pytest.fixture
-def looped() -> StructuralSchema:
+def loop_schema() -> StructuralSchema:
     return schema_with_rule({"rule": LOOP, "message": "no"}, texts=TEXTS)
 
 
-def test_an_answer_of_any_length_comes_whole_and_the_next_is_to_the_next_question(looped: StructuralSchema) -> None:
+def test_large_sandbox_response_does_not_affect_next_request(loop_schema: StructuralSchema) -> None:
     texts = {
         **TEXTS,
         "items": {"type": "string", "x-kubernetes-validations": [{"rule": "[self].all(each, each == '')"}]},
     }
     strict = StructuralSchema.parse(root({"type": "object", "properties": {"texts": texts}}))
     assert len(messages(strict, obj(texts=MANY))) == len(MANY)
-    assert messages(looped, obj(texts=MANY)) == []
-    assert len(messages(looped, obj(texts=[*MANY, "no"]))) == 1
+    assert messages(loop_schema, obj(texts=MANY)) == []
+    assert len(messages(loop_schema, obj(texts=[*MANY, "no"]))) == 1
 
 
-def test_a_process_that_somebody_has_ended_is_replaced(looped: StructuralSchema) -> None:
-    assert messages(looped, obj(texts=MANY)) == []
+def test_sandbox_restarts_after_being_killed(loop_schema: StructuralSchema) -> None:
+    assert messages(loop_schema, obj(texts=MANY)) == []
     process = sandbox._WORKER._process
     assert process is not None
     process.kill()
     process.wait()
-    assert messages(looped, obj(texts=MANY)) == []
+    assert messages(loop_schema, obj(texts=MANY)) == []
 
 
-def test_a_fault_on_the_way_leaves_no_answer_for_the_next(
-    looped: StructuralSchema, monkeypatch: pytest.MonkeyPatch
+def test_interrupted_sandbox_request_leaves_no_stale_response(
+    loop_schema: StructuralSchema, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert messages(looped, obj(texts=MANY)) == []
+    assert messages(loop_schema, obj(texts=MANY)) == []
     with monkeypatch.context() as patched:
         patched.setattr(sandbox, "_receive", _interrupted)
         with pytest.raises(KeyboardInterrupt):
-            looped.validate(obj(texts=[*MANY, "no"]))
-    assert messages(looped, obj(texts=MANY)) == []
+            loop_schema.validate(obj(texts=[*MANY, "no"]))
+    assert messages(loop_schema, obj(texts=MANY)) == []
 
 
 def _interrupted(*_: Any) -> None:
     raise KeyboardInterrupt
 
 
-def test_many_open_files_and_foreign_modules_in_the_working_directory_are_no_matter(
-    looped: StructuralSchema, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_sandbox_starts_with_many_open_files_and_shadowing_modules(
+    loop_schema: StructuralSchema, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("signal", "orjson", "standalone"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit\n")
@@ -74,23 +74,23 @@ def test_many_open_files_and_foreign_modules_in_the_working_directory_are_no_mat
         opened.callback(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
         for _ in range(1_100):
             opened.callback(os.close, os.open(os.devnull, os.O_RDONLY))
-        assert messages(looped, obj(texts=MANY)) == []
+        assert messages(loop_schema, obj(texts=MANY)) == []
         opened.callback(sandbox._WORKER.stop)
 
 
-def test_what_was_there_before_counts_as_much_as_what_comes(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[Any] = []
+def test_old_object_size_counts_toward_inline_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls: list[Any] = []
 
-    def ask(*question: Any) -> list[FieldError]:
-        asked.append(question)
+    def evaluate(*args: Any) -> list[FieldError]:
+        calls.append(args)
         return []
 
-    monkeypatch.setattr(sandbox._WORKER, "evaluate", ask)
+    monkeypatch.setattr(sandbox._WORKER, "evaluate", evaluate)
     checked = schema_with_rule({"rule": "oldSelf.texts.all(text, text != 'no')"}, texts=TEXTS)
     checked.validate(obj(texts=["a"]), obj(texts=["b"]))
-    assert not asked
+    assert not calls
     checked.validate(obj(texts=["a"]), obj(texts=MANY))
-    assert asked
+    assert calls
 
 
 @pytest.mark.parametrize(

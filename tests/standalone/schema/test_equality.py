@@ -1,4 +1,4 @@
-"""Exact equality."""
+"""Tests for type-strict JSON equality."""
 
 from __future__ import annotations
 
@@ -38,11 +38,11 @@ def _typed(value: Any) -> Any:
         ([], {}, False),
     ],
 )
-def test_types_count(left: Any, right: Any, equal: bool) -> None:
+def test_json_equal_distinguishes_types(left: Any, right: Any, equal: bool) -> None:
     assert json_equal(left, right) is equal
 
 
 @given(JSON, JSON)
-def test_same_means_equal_with_types(left: Any, right: Any) -> None:
+def test_json_equal_matches_reference_implementation(left: Any, right: Any) -> None:
     assert json_equal(left, right) == (repr(_typed(left)) == repr(_typed(right)))
     assert json_equal(left, copy.deepcopy(left))

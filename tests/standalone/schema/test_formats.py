@@ -1,4 +1,4 @@
-"""String formats: what they take and what they refuse."""
+"""Tests for OpenAPI string formats."""
 
 from __future__ import annotations
 
@@ -15,6 +15,6 @@ from standalone.schema.formats import matches_format
         ("ipv6", ["2001:db8::1", "::"], ["192.0.2.1", "2001:db8:::1", "fe80::1%eth0"]),
     ],
 )
-def test_a_format_takes_and_refuses(name: str, good: list[str], bad: list[str]) -> None:
+def test_format_accepts_only_valid_strings(name: str, good: list[str], bad: list[str]) -> None:
     assert [text for text in good if not matches_format(name, text)] == []
     assert [text for text in bad if matches_format(name, text)] == []

@@ -1,4 +1,4 @@
-"""Text as Go prints it."""
+"""Tests for Go-compatible value formatting."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from standalone.schema import go_format
         (float("nan"), "NaN"),
     ],
 )
-def test_numbers(value: float, text: str) -> None:
+def test_number_format_matches_go(value: float, text: str) -> None:
     assert go_format.format_number(value) == text
 
 
@@ -41,7 +41,7 @@ def test_numbers(value: float, text: str) -> None:
         ("\U000e0001", '"\\U000e0001"'),
     ],
 )
-def test_quoted_text(value: str, text: str) -> None:
+def test_string_quoting_matches_go(value: str, text: str) -> None:
     assert go_format.quote(value) == text
 
 
@@ -52,5 +52,5 @@ def test_json_sorts_keys_escapes_html_and_writes_whole_floats_as_integers() -> N
 
 
 @given(st.floats(allow_nan=False, allow_infinity=False))
-def test_a_printed_float_reads_back(value: float) -> None:
+def test_formatted_float_round_trips(value: float) -> None:
     assert float(go_format.format_number(value)) == value

@@ -28,26 +28,26 @@ NESTED = schema(
 )
 
 
-def test_unknown_fields_are_dropped_and_named() -> None:
+def test_prune_removes_and_reports_unknown_fields() -> None:
     given_object = obj(a={"b": "x", "zz": 1}, b=[{"a": 1, "nmae": 2}], c={"k": {"d": "x", "e": 1}}, zz={})
     assert NESTED.prune(given_object) == ["spec.a.zz", "spec.b[0].nmae", "spec.c.k.e", "spec.zz"]
     assert given_object["spec"] == {"a": {"b": "x"}, "b": [{"a": 1}], "c": {"k": {"d": "x"}}}
 
 
-def test_preserved_fields_stay_but_specified_ones_in_them_are_pruned() -> None:
+def test_preserve_unknown_fields_does_not_apply_to_declared_properties() -> None:
     given_object = obj(d={"any": {"thing": 1}, "a": {"b": "x", "zz": 1}})
     assert NESTED.prune(given_object) == ["spec.d.a.zz"]
     assert given_object["spec"]["d"] == {"any": {"thing": 1}, "a": {"b": "x"}}
 
 
-def test_type_and_metadata_of_the_object_are_never_pruned() -> None:
+def test_prune_keeps_api_version_kind_and_metadata() -> None:
     bare = StructuralSchema.parse({"type": "object", "properties": {"spec": {"type": "object"}}})
     given_object = {"apiVersion": "a/v1", "kind": "A", "metadata": {"name": "x", "labels": {"a": "b"}}, "other": 1}
     assert bare.prune(given_object) == ["other"]
     assert given_object == {"apiVersion": "a/v1", "kind": "A", "metadata": {"name": "x", "labels": {"a": "b"}}}
 
 
-def test_defaults_fill_what_is_missing_and_only_below_what_is_there() -> None:
+def test_defaults_apply_only_when_parent_exists() -> None:
     given_object = obj(a={}, b=[{}, {"a": 2}])
     NESTED.default(given_object)
     assert given_object["spec"] == {"a": {"b": "x"}, "b": [{"a": 1}, {"a": 2}]}
@@ -56,7 +56,7 @@ def test_defaults_fill_what_is_missing_and_only_below_what_is_there() -> None:
     assert absent["spec"] == {}
 
 
-def test_defaults_of_defaults_apply() -> None:
+def test_defaults_apply_recursively() -> None:
     chained = schema(a={"type": "object", "default": {}, "properties": {"b": {"type": "integer", "default": 5}}})
     given_object = obj()
     chained.default(given_object)
@@ -67,7 +67,7 @@ def test_defaults_of_defaults_apply() -> None:
     assert given_object["spec"] == {"a": {"b": 5}}, "two objects must not share a default"
 
 
-def test_nulls_give_way_to_defaults_or_disappear() -> None:
+def test_null_is_defaulted_or_dropped_unless_nullable() -> None:
     nulls = schema(
         a={"type": "string", "default": "x"},
         b={"type": "string"},
@@ -80,7 +80,7 @@ def test_nulls_give_way_to_defaults_or_disappear() -> None:
 
 
 @given(JSON)
-def test_shaping_twice_changes_nothing_more(spec: Any) -> None:
+def test_pruning_and_defaulting_are_idempotent(spec: Any) -> None:
     given_object = {"spec": spec}
     NESTED.prune(given_object)
     NESTED.default(given_object)
@@ -91,8 +91,7 @@ def test_shaping_twice_changes_nothing_more(spec: Any) -> None:
 
 
 @given(JSON, JSON)
-def test_shaping_against_the_stored_object_gives_the_same(stored: Any, edited: Any) -> None:
-    """Skipping what is equal to an object already shaped is only a shortcut."""
+def test_skipping_unchanged_subtrees_does_not_change_result(stored: Any, edited: Any) -> None:
     old = copy.deepcopy({"spec": {"a": stored, "b": [stored, edited], "d": stored}})
     NESTED.prune(old)
     NESTED.default(old)
@@ -105,5 +104,5 @@ def test_shaping_against_the_stored_object_gives_the_same(stored: Any, edited: A
     assert new == expected
 
 
-def test_root_additional_types_parse() -> None:
+def test_untyped_field_can_preserve_unknown_fields() -> None:
     assert StructuralSchema.parse(root({"x-kubernetes-preserve-unknown-fields": True})).prune({"spec": {"a": 1}}) == []

@@ -1,4 +1,4 @@
-"""Validation of objects: messages, kinds of faults, ratcheting."""
+"""Tests for object validation and ratcheting."""
 
 from __future__ import annotations
 
@@ -64,13 +64,13 @@ RECORDS = {
         ({"type": "string", "format": "ipv4"}, "x", 'Invalid value: "x": spec.a in body must be of type ipv4: "x"'),
     ],
 )
-def test_a_value_out_of_bounds_is_told_in_kubernetes_words(keywords: Any, value: Any, message: str) -> None:
-    told = messages(schema(a=keywords), obj(a=value))
+def test_validation_messages_match_kubernetes(keywords: Any, value: Any, message: str) -> None:
+    actual = messages(schema(a=keywords), obj(a=value))
     if isinstance(value, float) and value == 1.5:
-        # A fraction also misses the range of its integer type.
-        assert f"spec.a: {message}" in told
+        # A fractional value also fails the integer range check.
+        assert f"spec.a: {message}" in actual
     else:
-        assert told == [f"spec.a: {message}"]
+        assert actual == [f"spec.a: {message}"]
 
 
 @pytest.mark.parametrize(
@@ -85,16 +85,16 @@ def test_a_value_out_of_bounds_is_told_in_kubernetes_words(keywords: Any, value:
         ({"type": "string", "maxLength": 2}, "éé"),
     ],
 )
-def test_what_kubernetes_accepts_is_accepted(keywords: Any, value: Any) -> None:
+def test_validation_accepts_values_that_kubernetes_accepts(keywords: Any, value: Any) -> None:
     assert messages(schema(a=keywords), obj(a=value)) == []
 
 
-def test_every_fault_of_an_object_is_listed_with_its_path() -> None:
-    told = messages(
+def test_validation_reports_all_errors_with_paths() -> None:
+    actual = messages(
         schema(records=RECORDS, mode={"type": "string", "enum": ["on"]}),
         obj(mode="off", records=[{"name": "www", "type": "A", "ttl": 0}, {"name": 7}]),
     )
-    assert told == [
+    assert actual == [
         'spec.mode: Unsupported value: "off": supported values: "on"',
         "spec.records[0].ttl: Invalid value: 0: spec.records[0].ttl in body should be greater than or equal to 1",
         'spec.records[1].name: Invalid value: "integer": spec.records[1].name in body must be of type string: "integer"',
@@ -102,32 +102,32 @@ def test_every_fault_of_an_object_is_listed_with_its_path() -> None:
     ]
 
 
-def test_a_cause_carries_reason_field_and_message() -> None:
-    (fault,) = schema(a={"type": "string", "enum": ["x"]}).validate(obj(a="z"))
-    assert fault.kind is FieldErrorType.NOT_SUPPORTED
-    assert fault.cause == {
+def test_status_cause_has_reason_field_and_message() -> None:
+    (error,) = schema(a={"type": "string", "enum": ["x"]}).validate(obj(a="z"))
+    assert error.kind is FieldErrorType.NOT_SUPPORTED
+    assert error.cause == {
         "reason": "FieldValueNotSupported",
         "message": 'Unsupported value: "z": supported values: "x"',
         "field": "spec.a",
     }
 
 
-def test_the_second_of_two_equal_keys_is_a_duplicate() -> None:
-    twins = [{"name": "www", "type": "A"}, {"name": "www", "type": "A", "ttl": 5}]
-    assert messages(schema(records=RECORDS), obj(records=twins)) == [
+def test_map_list_rejects_duplicate_keys() -> None:
+    duplicates = [{"name": "www", "type": "A"}, {"name": "www", "type": "A", "ttl": 5}]
+    assert messages(schema(records=RECORDS), obj(records=duplicates)) == [
         'spec.records[1]: Duplicate value: {"name":"www","type":"A"}'
     ]
 
 
-def test_equal_values_in_a_set_are_duplicates_but_true_is_not_one() -> None:
+def test_set_list_rejects_duplicates_of_same_type() -> None:
     keywords = {"type": "array", "x-kubernetes-list-type": "set", "items": {"x-kubernetes-int-or-string": True}}
     assert messages(schema(a=keywords), obj(a=["x", 1, "x", "1"])) == ['spec.a[2]: Duplicate value: "x"']
 
 
-def test_duplicates_that_were_there_before_do_not_stop_an_update() -> None:
-    twins = [{"name": "www", "type": "A"}, {"name": "www", "type": "A"}]
+def test_existing_duplicates_do_not_block_update() -> None:
+    duplicates = [{"name": "www", "type": "A"}, {"name": "www", "type": "A"}]
     checked = schema(records=RECORDS, other={"type": "string"})
-    assert messages(checked, obj(records=twins, other="new"), obj(records=twins, other="old")) == []
+    assert messages(checked, obj(records=duplicates, other="new"), obj(records=duplicates, other="old")) == []
 
 
 def test_one_of_reports_the_closest_alternative() -> None:
@@ -147,7 +147,7 @@ def test_one_of_reports_the_closest_alternative() -> None:
     assert messages(checked, obj(a="1")) == []
 
 
-def test_unchanged_faults_do_not_stop_an_update_and_new_ones_do() -> None:
+def test_update_reports_errors_only_for_changed_values() -> None:
     """Ratcheting: a schema may become stricter without making stored objects immutable."""
     checked = schema(records=RECORDS, note={"type": "string", "maxLength": 3})
     stored = obj(note="too long", records=[{"name": "a", "type": "NS"}, {"name": "b", "type": "A"}])
@@ -159,16 +159,16 @@ def test_unchanged_faults_do_not_stop_an_update_and_new_ones_do() -> None:
     ]
 
 
-def test_a_change_of_type_that_python_calls_equal_is_seen() -> None:
+def test_ratcheting_distinguishes_booleans_from_integers() -> None:
     checked = schema(a={"type": "integer"}, b={"type": "object", "additionalProperties": {"type": "boolean"}})
-    told = messages(checked, obj(a=True, b={"x": 1}), obj(a=1, b={"x": True}))
-    assert told == [
+    actual = messages(checked, obj(a=True, b={"x": 1}), obj(a=1, b={"x": True}))
+    assert actual == [
         'spec.a: Invalid value: "boolean": spec.a in body must be of type integer: "boolean"',
         'spec.b.x: Invalid value: "integer": spec.b.x in body must be of type boolean: "integer"',
     ]
 
 
-def test_items_of_atomic_lists_are_judged_again_when_the_list_changes() -> None:
+def test_changed_atomic_list_is_fully_revalidated() -> None:
     checked = schema(a={"type": "array", "items": {"type": "string", "maxLength": 1}})
     assert messages(checked, obj(a=["long", "x"]), obj(a=["long"])) == [
         "spec.a[0]: Too long: may not be more than 1 byte"

@@ -1,4 +1,4 @@
-"""What kube-apiserver's libraries said of generated schemas and objects, said again."""
+"""Tests against validation results recorded from kube-apiserver's libraries."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 
 
 @pytest.mark.parametrize("case", load_vectors(HERE / "validation_vectors.jsonl"))
-def test_objects_are_shaped_and_judged_as_recorded(case: dict[str, Any]) -> None:
+def test_object_validation_matches_recorded_kubernetes_results(case: dict[str, Any]) -> None:
     schema = StructuralSchema.parse(case["schema"])
     new, old = case["object"], case["old"]
     if old is not None:
@@ -25,21 +25,21 @@ def test_objects_are_shaped_and_judged_as_recorded(case: dict[str, Any]) -> None
     assert schema.prune(new) == case["dropped"]
     schema.default(new)
     assert new == case["shaped"]
-    assert sorted({fault.message for fault in schema.validate(new, old)}) == case["messages"]
+    assert sorted({error.message for error in schema.validate(new, old)}) == case["messages"]
 
 
 @pytest.mark.parametrize("case", load_vectors(HERE / "validation_vectors.jsonl"))
-def test_an_object_judged_against_itself_has_no_faults(case: dict[str, Any]) -> None:
+def test_unchanged_object_always_passes_validation(case: dict[str, Any]) -> None:
     schema = StructuralSchema.parse(case["schema"])
     shaped = case["shaped"]
     assert schema.validate(copy.deepcopy(shaped), shaped) == []
 
 
 @pytest.mark.parametrize("case", load_vectors(HERE / "schema_vectors.jsonl"))
-def test_schemas_are_refused_as_recorded(case: dict[str, Any]) -> None:
+def test_schema_validation_matches_recorded_kubernetes_results(case: dict[str, Any]) -> None:
     try:
         StructuralSchema.parse(case["schema"], "schema")
         found = []
-    except SchemaError as refused:
-        found = sorted(fault.message for fault in refused.errors)
+    except SchemaError as exc:
+        found = sorted(error.message for error in exc.errors)
     assert bool(found) == bool(case["messages"])

@@ -1,4 +1,4 @@
-"""A server that is killed under writes: what it acknowledged is there, nothing is half there."""
+"""Tests that writes are durable and atomic when the server is killed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PATH = config_maps("default")
 
 @asynccontextmanager
 async def server(data_dir: Path) -> AsyncIterator[tuple[RestClient, asyncio.subprocess.Process]]:
-    """A server in a process of its own, killed at the end of the block if it still lives."""
+    """Run the server in a subprocess and kill it on exit."""
     arguments = ("-m", "standalone.apiserver", "--data-dir", str(data_dir))
     process = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdout=asyncio.subprocess.PIPE)
     try:
@@ -38,28 +38,28 @@ async def server(data_dir: Path) -> AsyncIterator[tuple[RestClient, asyncio.subp
 
 
 class Writer:
-    """Writes to objects of its own, one after the other, and remembers what was acknowledged."""
+    """A client that writes its own objects sequentially and records acknowledged writes."""
 
     def __init__(self, rest: RestClient, number: int, known: dict[str, int]) -> None:
         self._rest = rest
         self._number = number
         self.known = known
         """The highest acknowledged count by object name; deleted objects count as -1."""
-        self.unanswered = ""
-        """The object whose last write was not answered: it may have either state."""
+        self.in_flight = ""
+        """The object with an unacknowledged write, which may or may not have been committed."""
 
     async def run(self) -> None:
-        """Write until the server is gone."""
+        """Write until the connection fails."""
         step = 0
         while True:
             step += 1
             name = f"w{self._number}-{step % 5}"
-            self.unanswered = name
+            self.in_flight = name
             try:
                 await self._write(name, step)
             except (aiohttp.ClientError, ConnectionError):
                 return
-            self.unanswered = ""
+            self.in_flight = ""
 
     async def _write(self, name: str, step: int) -> None:
         count = self.known.get(name, -1)
@@ -77,33 +77,33 @@ class Writer:
             self.known[name] = count + 1
 
 
-async def check(rest: RestClient, known: dict[str, int], unanswered: set[str], version: int) -> int:
-    """Hold the stored state against what was acknowledged; return the version it is at."""
+async def check(rest: RestClient, known: dict[str, int], in_flight: set[str], version: int) -> int:
+    """Compare the stored objects with the acknowledged writes and return the current resource version."""
     body: dict[str, Any] = (await rest.get(PATH)).ok()
     found = {item["metadata"]["name"]: item for item in body["items"]}
     for item in found.values():
-        assert item["data"]["count"] == item["data"]["twin"], "a write is half there"
+        assert item["data"]["count"] == item["data"]["twin"], "write was partially applied"
         assert int(item["metadata"]["resourceVersion"]) <= int(body["metadata"]["resourceVersion"])
     for name, count in known.items():
         stored = int(found[name]["data"]["count"]) if name in found else -1
-        if name in unanswered:
+        if name in in_flight:
             assert stored in (count, count + 1, -1, 0), name
             known[name] = stored
         else:
             assert stored == count, name
-    assert found.keys() <= known.keys() | unanswered
+    assert found.keys() <= known.keys() | in_flight
     known.update({name: int(item["data"]["count"]) for name, item in found.items() if name not in known})
-    assert int(body["metadata"]["resourceVersion"]) >= version, "the resource version went back"
+    assert int(body["metadata"]["resourceVersion"]) >= version, "resource version decreased"
     return int(body["metadata"]["resourceVersion"])
 
 
 async def kill_repeatedly(data_dir: Path, rounds: int) -> None:
     known: dict[str, int] = {}
-    unanswered: set[str] = set()
+    in_flight: set[str] = set()
     version = 0
     for _ in range(rounds):
         async with server(data_dir) as (rest, process):
-            version = await check(rest, known, unanswered, version)
+            version = await check(rest, known, in_flight, version)
             writers = [Writer(rest, number, {}) for number in range(WRITERS)]
             for writer in writers:
                 writer.known = {name: count for name, count in known.items() if name.startswith(f"w{writer._number}-")}
@@ -113,9 +113,9 @@ async def kill_repeatedly(data_dir: Path, rounds: int) -> None:
             await asyncio.gather(*tasks)
             for writer in writers:
                 known |= writer.known
-            unanswered = {writer.unanswered for writer in writers if writer.unanswered}
+            in_flight = {writer.in_flight for writer in writers if writer.in_flight}
     async with server(data_dir) as (rest, _):
-        assert await check(rest, known, unanswered, version) > 50
+        assert await check(rest, known, in_flight, version) > 50
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""The bounded history: watches and lists that ask for more than is kept, bookmarks, and watchers that do not read."""
+"""Tests for history compaction, bookmarks and slow watchers."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ PATH = config_maps("default")
 
 
 @pytest.fixture
-async def forgetful(tmp_path: Path) -> AsyncIterator[RestClient]:
-    """A server that keeps ten events."""
+async def short_history(tmp_path: Path) -> AsyncIterator[RestClient]:
+    """Provide a client for a server that retains only ten events."""
     async with (
         InsecureApiServer(tmp_path, limits=StoreLimits(history_events=10, compact_every_events=10)) as server,
         aiohttp.ClientSession() as session,
@@ -39,16 +39,16 @@ async def _write(rest: RestClient, count: int) -> None:
         (await rest.apply(f"{PATH}/n{number % 3}", config_map(f"n{number % 3}", count=str(number)), "me")).ok()
 
 
-async def test_a_watch_from_before_the_history_is_told_so_in_the_stream(forgetful: RestClient) -> None:
-    await _write(forgetful, 30)
-    async with forgetful.watch(PATH, resourceVersion="2") as stream:
+async def test_watch_from_compacted_version_receives_410_event(short_history: RestClient) -> None:
+    await _write(short_history, 30)
+    async with short_history.watch(PATH, resourceVersion="2") as stream:
         event_type, status = await stream.next()
         await stream.wait_closed()
     assert (event_type, status["kind"], status["code"], status["reason"]) == ("ERROR", "Status", 410, "Expired")
     assert status["message"].startswith("too old resource version: 2 (")
 
 
-async def test_a_client_of_a_store_that_is_gone_is_told_so_however_much_was_written_since(tmp_path: Path) -> None:
+async def test_watch_with_version_from_replaced_database_receives_410_event(tmp_path: Path) -> None:
     versions = []
     for place in ("first", "second"):
         async with InsecureApiServer(tmp_path / place) as server, aiohttp.ClientSession() as session:
@@ -61,29 +61,29 @@ async def test_a_client_of_a_store_that_is_gone_is_told_so_however_much_was_writ
                     assert (event_type, status["code"]) == ("ERROR", 410)
 
 
-async def test_a_token_from_before_the_history_can_be_continued_from_the_present(forgetful: RestClient) -> None:
-    await _write(forgetful, 3)
-    first = (await forgetful.get(PATH, limit="1")).ok()
-    await _write(forgetful, 30)
-    reply = await forgetful.get(PATH, limit="1", **{"continue": first["metadata"]["continue"]})
+async def test_expired_continue_token_returns_replacement_token(short_history: RestClient) -> None:
+    await _write(short_history, 3)
+    first = (await short_history.get(PATH, limit="1")).ok()
+    await _write(short_history, 30)
+    reply = await short_history.get(PATH, limit="1", **{"continue": first["metadata"]["continue"]})
     assert "The provided continue parameter is too old" in reply.assert_error(410, "Expired")
-    following = (await forgetful.get(PATH, **{"continue": reply.body["metadata"]["continue"]})).ok()
+    following = (await short_history.get(PATH, **{"continue": reply.body["metadata"]["continue"]})).ok()
     assert [item["metadata"]["name"] for item in following["items"]] == ["n1", "n2"]
 
 
-async def test_an_exact_list_from_before_the_history_is_refused(forgetful: RestClient) -> None:
-    await _write(forgetful, 30)
-    (await forgetful.get(PATH, resourceVersion="3", resourceVersionMatch="Exact")).assert_error(410, "Expired")
+async def test_exact_list_at_compacted_version_returns_410(short_history: RestClient) -> None:
+    await _write(short_history, 30)
+    (await short_history.get(PATH, resourceVersion="3", resourceVersionMatch="Exact")).assert_error(410, "Expired")
 
 
 @pytest.mark.parametrize("query", [{}, {"resourceVersionMatch": "NotOlderThan"}])
-async def test_a_version_that_is_yet_to_come_is_refused(forgetful: RestClient, query: dict[str, str]) -> None:
-    reply = await forgetful.get(PATH, resourceVersion="9999999999999999", **query)
+async def test_list_at_future_version_returns_504(short_history: RestClient, query: dict[str, str]) -> None:
+    reply = await short_history.get(PATH, resourceVersion="9999999999999999", **query)
     assert "Too large resource version: 999999" in reply.assert_error(504, "Timeout")
     assert reply.body["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
 
-async def test_the_history_on_disk_is_cut_too(tmp_path: Path) -> None:
+async def test_compaction_persists_across_restart(tmp_path: Path) -> None:
     limits = StoreLimits(history_events=10, compact_every_events=10)
     async with InsecureApiServer(tmp_path, limits=limits) as server, aiohttp.ClientSession() as session:
         await _write(RestClient(session, server.url), 200)
@@ -102,7 +102,7 @@ async def test_the_history_on_disk_is_cut_too(tmp_path: Path) -> None:
             assert (await stream.next())[0] == "ERROR"
 
 
-async def test_a_quiet_watch_gets_bookmarks(
+async def test_idle_watch_receives_bookmarks(
     rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watch, "BOOKMARK_INTERVAL_S", 0.05)
@@ -118,10 +118,8 @@ async def test_a_quiet_watch_gets_bookmarks(
     assert int(later["metadata"]["resourceVersion"]) > int(first["metadata"]["resourceVersion"])
 
 
-async def test_a_watcher_that_is_cut_off_is_not_told_that_it_has_seen_everything(
-    server: ApiServer, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Not even when a bookmark is due at that moment: it would go on behind what it has missed."""
+async def test_closed_subscription_sends_no_bookmark(server: ApiServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A bookmark would make the client resume after events that it never received."""
     monkeypatch.setattr(watch, "BOOKMARK_INTERVAL_S", 0.05)
     assert server._store is not None
     assert server._registry is not None
@@ -131,10 +129,10 @@ async def test_a_watcher_that_is_cut_off_is_not_told_that_it_has_seen_everything
     options = ListOptions(version=api.store.version, allow_bookmarks=True)
     stream = watch.start(api, RequestTarget(resource, "default"), options, ResponseFormat())
 
-    async def follow() -> bytes:
+    async def read_stream() -> bytes:
         return b"".join([chunk async for chunk in stream.chunks()])
 
-    following = asyncio.create_task(follow())
+    following = asyncio.create_task(read_stream())
     await asyncio.sleep(0)
     stream.subscription.close()
     time.sleep(0.1)  # noqa: ASYNC251 - the loop is busy until the bookmark is due
@@ -142,10 +140,9 @@ async def test_a_watcher_that_is_cut_off_is_not_told_that_it_has_seen_everything
     stream.close()
 
 
-async def test_a_watcher_that_does_not_read_is_cut_off(
+async def test_slow_watcher_is_disconnected(
     rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It ends, and can go on from where it was; nobody else waits for it."""
     monkeypatch.setattr(history, "MAX_QUEUED_BYTES", 2_000_000)
     big = "x" * 500_000
     start = (await rest.get(PATH)).ok()["metadata"]["resourceVersion"]

@@ -1,4 +1,4 @@
-"""The store itself: commits that fail, writers that are cancelled, lists as of earlier versions."""
+"""Unit tests for the object store."""
 
 from __future__ import annotations
 
@@ -37,18 +37,18 @@ async def remove(store: Store, key: Key) -> int:
         return (await store.remove(key, record.object())).version
 
 
-async def test_a_failed_commit_changes_nothing(tmp_path: Path) -> None:
+async def test_failed_commit_leaves_store_unchanged(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     await put(store, KEY, count=1)
     seen: list[Event] = []
     store.add_listener(seen.append)
     version = store.version
-    in_the_way = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
-    in_the_way.execute("BEGIN IMMEDIATE")
+    other_connection = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
+    other_connection.execute("BEGIN IMMEDIATE")
     with pytest.raises(CommitError, match="could not be written to disk: database is locked"):
         await put(store, KEY, count=2)
-    in_the_way.execute("ROLLBACK")
-    in_the_way.close()
+    other_connection.execute("ROLLBACK")
+    other_connection.close()
     record = store.get(KEY)
     assert record is not None
     assert (record.object()["count"], store.version, seen) == (1, version, [])
@@ -56,26 +56,26 @@ async def test_a_failed_commit_changes_nothing(tmp_path: Path) -> None:
     await store.close()
 
 
-async def test_a_row_of_failed_commits_is_logged_once_with_what_to_do(tmp_path: Path) -> None:
+async def test_consecutive_commit_failures_are_logged_once(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     await put(store, KEY)
-    in_the_way = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
-    in_the_way.execute("CREATE TRIGGER no BEFORE INSERT ON events BEGIN SELECT RAISE(ABORT, 'no'); END")
+    other_connection = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
+    other_connection.execute("CREATE TRIGGER no BEFORE INSERT ON events BEGIN SELECT RAISE(ABORT, 'no'); END")
     with capture_logs() as logs:
         for _ in range(3):
             with pytest.raises(CommitError, match="could not be written to disk: no"):
                 await put(store, KEY)
-        in_the_way.execute("DROP TRIGGER no")
+        other_connection.execute("DROP TRIGGER no")
         await put(store, KEY)
-    in_the_way.close()
+    other_connection.close()
     assert [entry["event"] for entry in logs] == [
-        "commits fail; nothing is changed until they work again",
-        "commits work again",
+        "database commit failed; writes are rejected until it recovers",
+        "database commits recovered",
     ]
     await store.close()
 
 
-async def test_nothing_is_confirmed_into_a_file_that_is_not_there_any_more(tmp_path: Path) -> None:
+async def test_commit_fails_when_database_file_is_moved(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     await put(store, KEY)
     file, elsewhere = tmp_path / FILE_NAME, tmp_path / "elsewhere"
@@ -87,29 +87,29 @@ async def test_nothing_is_confirmed_into_a_file_that_is_not_there_any_more(tmp_p
     await store.close()
 
 
-async def test_a_full_disk_is_told_with_what_to_do(tmp_path: Path) -> None:
+async def test_disk_full_error_includes_hint(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     await put(store, KEY)
     full = sqlite3.OperationalError("database or disk is full")
     full.sqlite_errorname = "SQLITE_FULL"
-    assert str(CommitError.from_exception(full)).endswith("is full; make room on the disk of the data directory")
+    assert str(CommitError.from_exception(full)).endswith("is full; free up disk space for the data directory")
     await store.close()
 
 
-async def test_writes_go_on_after_a_failed_compaction(tmp_path: Path) -> None:
+async def test_writes_continue_after_failed_compaction(tmp_path: Path) -> None:
     limits = StoreLimits(history_events=1, compact_every_events=2)
     store = await Store.open(tmp_path, limits)
-    in_the_way = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
-    in_the_way.execute("CREATE TRIGGER no BEFORE DELETE ON events BEGIN SELECT RAISE(FAIL, 'no'); END")
+    other_connection = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
+    other_connection.execute("CREATE TRIGGER no BEFORE DELETE ON events BEGIN SELECT RAISE(FAIL, 'no'); END")
     with capture_logs() as logs:
         for count in range(6):
             await put(store, KEY, count=count)
-    assert "compaction failed; the history on disk stays longer" in {entry["event"] for entry in logs}
-    in_the_way.execute("DROP TRIGGER no")
+    assert "failed to compact event history" in {entry["event"] for entry in logs}
+    other_connection.execute("DROP TRIGGER no")
     for count in range(6, 12):
         await put(store, KEY, count=count)
-    assert in_the_way.execute("SELECT count(*) FROM events").fetchone()[0] <= 4
-    in_the_way.close()
+    assert other_connection.execute("SELECT count(*) FROM events").fetchone()[0] <= 4
+    other_connection.close()
     await store.close()
     assert (await _stored_count(tmp_path)) == 11
 
@@ -121,7 +121,7 @@ async def _stored_count(path: Path) -> Any:
     return record.object()["count"] if record is not None else None
 
 
-async def test_few_large_changes_do_not_pile_up_on_disk(tmp_path: Path) -> None:
+async def test_compaction_is_triggered_by_bytes_written(tmp_path: Path) -> None:
     limits = StoreLimits(history_bytes=200_000, compact_every_events=1_000_000, compact_every_bytes=200_000)
     store = await Store.open(tmp_path, limits)
     for count in range(60):
@@ -130,20 +130,20 @@ async def test_few_large_changes_do_not_pile_up_on_disk(tmp_path: Path) -> None:
     assert (tmp_path / FILE_NAME).stat().st_size < 1_000_000
 
 
-async def test_a_cancelled_writer_holds_its_key_until_the_write_is_settled(tmp_path: Path) -> None:
+async def test_cancelled_writer_keeps_lock_until_commit_finishes(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
-    in_the_way = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
-    in_the_way.execute("BEGIN IMMEDIATE")
+    other_connection = sqlite3.connect(tmp_path / FILE_NAME, isolation_level=None)
+    other_connection.execute("BEGIN IMMEDIATE")
     start = store.version
     writer = asyncio.create_task(put(store, KEY, count=1))
     await asyncio.sleep(0)
     writer.cancel()
-    follower = asyncio.create_task(put(store, KEY, count=2))
-    in_the_way.execute("ROLLBACK")
-    in_the_way.close()
+    next_writer = asyncio.create_task(put(store, KEY, count=2))
+    other_connection.execute("ROLLBACK")
+    other_connection.close()
     with pytest.raises(asyncio.CancelledError):
         await writer
-    await follower
+    await next_writer
     events, subscription = store.subscribe("", "things", "", start)
     assert [(event.type, event.record.object()["count"]) for event in events] == [
         (EventType.ADDED, 1),
@@ -154,16 +154,16 @@ async def test_a_cancelled_writer_holds_its_key_until_the_write_is_settled(tmp_p
     await store.close()
 
 
-async def test_an_object_over_the_limit_is_refused(tmp_path: Path) -> None:
+async def test_store_rejects_oversized_object(tmp_path: Path) -> None:
     store = await Store.open(tmp_path, StoreLimits(object_bytes=1000))
-    with pytest.raises(ObjectTooLargeError) as refused:
+    with pytest.raises(ObjectTooLargeError) as exc_info:
         await put(store, KEY, filler="x" * 1000)
-    assert refused.value.limit_bytes == 1000
+    assert exc_info.value.limit_bytes == 1000
     assert store.get(KEY) is None
     await store.close()
 
 
-async def test_writers_of_one_key_take_turns(tmp_path: Path) -> None:
+async def test_writes_to_same_key_are_serialized(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     await put(store, KEY, count=0)
 
@@ -181,7 +181,7 @@ async def test_writers_of_one_key_take_turns(tmp_path: Path) -> None:
     await store.close()
 
 
-async def test_settled_waits_for_what_was_submitted(tmp_path: Path) -> None:
+async def test_flush_waits_for_pending_writes(tmp_path: Path) -> None:
     store = await Store.open(tmp_path)
     writes = [asyncio.create_task(put(store, KEY._replace(name=f"n{number}"))) for number in range(10)]
     await asyncio.sleep(0)
@@ -193,7 +193,7 @@ async def test_settled_waits_for_what_was_submitted(tmp_path: Path) -> None:
 
 STEPS = st.lists(st.tuples(st.sampled_from(["put", "remove", "reopen"]), st.sampled_from("abc")), max_size=40)
 States = dict[int, dict[str, int]]
-"""What was stored at each version: a count by name."""
+"""The expected counter value of each object, by resource version."""
 
 
 @settings(
@@ -202,10 +202,10 @@ States = dict[int, dict[str, int]]
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(steps=STEPS, kept_events=st.integers(1, 50))
-async def test_every_kept_version_can_be_listed_and_resumed_from(
+async def test_every_retained_version_supports_list_and_watch(
     steps: list[tuple[str, str]], kept_events: int, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """The history agrees with a plain record of all states, through restarts and compaction."""
+    """Compare the history with a reference model across restarts and compactions."""
     path = tmp_path_factory.mktemp("store")
     limits = StoreLimits(history_events=kept_events, compact_every_events=5)
     store = await Store.open(path, limits)
@@ -224,13 +224,13 @@ async def test_every_kept_version_can_be_listed_and_resumed_from(
             states[await remove(store, key)] = dict(state)
     newest = max(states)
     assert store.version == newest
-    forgotten = [version for version in states if not _history_holds(store, version, states)]
-    assert all(version < newest - kept_events for version in forgotten)
+    compacted = [version for version in states if not _check_history(store, version, states)]
+    assert all(version < newest - kept_events for version in compacted)
     await store.close()
 
 
-def _history_holds(store: Store, version: int, states: States) -> bool:
-    """Compare what the store says of one version with what was stored then; False when it is forgotten."""
+def _check_history(store: Store, version: int, states: States) -> bool:
+    """Assert that the store matches the model at `version`. Return False if that version was compacted."""
     try:
         listed = store.records_at("", "things", "", version)
     except VersionTooOldError:

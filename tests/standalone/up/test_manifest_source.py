@@ -1,4 +1,4 @@
-"""Manifests named by -f: what is read, in which order it is applied, and what a broken file costs."""
+"""Tests for loading and applying manifests with `dns-api up -f`."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ def write(path: Path, text: str) -> Path:
     return path
 
 
-def test_a_folder_means_its_manifest_files_in_order(tmp_path: Path) -> None:
+def test_directory_expands_to_sorted_manifest_files(tmp_path: Path) -> None:
     for name in ("b.yaml", "a.json", "c.yml", "notes.txt"):
         write(tmp_path / name, "{}")
     assert [path.name for path in list_manifest_files([tmp_path])] == ["a.json", "b.yaml", "c.yml"]
 
 
-def test_documents_and_lists_are_taken_apart(tmp_path: Path) -> None:
+def test_multi_document_files_and_lists_are_expanded(tmp_path: Path) -> None:
     text = config_map("one") + "---\n# nothing\n---\nkind: List\napiVersion: v1\nitems:\n"
     text += "- {apiVersion: v1, kind: ConfigMap, metadata: {name: two}}\n"
     found = read_manifests(write(tmp_path / "m.yaml", text))
@@ -56,27 +56,27 @@ def test_documents_and_lists_are_taken_apart(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a: [1, 2", "is not YAML: line 1"),
-        ("- 1\n- 2\n", "document 1 is a list, a manifest is a mapping"),
+        ("a: [1, 2", "invalid YAML: line 1"),
+        ("- 1\n- 2\n", "document 1 must be a mapping, got list"),
         ("kind: ConfigMap\nmetadata: {name: x}\n", "document 1: apiVersion is missing"),
         ("apiVersion: v1\nmetadata: {name: x}\n", "document 1: kind is missing"),
         ("apiVersion: v1\nkind: ConfigMap\n", "document 1: metadata.name is missing"),
     ],
 )
-def test_a_broken_file_is_told_by_its_place(tmp_path: Path, text: str, message: str) -> None:
+def test_invalid_manifest_error_includes_location(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(ManifestError) as caught:
         read_manifests(write(tmp_path / "m.yaml", text))
     assert message in str(caught.value)
 
 
-def test_a_file_that_is_not_text_is_told(tmp_path: Path) -> None:
+def test_non_utf8_manifest_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "m.yaml"
     path.write_bytes(b"a: \xff")
-    with pytest.raises(ManifestError, match="is not UTF-8 text"):
+    with pytest.raises(ManifestError, match="invalid UTF-8"):
         read_manifests(path)
 
 
-async def test_namespaces_come_before_what_they_hold(client: Client, tmp_path: Path) -> None:
+async def test_namespaces_are_applied_before_their_objects(client: Client, tmp_path: Path) -> None:
     write(tmp_path / "1.yaml", config_map("one", namespace="team"))
     write(tmp_path / "2.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: team}\n")
     applied, problems = await ManifestSource(client, [tmp_path]).apply_all()
@@ -85,7 +85,7 @@ async def test_namespaces_come_before_what_they_hold(client: Client, tmp_path: P
     assert (await client.get(CONFIG_MAPS, name="one", namespace="team"))["data"] == {"key": "1"}
 
 
-async def test_a_bad_manifest_keeps_nobody_else_back(client: Client, tmp_path: Path) -> None:
+async def test_invalid_manifest_does_not_block_others(client: Client, tmp_path: Path) -> None:
     write(tmp_path / "1.yaml", "a: [")
     write(tmp_path / "2.yaml", config_map("one") + "---\napiVersion: v9\nkind: Nothing\nmetadata: {name: x}\n")
     write(tmp_path / "3.yaml", config_map("lost", namespace="missing"))
@@ -99,7 +99,7 @@ async def test_a_bad_manifest_keeps_nobody_else_back(client: Client, tmp_path: P
     assert (await client.get(CONFIG_MAPS, name="one", namespace="default"))["data"] == {"key": "1"}
 
 
-async def test_an_unknown_field_is_refused(client: Client, tmp_path: Path) -> None:
+async def test_manifest_with_unknown_field_is_rejected(client: Client, tmp_path: Path) -> None:
     write(tmp_path / "1.yaml", config_map("one") + "dta: {}\n")
     _, problems = await ManifestSource(client, [tmp_path]).apply_all()
     assert len(problems) == 1
@@ -108,7 +108,7 @@ async def test_an_unknown_field_is_refused(client: Client, tmp_path: Path) -> No
         await client.get(CONFIG_MAPS, name="one", namespace="default")
 
 
-async def test_changed_and_new_files_are_applied_again(
+async def test_watch_applies_new_and_changed_files(
     client: Client, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("standalone.up.manifest_source.POLL_INTERVAL_S", 0.01)
@@ -116,7 +116,7 @@ async def test_changed_and_new_files_are_applied_again(
     source = ManifestSource(client, [tmp_path])
     await source.apply_all()
     reports: asyncio.Queue[tuple[int, Sequence[ApplyFailure]]] = asyncio.Queue()
-    follower = asyncio.create_task(source.watch(lambda count, problems: reports.put_nowait((count, problems))))
+    watcher = asyncio.create_task(source.watch(lambda count, problems: reports.put_nowait((count, problems))))
     try:
         write(tmp_path / "2.yaml", config_map("two"))
         assert await reports.get() == (1, [])
@@ -127,7 +127,7 @@ async def test_changed_and_new_files_are_applied_again(
         count, problems = await reports.get()
         assert (count, len(problems)) == (0, 1)
     finally:
-        follower.cancel()
-        await asyncio.wait({follower})
+        watcher.cancel()
+        await asyncio.wait({watcher})
     assert (await client.get(CONFIG_MAPS, name="one", namespace="default"))["data"] == {"key": "changed"}
     assert (await client.get(CONFIG_MAPS, name="two", namespace="default"))["data"] == {"key": "1"}
