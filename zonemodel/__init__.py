@@ -1,4 +1,1 @@
-"""DNS values: names, record bodies, canonical rdata, snapshots and master files.
-
-Pure values in, pure values out: nothing here opens a socket, reads an API or keeps state. It imports nothing of ours.
-"""
+"""The DNS data model: names, record types, zone snapshots and master files. It imports no other dns-api package."""

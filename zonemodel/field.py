@@ -17,7 +17,7 @@ ABSENT_VALUE: Final = "nothing"
 
 
 class FieldErrorType(StrEnum):
-    """Why a field is refused: the cause types of the Kubernetes API (metav1.CauseType) and one of the product's own."""
+    """The Kubernetes field error types (metav1.CauseType), plus InvalidProvider."""
 
     REQUIRED = "FieldValueRequired"
     INVALID = "FieldValueInvalid"
@@ -32,7 +32,7 @@ class FieldErrorType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """One refused field; `found` and `allowed` are phrases for people."""
+    """A field validation error. `found` and `allowed` describe the actual and expected values."""
 
     field: str
     found: str
@@ -41,16 +41,16 @@ class FieldError:
 
     @property
     def message(self) -> str:
-        """What was found and what is allowed, without the field."""
+        """The error message without the field path."""
         name = f"{self.reason}: " if self.reason is FieldErrorType.INVALID_PROVIDER else ""
-        return f"{name}found {self.found}, allowed: {self.allowed}"
+        return f"{name}found {self.found}, expected {self.allowed}"
 
     def __str__(self) -> str:
         return f"{self.field}: {self.message}"
 
 
 def describe_value(value: object) -> str:
-    """Return a JSON value for a message: short values as they are, long texts by their beginning, large ones by their size."""
+    """Format a JSON value for an error message, truncating long strings and summarizing large containers."""
     match value:
         case None:
             return ABSENT_VALUE
@@ -75,7 +75,7 @@ def _quote(text: str) -> str:
 
 
 def _excerpt(value: object, leaves: Iterable[object], noun: str) -> str:
-    """JSON of a small container whose leaves may be large all the same."""
+    """Return a small container as JSON, or `noun` if it has long or nested values."""
     if not all(_is_short(leaf) for leaf in leaves):
         return noun
     return truncate(json.dumps(value, default=repr), MAX_VALUE_CHARS)
@@ -96,7 +96,7 @@ def truncate(text: str, limit: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One field: its path from the root of the manifest and its JSON value, None when it is absent."""
+    """A field's path within a manifest, and its JSON value (None if absent)."""
 
     path: str
     value: object
@@ -106,49 +106,49 @@ class Field:
         return self.value is not None
 
     def child(self, name: str) -> Field:
-        """Return the field `name` below this one, absent when this one is no object."""
+        """Return the child field `name`, which is absent if this field is not an object."""
         path = f"{self.path}.{name}" if self.path else name
         return Field(path, self.value.get(name) if isinstance(self.value, dict) else None)
 
     def at(self, dotted: str) -> Field:
-        """Return the field at a dotted path below this one."""
+        """Return the descendant at a dotted path."""
         field = self
         for name in dotted.split("."):
             field = field.child(name)
         return field
 
     def names(self) -> list[str]:
-        """Return the names of the fields below this one that are present."""
+        """Return the names of the non-null child fields."""
         return [key for key, value in self.value.items() if value is not None] if isinstance(self.value, dict) else []
 
     def items(self) -> Iterator[Field]:
-        """Yield the items of a list, nothing for anything else."""
+        """Yield the items if the value is a list."""
         if isinstance(self.value, list):
             for index, value in enumerate(self.value):
                 yield Field(f"{self.path}[{index}]", value)
 
     @property
     def text(self) -> str | None:
-        """The value when it is a text, also an empty one."""
+        """The value if it is a string, otherwise None."""
         return self.value if isinstance(self.value, str) else None
 
     @property
     def integer(self) -> int | None:
-        """The value when it is an integer."""
+        """The value if it is an integer, otherwise None."""
         return self.value if isinstance(self.value, int) and not isinstance(self.value, bool) else None
 
     @property
     def size(self) -> int:
-        """How many items a list has, 0 for anything else."""
+        """The length of the value if it is a list, otherwise 0."""
         return len(self.value) if isinstance(self.value, list) else 0
 
     def error(self, allowed: str, reason: FieldErrorType = FieldErrorType.INVALID) -> FieldError:
-        """Return the fault that this field's value is not what is allowed."""
+        """Build an error for this field. `allowed` describes the expected value."""
         return FieldError(self.path, describe_value(self.value), allowed, reason)
 
 
 def require_object(field: Field, allowed: str) -> Iterator[FieldError]:
-    """Object to a field that is absent or no JSON object."""
+    """Yield an error unless the field is a JSON object."""
     if not field.present:
         yield field.error(allowed, FieldErrorType.REQUIRED)
     elif not isinstance(field.value, dict):
@@ -156,7 +156,7 @@ def require_object(field: Field, allowed: str) -> Iterator[FieldError]:
 
 
 def require_string(field: Field, allowed: str) -> Iterator[FieldError]:
-    """Object to a field that is absent, no text, or an empty one."""
+    """Yield an error unless the field is a non-empty string."""
     if not field.present or field.value == "":
         yield field.error(allowed, FieldErrorType.REQUIRED)
     elif field.text is None:
@@ -164,7 +164,7 @@ def require_string(field: Field, allowed: str) -> Iterator[FieldError]:
 
 
 def require_list(field: Field, allowed: str, max_items: int) -> Iterator[FieldError]:
-    """Object to a field that is absent, no list, an empty one or one of more than `limit_items`."""
+    """Yield an error unless the field is a list of 1 to `max_items` items."""
     if not field.present or field.value == []:
         yield field.error(allowed, FieldErrorType.REQUIRED)
     elif not isinstance(field.value, list):
@@ -174,7 +174,7 @@ def require_list(field: Field, allowed: str, max_items: int) -> Iterator[FieldEr
 
 
 def require_integer(field: Field, low: int, high: int) -> Iterator[FieldError]:
-    """Object to a field that is absent or no integer from `low` to `high`."""
+    """Yield an error unless the field is an integer from `low` to `high`, inclusive."""
     allowed = f"an integer from {low} to {high}"
     if not field.present:
         yield field.error(allowed, FieldErrorType.REQUIRED)
@@ -187,19 +187,19 @@ def require_integer(field: Field, low: int, high: int) -> Iterator[FieldError]:
 def validate_unique(
     items: Sequence[Field], identity: Callable[[Field], Hashable | None], description: str
 ) -> Iterator[FieldError]:
-    """Object to each item whose identity stood before; an identity of None is not compared."""
+    """Yield an error for each duplicate item, skipping items whose identity is None."""
     first: dict[Hashable, str] = {}
     for item in items:
         key = identity(item)
         if key is None:
             continue
         if key in first:
-            yield item.error(f"each {description} once; it is the same as {first[key]}", FieldErrorType.DUPLICATE)
+            yield item.error(f"a unique {description}; it is the same as {first[key]}", FieldErrorType.DUPLICATE)
         else:
             first[key] = item.path
 
 
 def validate_enum(field: Field, choices: Collection[str]) -> Iterator[FieldError]:
-    """Object to a present field that is none of the choices."""
+    """Yield an error if the field is set to a value outside `choices`."""
     if field.present and field.value not in list(choices):
         yield field.error(f"one of {', '.join(choices)}", FieldErrorType.NOT_SUPPORTED)

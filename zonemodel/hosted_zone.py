@@ -1,7 +1,7 @@
-"""`HostedZone`: the one object between the manager, which writes spec, and the name servers, which write status.
+"""The HostedZone resource. The manager writes its spec and the name servers write its status.
 
-A manifest holds a whole snapshot, inline or as a list of pages; a page is a HostedZone too, immutable and named by its digest.
-Never decides what a zone should hold.
+A HostedZone is either a manifest, which describes a whole zone, or an immutable page of a large zone's record
+sets.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def _list_map(*keys: str) -> dict[str, Any]:
 
 
 class Source(Model):
-    """The ledger object that a snapshot was made from."""
+    """The ZoneUnit from which a snapshot was built."""
 
     name: Annotated[str, Field(description="Name of the ZoneUnit, in the same namespace.")]
     uid: Annotated[str, Field(description="UID of the ZoneUnit.")]
@@ -37,13 +37,13 @@ class Source(Model):
 
 
 class SOATimers(Model):
-    """Start of authority values that are the same for every zone of a kind (RFC 1035 section 3.3.13)."""
+    """SOA timer values (RFC 1035 section 3.3.13)."""
 
     refresh: Annotated[
-        int, Field(ge=1, le=MAX_TTL_S, description="Seconds between the refresh checks of secondaries.")
+        int, Field(ge=1, le=MAX_TTL_S, description="Interval in seconds at which secondaries check for changes.")
     ] = 7200
     retry: Annotated[
-        int, Field(ge=1, le=MAX_TTL_S, description="Seconds before a secondary repeats a failed refresh.")
+        int, Field(ge=1, le=MAX_TTL_S, description="Seconds before a secondary retries a failed refresh.")
     ] = 900
     expire: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Seconds after which an unrefreshed secondary stops answering.")
@@ -54,7 +54,7 @@ class SOATimers(Model):
 
 
 class SOA(SOATimers):
-    """Start of authority values of one zone, without the serial."""
+    """The fields of a zone's SOA record, except the serial."""
 
     mname: Annotated[str, Field(description="Primary name server of the zone: absolute, lowercase, no trailing dot.")]
     rname: Annotated[
@@ -66,20 +66,20 @@ class SOA(SOATimers):
 
 
 class NameServer(Model):
-    """One apex name server."""
+    """An authoritative name server for the zone."""
 
     name: Annotated[str, Field(description="Name of the server: absolute, lowercase, no trailing dot.")]
     addresses: Annotated[
         tuple[str, ...],
         Field(
-            description="IPv4 and IPv6 addresses, needed when the name lies inside the zone.",
+            description="IPv4 and IPv6 addresses. Required if the name is inside the zone.",
             json_schema_extra={"x-kubernetes-list-type": "set"},
         ),
     ] = ()
 
 
 class Transfer(Model):
-    """Who may transfer the zone and who is told of changes."""
+    """Zone transfer access control and NOTIFY targets."""
 
     allow: Annotated[
         tuple[str, ...],
@@ -98,9 +98,9 @@ class Transfer(Model):
 
 
 class HostedRecordSet(RecordBodies):
-    """One record set of a snapshot."""
+    """A record set in a hosted zone."""
 
-    name: Annotated[str, Field(description="Owner name relative to the zone: @, *, *.rel or rel.")]
+    name: Annotated[str, Field(description="Name relative to the zone, such as www, *.apps, or @ for the apex.")]
     type: Annotated[RecordType, Field(description="Record type.")]
     ttl: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds.")]
 
@@ -112,27 +112,28 @@ RecordSets = Annotated[
 
 
 class PageRef(Model):
-    """A page that a manifest counts in."""
+    """A reference to a page of record sets."""
 
     name: Annotated[str, Field(description="Name of the HostedZone that holds the page, in the same namespace.")]
     digest: Annotated[Digest, Field(description="Digest of the page's record sets.")]
 
 
 class Page(Model):
-    """One share of a large zone's record sets."""
+    """A subset of a large zone's record sets."""
 
-    zone: Annotated[str, Field(description="Name of the manifest that this page belongs to.")]
+    zone: Annotated[str, Field(description="Name of the main HostedZone that this page belongs to.")]
     digest: Annotated[Digest, Field(description="Digest of the record sets of this page.")]
     record_sets: RecordSets = ()
 
 
 class HostedZoneSpec(Model):
-    """Either a manifest (everything but `page`) or a page (`page` alone)."""
+    """The content of a zone, or one page of a large zone. A page sets only the `page` field."""
 
     domain_name: Annotated[str | None, Field(description="Apex of the zone: lowercase ASCII, no trailing dot.")] = None
-    source: Annotated[Source | None, Field(description="The ZoneUnit that this snapshot was made from.")] = None
+    source: Annotated[Source | None, Field(description="The ZoneUnit from which this snapshot was built.")] = None
     serial: Annotated[
-        int | None, Field(ge=0, le=2**32 - 1, description="SOA serial; moves only when the digest does (RFC 1982).")
+        int | None,
+        Field(ge=0, le=2**32 - 1, description="SOA serial. It increases only when the digest changes (RFC 1982)."),
     ] = None
     soa: Annotated[SOA | None, Field(description="Start of authority values of the zone.")] = None
     name_servers: Annotated[
@@ -141,37 +142,37 @@ class HostedZoneSpec(Model):
     ] = ()
     transfer: Annotated[Transfer | None, Field(description="Zone transfer permissions and notifications.")] = None
     digest: Annotated[
-        Digest | None, Field(description="Digest of everything that affects an answer except the serial.")
+        Digest | None, Field(description="Digest of the zone's content and settings, excluding the serial.")
     ] = None
     record_sets: RecordSets = ()
     pages: Annotated[
         tuple[PageRef, ...],
         Field(
-            description="Pages that hold the record sets of a zone too large to stand inline.",
+            description="Pages that contain the record sets, if the zone is too large to store them inline.",
             json_schema_extra=_list_map("name"),
         ),
     ] = ()
     page: Annotated[
-        Page | None, Field(description="Content of a page; a HostedZone with this field is no manifest.")
+        Page | None, Field(description="Page content. Set only if this object is a page of another HostedZone.")
     ] = None
 
 
 class ServerState(StrEnum):
-    """What a server made of the newest snapshot it saw."""
+    """The result of loading the latest snapshot on a name server."""
 
     SERVING = "Serving"
     REJECTED = "Rejected"
 
 
 class ServerStatus(Model):
-    """What one name server says; it alone applies its entry, and only when something changed."""
+    """The status of the zone on one name server. Each server updates only its own entry."""
 
     name: Annotated[str, Field(description="Name of the server (its pod name in a cluster).")]
-    observed_generation: Annotated[int, Field(ge=0, description="Generation of the HostedZone that the server judged.")]
-    serial: Annotated[int, Field(ge=0, le=2**32 - 1, description="Serial that the server answers with.")]
-    digest: Annotated[
-        str, Field(description="Digest of the snapshot that the server answers from, empty while it has none.")
+    observed_generation: Annotated[
+        int, Field(ge=0, description="Generation of the HostedZone that the server last processed.")
     ]
+    serial: Annotated[int, Field(ge=0, le=2**32 - 1, description="SOA serial that the server is serving.")]
+    digest: Annotated[str, Field(description="Digest of the snapshot being served, or empty if there is none.")]
     state: Annotated[ServerState, Field(description="Serving, or Rejected when the newest snapshot could not be used.")]
     message: Annotated[str, Field(max_length=2048, description="Why a snapshot was rejected; empty otherwise.")] = ""
     last_transition_time: Annotated[
@@ -183,7 +184,7 @@ class ServerStatus(Model):
 
 
 class HostedZoneStatus(Model):
-    """The servers' own reports."""
+    """The status reported by the name servers."""
 
     servers: Annotated[
         tuple[ServerStatus, ...],

@@ -1,9 +1,4 @@
-"""The one JSON form that digests and comparisons of record sets rest on.
-
-The one pydantic configuration of every type that crosses an API edge.
-
-Owns spelling (camelCase outside, snake_case inside) and immutability. Never owns a field.
-"""
+"""The base class for API types, and canonical JSON encoding for digests."""
 
 from __future__ import annotations
 
@@ -15,16 +10,16 @@ from pydantic.alias_generators import to_camel
 
 
 def encode_canonical(value: Any) -> bytes:
-    """Return JSON as UTF-8 with sorted keys and without spaces; raises TypeError for what has no JSON form."""
-    # Copied, because the encoder's own result keeps its spare room, which is most of it for something short.
+    """Encode compact JSON with sorted keys. Raises TypeError if the value is not serializable."""
+    # Copy to release orjson's over-allocated buffer.
     return bytes(memoryview(orjson.dumps(value, option=orjson.OPT_SORT_KEYS)))
 
 
 class Model(BaseModel):
-    """A frozen API value. Unknown fields are ignored on input, since the API server has pruned or refused them already."""
+    """An immutable API type with camelCase JSON names. Unknown fields are ignored; the API server handles them."""
 
     model_config = ConfigDict(frozen=True, alias_generator=to_camel, populate_by_name=True, extra="ignore")
 
     def dump(self) -> dict[str, Any]:
-        """Return the JSON shape of the API: camelCase keys, absent for None."""
+        """Serialize to the API's JSON form, with camelCase keys and None values omitted."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)

@@ -1,12 +1,8 @@
-"""Domain names in the three spellings the product uses, and the rules for accepting them.
+"""Domain name conversion, validation and wildcard matching.
 
-`OwnerName` is relative to a zone (`@`, `*`, `www`, `*.app`), `Fqdn` is absolute, lowercase and without the trailing dot,
-`WireName` is the uncompressed octet form of RFC 1035 section 3.1. Nothing is normalised here: a name is canonical or it is
-objected to.
-
-Which owner of a zone answers for a name: the name itself, or a wildcard above it (RFC 1034 section 4.3.2, RFC 4592).
-
-Pure. Knows names only, neither records nor delegations.
+`OwnerName` is relative to a zone (`@`, `www`, `*.app`). `Fqdn` is absolute and lowercase with no trailing dot.
+`WireName` is the uncompressed wire format (RFC 1035 section 3.1). Validators reject non-canonical names rather
+than normalizing them.
 """
 
 from __future__ import annotations
@@ -34,7 +30,7 @@ def owner_fqdn(owner: OwnerName, domain: Fqdn) -> Fqdn:
 
 
 def relative_to(fqdn: Fqdn, domain: Fqdn) -> OwnerName | None:
-    """Return the owner name of `fqdn` inside `domain`, or None when it lies outside (whole labels count, not suffixes)."""
+    """Return `fqdn` relative to `domain`, or None if it is outside that domain."""
     if fqdn == domain:
         return APEX
     suffix = f".{domain}"
@@ -55,26 +51,28 @@ def is_at_or_below(name: str, origin: str) -> bool:
 
 
 def to_wire(fqdn: str) -> WireName:
-    """Return the octet form of an ASCII name; a trailing dot is optional and "." or "" is the root.
+    """Encode an ASCII name in wire format. The trailing dot is optional, and "." or "" is the root.
 
-    Raises ValueError for an empty label, a label over 63 octets or a name over 255 octets (RFC 1035 section 2.3.4).
+    Raises ValueError for an empty label or an oversized label or name (RFC 1035 section 2.3.4).
     """
     text = fqdn[:-1] if fqdn.endswith(".") else fqdn
     wire = bytearray()
     for label in text.split(".") if text else ():
         octets = label.encode("ascii")
         if not 1 <= len(octets) <= MAX_LABEL_OCTETS:
-            raise ValueError(f"{fqdn!r} has a label of {len(octets)} octets, allowed are 1 to {MAX_LABEL_OCTETS}")
+            raise ValueError(
+                f"{fqdn!r} has a label of {len(octets)} octets; the length must be 1 to {MAX_LABEL_OCTETS}"
+            )
         wire.append(len(octets))
         wire += octets
     wire.append(0)
     if len(wire) > MAX_NAME_OCTETS:
-        raise ValueError(f"{fqdn!r} takes {len(wire)} octets on the wire, allowed are {MAX_NAME_OCTETS}")
+        raise ValueError(f"{fqdn!r} is {len(wire)} octets in wire format; the maximum is {MAX_NAME_OCTETS}")
     return WireName(bytes(wire))
 
 
 def wire_labels(wire: WireName) -> list[bytes]:
-    """Return the labels of an uncompressed name, leftmost first, the root label left out."""
+    """Split a wire-format name into labels, leftmost first, excluding the root."""
     labels = []
     position = 0
     while length := wire[position]:
@@ -84,7 +82,7 @@ def wire_labels(wire: WireName) -> list[bytes]:
 
 
 def is_within(name: WireName, apex: WireName) -> bool:
-    """Say whether `name` is `apex` or below it: whole labels count, equal octets at the end are not enough."""
+    """Return whether `name` is `apex` or a subdomain of it, comparing whole labels."""
     if not name.endswith(apex):
         return False
     start, end = 0, len(name) - len(apex)
@@ -94,24 +92,24 @@ def is_within(name: WireName, apex: WireName) -> bool:
 
 
 def from_labels(labels: list[bytes]) -> WireName:
-    """Return the octet form of labels given leftmost first."""
+    """Encode labels, leftmost first, as a wire-format name."""
     return WireName(b"".join(bytes((len(label),)) + label for label in labels) + b"\0")
 
 
 def validate_domain_name(text: str) -> str | None:
-    """Say why `text` is not a canonical absolute domain name (zone apex, NS, MX target), or None when it is."""
+    """Return an error message if `text` is not a canonical host or zone name."""
     return _validate_labels(text, _LDH, "[a-z0-9-]")
 
 
 def validate_target_name(text: str) -> str | None:
-    """Like `object_to_domain`, but labels may begin with an underscore, as CNAME targets do (RFC 8552)."""
+    """Validate a CNAME target, whose labels may also start with an underscore (RFC 8552)."""
     return _validate_labels(text, _UNDERSCORED, "[a-z0-9-], optionally with a leading underscore")
 
 
 def validate_owner_name(text: str, *, allow_underscore: bool) -> str | None:
-    """Say why `text` is not an owner name (`@`, `*`, `*.rel`, `rel`), or None when it is.
+    """Return an error message if `text` is not `@` or a relative name with an optional leading wildcard.
 
-    `underscore` allows labels that begin with an underscore, as TXT and CNAME owners need (RFC 8552).
+    `allow_underscore` permits labels that start with an underscore (RFC 8552).
     """
     if text in {"@", "*"}:
         return None
@@ -120,11 +118,11 @@ def validate_owner_name(text: str, *, allow_underscore: bool) -> str | None:
 
 
 def validate_name_length(owner: OwnerName, domain: Fqdn) -> str | None:
-    """Say why the owner does not fit in the zone by its length on the wire (RFC 1035 section 2.3.4), or None."""
+    """Return an error message if the absolute name exceeds 255 octets (RFC 1035 section 2.3.4)."""
     fqdn = owner_fqdn(owner, domain)
     octets = len(fqdn) + 2
     if octets > MAX_NAME_OCTETS:
-        return f"the name {_abbreviate(fqdn)} takes {octets} octets on the wire, allowed are {MAX_NAME_OCTETS}"
+        return f"the name {_abbreviate(fqdn)} is {octets} octets in wire format; the maximum is {MAX_NAME_OCTETS}"
     return None
 
 
@@ -139,13 +137,13 @@ def _validate_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str |
         return "must not end in a dot"
     for label in text.split("."):
         if not label:
-            return "must not hold an empty label"
+            return "must not contain an empty label"
         if len(label) > MAX_LABEL_OCTETS:
-            return f"holds a label of {len(label)} octets, allowed are 1 to {MAX_LABEL_OCTETS}"
+            return f"has a label of {len(label)} octets; the length must be 1 to {MAX_LABEL_OCTETS}"
         if not pattern.match(label):
-            return f"holds the label {label!r}, allowed are {allowed}, neither beginning nor ending in a hyphen"
+            return f"has an invalid label {label!r}; labels must use {allowed}, and must not start or end with a hyphen"
     if len(text) + 2 > MAX_NAME_OCTETS:
-        return f"takes {len(text) + 2} octets on the wire, allowed are {MAX_NAME_OCTETS}"
+        return f"is {len(text) + 2} octets in wire format; the maximum is {MAX_NAME_OCTETS}"
     return None
 
 
@@ -155,17 +153,17 @@ def _abbreviate(text: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class NameTree:
-    """All relative names that exist in a zone, those too that have nothing but names below them."""
+    """The relative names that exist in a zone, including empty non-terminals."""
 
     names: frozenset[str]
 
     @classmethod
     def from_owners(cls, owners: Iterable[str]) -> NameTree:
-        """Return the tree of a zone whose records have these owners."""
+        """Build the tree from a zone's owner names."""
         return cls(frozenset(name for owner in owners for name in _with_parents(owner)))
 
     def matching_owner(self, name: str) -> str | None:
-        """Return the owner whose records answer for a relative name, None when the name does not exist."""
+        """Return `name` if it exists, otherwise the matching wildcard (RFC 4592) or None. Delegations are ignored."""
         if name in self.names or name == APEX:
             return name
         encloser = name

@@ -1,4 +1,4 @@
-"""The RR TYPE numbers that the server treats in a way of their own (IANA DNS parameters)."""
+"""Resource record TYPE codes (IANA DNS parameters) and per-type query counters."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ ANY: Final = 255
 CAA: Final = 257
 
 NONE: Final = 0
-"""A reserved number that no zone holds: asking for it shows what a name says to a type that it lacks (RFC 6895 section 3.1)."""
+"""A reserved type that never appears in a zone (RFC 6895 section 3.1), used to look up a name's NODATA response."""
 
 COUNTED_TYPES: Final = (
     *(
@@ -73,15 +73,15 @@ COUNTED_TYPES: Final = (
     ),
     *(CDNSKEY, SVCB, HTTPS, SPF, IXFR, AXFR, ANY, CAA),
 )
-"""The types that questions are counted by; all others are counted as one, so that nobody can make the server remember numbers."""
+"""Query types that have their own counter. All others share one, which bounds metric cardinality."""
 
 OTHER_QTYPE_INDEX: Final = 0
 QTYPE_INDEX: Final = {
     number.to_bytes(2, "big"): slot for slot, number in enumerate(COUNTED_TYPES, OTHER_QTYPE_INDEX + 1)
 }
-"""The place of each counted type, by its two octets in a question, in a list of counts."""
+"""Counter indexes by wire-format QTYPE."""
 
 
 def new_qtype_counts() -> list[int]:
-    """Return a list with a place for every counted type and one for the others."""
+    """Return zeroed counters for each of COUNTED_TYPES and for all other types."""
     return [0] * (len(COUNTED_TYPES) + 1)

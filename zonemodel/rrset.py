@@ -1,7 +1,4 @@
-"""A resource record set as wire data, of any type (RFC 2181 section 5).
-
-Owns the value that master files, snapshots and the name server share. Never interprets rdata.
-"""
+"""Wire-format RRsets (RFC 2181 section 5) and zones, shared by master files, snapshots and the name server."""
 
 from __future__ import annotations
 
@@ -13,17 +10,17 @@ from zonemodel.name import WireName
 
 _MAX_MESSAGE_OCTETS: Final = 65535
 _MESSAGE_OVERHEAD_OCTETS: Final = 12 + 255 + 4 + 11
-"""Header, longest question and OPT record."""
+"""The size of the header, the longest possible question and an OPT record."""
 _RECORD_OVERHEAD_OCTETS: Final = 12
-"""A record beside its data, its owner compressed."""
+"""The size of a record with a compressed owner name, excluding RDATA."""
 
 MAX_ANSWER_OCTETS: Final = _MAX_MESSAGE_OCTETS - _MESSAGE_OVERHEAD_OCTETS
-"""The longest set that an answer can hold whatever the question, even over TCP (RFC 1035 section 4.2.2)."""
+"""The largest RRset that fits in a TCP response to any question (RFC 1035 section 4.2.2)."""
 
 
 @dataclass(frozen=True, slots=True)
 class RRset:
-    """One owner and type; `owner` is lowercase, `ttl_s` at most 2**31-1, every rdata uncompressed and the set free of duplicates."""
+    """The records of one name and type. `owner` is lowercase, and `rdatas` are uncompressed and unique."""
 
     owner: WireName
     rdtype: int
@@ -33,9 +30,9 @@ class RRset:
 
 @dataclass(frozen=True, slots=True)
 class ZoneData:
-    """A whole zone as wire data: `origin` lowercase, `rrsets` in no promised order, exactly one SOA and it is at the origin.
+    """A complete zone with a lowercase `origin`, unordered RRsets and exactly one SOA record.
 
-    `warnings` say what a reader put right, `left_out` how many record sets it left out; they are no part of the zone's value.
+    `warnings` lists problems corrected during parsing, and `skipped` counts the RRsets that were dropped.
     """
 
     origin: WireName
@@ -45,5 +42,5 @@ class ZoneData:
 
 
 def answer_octets(rdatas: Iterable[bytes]) -> int:
-    """Return how many octets a set of these rdatas takes in an answer."""
+    """Return the size of an RRset in the answer section."""
     return sum(len(rdata) + _RECORD_OVERHEAD_OCTETS for rdata in rdatas)

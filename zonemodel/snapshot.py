@@ -1,7 +1,4 @@
-"""A hosted zone's complete content as one immutable value: its digests, its pages and its record sets on the wire.
-
-Owns what a digest covers and how record sets are spread over pages. Never reads or writes HostedZone objects.
-"""
+"""Immutable snapshots of hosted zones: digests, pagination and conversion to wire-format RRsets."""
 
 from __future__ import annotations
 
@@ -23,12 +20,12 @@ PAGE_TARGET_BYTES: Final = 256 * 1024
 
 
 class SnapshotError(ValueError):
-    """A manifest or page that cannot be served; the message says what is wrong with which object."""
+    """A HostedZone manifest or page is incomplete or does not match its digest."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """Everything that a name server needs to answer for one zone. `pages` maps each page's digest to its record sets."""
+    """The complete content of a hosted zone. `pages` maps each page's digest to its record sets."""
 
     domain_name: Fqdn
     serial: int
@@ -45,13 +42,13 @@ class Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class MissingPages:
-    """The pages that a manifest counts in and that have not been seen yet."""
+    """The names of pages that a manifest references but that are not available yet."""
 
     names: tuple[str, ...]
 
 
 def record_sets_digest(record_sets: Iterable[HostedRecordSet]) -> str:
-    """Return the digest of a page's record sets; their order does not matter."""
+    """Return an order-independent digest of a page's record sets."""
     lines = sorted(encode_canonical(record_set.dump()) for record_set in record_sets)
     return _sha256(b"\n".join(lines))
 
@@ -59,7 +56,7 @@ def record_sets_digest(record_sets: Iterable[HostedRecordSet]) -> str:
 def snapshot_digest(
     domain_name: Fqdn, soa: SOA, name_servers: Sequence[NameServer], transfer: Transfer, page_digests: Iterable[str]
 ) -> str:
-    """Return the digest that names a snapshot: its head and the digests of its pages, whatever their order."""
+    """Return the digest of a zone's settings and pages, independent of page and name server order."""
     header = {
         "domainName": domain_name,
         "soa": soa.dump(),
@@ -71,9 +68,9 @@ def snapshot_digest(
 
 
 def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tuple[HostedRecordSet, ...]]:
-    """Spread record sets over `page_count` pages by a stable hash of the owner name; empty pages are left out.
+    """Distribute record sets over `page_count` pages by a hash of the owner name, omitting empty pages.
 
-    An edit of one owner touches one page as long as the count stays.
+    For a fixed page count, a change to one name affects only one page.
     """
     pages: dict[int, list[HostedRecordSet]] = {}
     for record_set in record_sets:
@@ -85,10 +82,10 @@ def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tu
 
 
 def page_count_for(size_bytes: int, current: int) -> int:
-    """Return how many pages hold `size_bytes` of JSON: 0 for inline, else a power of two.
+    """Return the page count for `size_bytes` of JSON: 0 for inline storage, otherwise a power of two.
 
-    `current` is the count in use (0 for inline): it is kept until pages would be twice too large or a quarter of the
-    target, so that a zone at a boundary is not spread anew at each edit.
+    The `current` count is kept while pages are between a quarter of and twice the target size. This hysteresis
+    avoids repaginating a zone near a boundary on every edit.
     """
     if size_bytes <= (MAX_INLINE_BYTES if not current else MAX_INLINE_BYTES // 2):
         return 0
@@ -105,10 +102,9 @@ def page_count_for(size_bytes: int, current: int) -> int:
 
 
 def assemble(manifest: HostedZoneSpec, pages: Mapping[str, Page]) -> Snapshot | MissingPages:
-    """Put a manifest and its pages (by object name) together, checking every digest.
+    """Build a snapshot from a manifest and its pages, which are keyed by object name.
 
-    Raises SnapshotError when the manifest lacks a field, a page holds something else than its digest says, or the whole
-    does not have the digest that the manifest names.
+    Raises SnapshotError if a required field is missing or a digest does not match.
     """
     domain_name, soa, serial, digest = manifest.domain_name, manifest.soa, manifest.serial, manifest.digest
     if domain_name is None or soa is None or serial is None or digest is None:
@@ -119,22 +115,21 @@ def assemble(manifest: HostedZoneSpec, pages: Mapping[str, Page]) -> Snapshot | 
     by_digest: dict[str, tuple[HostedRecordSet, ...]] = {}
     for ref in manifest.pages:
         if (actual := record_sets_digest(pages[ref.name].record_sets)) != ref.digest:
-            raise SnapshotError(f"page {ref.name} has the digest {actual}, the manifest names {ref.digest}")
+            raise SnapshotError(f"page {ref.name} has the digest {actual}, but the manifest specifies {ref.digest}")
         by_digest[ref.digest] = pages[ref.name].record_sets
     if manifest.record_sets:
         by_digest[record_sets_digest(manifest.record_sets)] = manifest.record_sets
     transfer = manifest.transfer or Transfer()
     actual = snapshot_digest(Fqdn(domain_name), soa, manifest.name_servers, transfer, by_digest)
     if actual != digest:
-        raise SnapshotError(f"the snapshot has the digest {actual}, the manifest names {digest}")
+        raise SnapshotError(f"the snapshot has the digest {actual}, but the manifest specifies {digest}")
     return Snapshot(Fqdn(domain_name), serial, soa, manifest.name_servers, transfer, digest, by_digest)
 
 
 def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
-    """Yield the snapshot's record sets as wire data, the SOA, the apex NS set and name server addresses included.
+    """Yield all RRsets of a snapshot, including the SOA, apex NS and in-zone name server addresses.
 
-    A record set of the zone takes the place of a synthesised address set of the same owner and type.
-    Raises ValueError when a value has no wire form.
+    Explicit record sets override generated address records. Raises ValueError if a value cannot be encoded.
     """
     yield apex_soa(snapshot)
     if snapshot.name_servers:
@@ -148,21 +143,18 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
 
 
 def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
-    """Return one record set of a zone as wire data.
-
-    Raises ValueError when a value has no wire form or the body is not the one that the type names.
-    """
+    """Convert a record set to wire format. Raises ValueError if its body is invalid or does not match its type."""
     if (present := present_body_types(record_set)) != (record_set.type,):
         found = ", ".join(each.field for each in present) or "none"
         raise ValueError(
-            f"{record_set.name} {record_set.type} has the bodies {found}, allowed is {record_set.type.field} alone"
+            f"{record_set.name} {record_set.type} must set only the field {record_set.type.field}, got {found}"
         )
     owner = to_wire(owner_fqdn(OwnerName(record_set.name), domain))
     return RRset(owner, record_set.type.code, record_set.ttl, encode_bodies(record_set))
 
 
 def apex_soa(snapshot: Snapshot) -> RRset:
-    """Return the SOA set (RFC 1035 section 3.3.13)."""
+    """Build the SOA RRset (RFC 1035 section 3.3.13)."""
     soa = snapshot.soa
     numbers = (snapshot.serial, soa.refresh, soa.retry, soa.expire, soa.minimum)
     rdata = to_wire(soa.mname) + to_wire(soa.rname) + b"".join(number.to_bytes(4, "big") for number in numbers)
@@ -170,7 +162,7 @@ def apex_soa(snapshot: Snapshot) -> RRset:
 
 
 def name_server_addresses(snapshot: Snapshot) -> dict[tuple[str, RecordType], RRset]:
-    """Return the address sets of name servers inside the zone, by (owner name, type)."""
+    """Build the A and AAAA RRsets of in-zone name servers, keyed by (owner name, type)."""
     by_key: dict[tuple[str, RecordType], RRset] = {}
     for server in snapshot.name_servers:
         owner = relative_to(Fqdn(server.name), snapshot.domain_name)
@@ -185,7 +177,7 @@ def name_server_addresses(snapshot: Snapshot) -> dict[tuple[str, RecordType], RR
 
 
 def next_serial(previous: int | None, now_s: int) -> int:
-    """Return the serial after `previous`: the time where that moves forward by RFC 1982, else one more."""
+    """Return the Unix time if it is greater than `previous` (RFC 1982), otherwise `previous` plus one."""
     if previous is None:
         return now_s % 2**32
     distance = (now_s - previous) % 2**32

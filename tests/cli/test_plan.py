@@ -226,7 +226,7 @@ def test_json_output_includes_changes_rejections_and_summary(cli: Cli, namespace
     assert rejected == {
         "place": "standard input (document 2)",
         "object": "recordset.dns.appthrust.io/bad",
-        "faults": ["spec.ttl: found 0, allowed: an integer from 1 to 2147483647"],
+        "faults": ["spec.ttl: found 0, expected an integer from 1 to 2147483647"],
     }
 
 

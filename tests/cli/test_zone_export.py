@@ -304,7 +304,7 @@ def test_conflicting_record_sets_are_rejected(second: Manifest) -> None:
 
 def test_overlong_names_are_rejected() -> None:
     long = ".".join(["a" * 63] * 3)
-    assert "allowed are 255" in export_error(
+    assert "the maximum is 255" in export_error(
         zone_class(), zone(domain="b" * 62), address(long) | {"metadata": {"name": "long"}}
     )
 
@@ -314,7 +314,7 @@ def test_overlong_names_are_rejected() -> None:
     [
         ([zone()], "Zone z: no name servers found; add its ZoneClass to the manifests or use --name-server"),
         ([zone(domain="Example.com"), zone_class()], "Zone z: spec.domainName 'Example.com' must be lowercase"),
-        ([zone(), zone_class(negativeTTL="soon")], 'Zone z: spec.parameters.negativeTTL: found "soon", allowed: an'),
+        ([zone(), zone_class(negativeTTL="soon")], 'Zone z: spec.parameters.negativeTTL: found "soon", expected an'),
         (
             [zone(), zone_class(nameServers=[{"addresses": []}])],
             "spec.parameters.nameServers[0].name: found nothing",

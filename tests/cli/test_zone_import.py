@@ -281,8 +281,8 @@ def test_import_is_deterministic() -> None:
     [
         ("@ A 1.2.3.4", "relative and no origin is known"),
         (". 1 SOA a. b. 1 2 3 4 5\n", "cannot import zone .: "),
-        ("_x.example. 1 SOA a. b. 1 2 3 4 5\n", "zone _x.example: spec.domainName holds the label '_x'"),
-        (HEAD + "a A x", "bad.zone:5: found 'a A x'"),
+        ("_x.example. 1 SOA a. b. 1 2 3 4 5\n", "zone _x.example: spec.domainName has an invalid label '_x'"),
+        (HEAD + "a A x", "bad.zone:5: cannot parse 'a A x'"),
     ],
 )
 def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) -> None:
@@ -312,7 +312,7 @@ def test_invalid_flag_error_states_the_expected_value(options: tuple[str, str], 
 def test_invalid_origin_is_rejected() -> None:
     result = run(ZONES / "small.zone", "--origin", "a..b")
     assert result.exit_code == 1
-    assert "found the origin 'a..b'" in result.stderr
+    assert "invalid origin 'a..b'" in result.stderr
 
 
 def test_missing_file_is_reported() -> None:

@@ -1,4 +1,4 @@
-"""$GENERATE: one line for many records, as BIND reads it."""
+"""Tests for the $GENERATE directive."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ def lines(body: str) -> list[str]:
         ("5-5 a TXT x ; $ of them", ['a 60 IN TXT "x"']),
     ],
 )
-def test_the_number_stands_where_the_line_has_a_dollar(line: str, expected: list[str]) -> None:
+def test_generate_substitutes_counter_with_modifiers(line: str, expected: list[str]) -> None:
     assert lines(f"$GENERATE {line}") == expected
 
 
-def test_it_goes_on_where_it_stands() -> None:
+def test_generate_uses_current_origin_and_ttl() -> None:
     found = lines("$ORIGIN sub\n$generate 1-1 h$ A 192.0.2.1\n$TTL 9\n$GENERATE 2-2 h$ A 192.0.2.2\nb A 192.0.2.3\n")
     assert found == [
         "b.sub 9 IN A 192.0.2.3",
@@ -45,29 +45,29 @@ def test_it_goes_on_where_it_stands() -> None:
     ]
 
 
-def test_a_network_of_4096_names_is_generated() -> None:
+def test_generate_expands_large_range() -> None:
     zone = parse("$GENERATE 0-4095 h$ A 192.0.2.1")
     assert len(zone.rrsets) == 4097
     assert zone.rrsets[-1].owner == to_wire("h4095.k.test")
 
 
 @pytest.mark.parametrize(
-    ("line", "complaint"),
+    ("line", "expected_error"),
     [
-        ("", "found no record behind $GENERATE"),
-        ("1-2", "found no record behind $GENERATE"),
-        ("2-1 h A 192.0.2.1", "found the range '2-1', allowed is one that rises"),
-        ("1-2/0 h A 192.0.2.1", "allowed is one that rises, by steps of 1 or more"),
-        ("x h A 192.0.2.1", "found the range 'x', allowed is FIRST-LAST"),
-        ("0-65536 h$ A 192.0.2.1", "allowed are 65536 records a line"),
-        ("1-2 h${a} A 192.0.2.1", "found ${a}, allowed is ${OFFSET"),
-        ("1-2 h${-2} A 192.0.2.1", "found ${-2}, which makes 1 less than 0"),
-        ("1-2 h$ A 192.0.2.x", "found 'h1 A 192.0.2.x'"),
+        ("", "incomplete $GENERATE directive"),
+        ("1-2", "incomplete $GENERATE directive"),
+        ("2-1 h A 192.0.2.1", "range '2-1' must be ascending"),
+        ("1-2/0 h A 192.0.2.1", "must be ascending, with a step of at least 1"),
+        ("x h A 192.0.2.1", "range 'x' must be FIRST-LAST"),
+        ("0-65536 h$ A 192.0.2.1", "exceeds 65536 records"),
+        ("1-2 h${a} A 192.0.2.1", "invalid modifier ${a}; expected ${OFFSET"),
+        ("1-2 h${-2} A 192.0.2.1", "${-2} gives a negative value for 1"),
+        ("1-2 h$ A 192.0.2.x", "cannot parse 'h1 A 192.0.2.x'"),
         ("1-2 h$ A ( 192.0.2.1", "unbalanced parentheses"),
     ],
 )
-def test_what_cannot_be_generated_is_told_with_its_line(line: str, complaint: str) -> None:
+def test_invalid_generate_reports_line_and_cause(line: str, expected_error: str) -> None:
     with pytest.raises(ZoneFileError) as caught:
         parse(f"a A 192.0.2.1\n$GENERATE {line}")
     assert caught.value.line == 5
-    assert complaint in caught.value.message
+    assert expected_error in caught.value.message

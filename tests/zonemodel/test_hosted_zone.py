@@ -1,4 +1,4 @@
-"""The HostedZone object as it crosses the API edge."""
+"""Tests for HostedZone serialization and validation."""
 
 import pytest
 from pydantic import ValidationError
@@ -17,7 +17,7 @@ from zonemodel.hosted_zone import (
 DIGEST = "sha256:" + "0" * 64
 
 
-def test_a_manifest_keeps_its_shape_over_the_api() -> None:
+def test_hosted_zone_spec_round_trips() -> None:
     written = {
         "domainName": "example.com",
         "source": {"name": "example-com", "uid": "u", "generation": 3},
@@ -33,7 +33,7 @@ def test_a_manifest_keeps_its_shape_over_the_api() -> None:
     assert HostedZoneSpec.model_validate(written).dump() == written
 
 
-def test_defaults_are_those_of_the_contract() -> None:
+def test_soa_has_documented_defaults() -> None:
     soa = SOA(mname="ns1.example.com", rname="hostmaster.example.com")
     assert (soa.refresh, soa.retry, soa.expire, soa.minimum, soa.ttl) == (7200, 900, 1209600, 300, 3600)
 
@@ -51,12 +51,12 @@ def test_defaults_are_those_of_the_contract() -> None:
         {"recordSets": [{"name": "www", "type": "A", "ttl": -1}]},
     ],
 )
-def test_values_outside_the_contract_are_refused(spec: dict[str, object]) -> None:
+def test_hosted_zone_spec_rejects_invalid_values(spec: dict[str, object]) -> None:
     with pytest.raises(ValidationError):
         HostedZoneSpec.model_validate(spec)
 
 
-def test_values_are_immutable() -> None:
+def test_hosted_zone_models_are_immutable() -> None:
     server = NameServer(name="ns1.example.com")
     with pytest.raises(ValidationError):
         server.name = "ns2.example.com"
@@ -64,7 +64,7 @@ def test_values_are_immutable() -> None:
         PageRef(name="a", digest=DIGEST).digest = "x"
 
 
-def test_a_server_reports_in_the_shape_of_the_api() -> None:
+def test_server_status_serializes_to_camel_case() -> None:
     entry = ServerStatus(
         name="ns-0",
         observed_generation=1,
@@ -89,6 +89,6 @@ def test_a_server_reports_in_the_shape_of_the_api() -> None:
     }
 
 
-def test_unknown_fields_of_a_newer_writer_are_ignored() -> None:
+def test_unknown_fields_are_ignored() -> None:
     read = HostedRecordSet.model_validate({"name": "www", "type": "A", "ttl": 1, "new": True})
     assert read.dump() == {"name": "www", "type": "A", "ttl": 1}

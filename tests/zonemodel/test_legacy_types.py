@@ -1,4 +1,4 @@
-"""Types that hardly any zone holds: their octets are those that BIND makes of the same lines."""
+"""Tests that rare record types parse to the same RDATA as in BIND."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("text", "rdtype", "octets"), CASES)
-def test_record_data_are_read_and_survive_a_file(text: str, rdtype: int, octets: str) -> None:
+def test_legacy_rdata_parses_and_round_trips(text: str, rdtype: int, octets: str) -> None:
     zone = parse_zone_text(f"{HEAD}a {text}\n", None, "zone.txt")
     found = zone.rrsets[-1]
     assert (found.rdtype, [each.hex() for each in found.rdatas]) == (rdtype, [octets])
@@ -53,20 +53,20 @@ def test_record_data_are_read_and_survive_a_file(text: str, rdtype: int, octets:
 
 
 @pytest.mark.parametrize(
-    ("text", "complaint"),
+    ("text", "expected_error"),
     [
-        ("MB", "allowed is the form of MB"),
-        ("MINFO ns", "allowed is the form of MINFO"),
-        ("MB ns x", '"x" is more than the record data hold'),
+        ("MB", "expected MB record data"),
+        ("MINFO ns", "expected MINFO record data"),
+        ("MB ns x", 'unexpected trailing token "x"'),
         ("TA 60485 5 1 2B1", "is not hexadecimal digits"),
-        ("TA 65536 5 1 2B", "65536 is more than 2 octets hold"),
+        ("TA 65536 5 1 2B", "65536 does not fit in 2 octets"),
         ("SINK 1 2 3 !", "is not base64"),
         ("A6 129 ::", "the prefix length 129 is more than 128"),
         ("A6 0 x", "is not an IPv6 address"),
-        ("NXT b TYPE200", "TYPE200 has no bit"),
+        ("NXT b TYPE200", "TYPE200 does not fit in an NXT bitmap"),
         ("RKEY 0 3 FOO AQ==", "RKEY"),
-        ("WKS 10.0.0.1 tcp nowhere", "'nowhere' is no number up to 65535 and no name that is known"),
-        ("WKS 10.0.0.1 256", "'256' is no number up to 255"),
+        ("WKS 10.0.0.1 tcp nowhere", "'nowhere' must be a known name or a number up to 65535"),
+        ("WKS 10.0.0.1 256", "'256' must be a known name or a number up to 255"),
         ("WKS 10.0.0 tcp", "is not an IPv4 address"),
         ("NID 10 1:2:3", "'1:2:3' is not four groups of hexadecimal digits"),
         ("NID 10 1:2:3:", "'1:2:3:' is not four groups of hexadecimal digits"),
@@ -76,7 +76,7 @@ def test_record_data_are_read_and_survive_a_file(text: str, rdtype: int, octets:
         ("SVCB \\# 4 00000001", "SVCB"),
     ],
 )
-def test_what_is_not_of_the_form_is_told(text: str, complaint: str) -> None:
-    with pytest.raises(ZoneFileError, match=r"zone.txt:4: found ") as caught:
+def test_malformed_legacy_rdata_is_rejected(text: str, expected_error: str) -> None:
+    with pytest.raises(ZoneFileError, match=r"zone.txt:4: cannot parse ") as caught:
         parse_zone_text(f"{HEAD}a {text}\n", None, "zone.txt")
-    assert complaint in str(caught.value)
+    assert expected_error in str(caught.value)

@@ -1,4 +1,4 @@
-"""Names: spellings, octets (RFC 1035 sections 2.3.4 and 3.1) and the rules for accepting them."""
+"""Tests for domain name conversion and validation."""
 
 import pytest
 from hypothesis import given
@@ -36,7 +36,7 @@ def test_apex_is_the_domain_itself(domain: str) -> None:
     assert relative_to(Fqdn(domain), Fqdn(domain)) == APEX
 
 
-def test_equal_characters_at_the_end_do_not_make_a_subdomain() -> None:
+def test_relative_to_requires_label_boundary() -> None:
     assert relative_to(Fqdn("notexample.com"), Fqdn("example.com")) is None
     assert relative_to(Fqdn("com"), Fqdn("example.com")) is None
 
@@ -50,7 +50,7 @@ def test_wire_form_has_length_octets_and_ends_in_the_root(name: str) -> None:
 
 
 @given(st.lists(st.binary(min_size=1, max_size=63), max_size=3))
-def test_labels_of_any_octets_survive_the_wire(labels: list[bytes]) -> None:
+def test_binary_labels_round_trip(labels: list[bytes]) -> None:
     assert wire_labels(from_labels(labels)) == labels
 
 
@@ -61,21 +61,21 @@ def test_root_is_one_zero_octet(root: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "complaint"),
+    ("name", "expected_error"),
     [
-        ("a..b", "label of 0 octets, allowed are 1 to 63"),
+        ("a..b", "label of 0 octets; the length must be 1 to 63"),
         (".a", "label of 0 octets"),
-        ("a" * 64, "label of 64 octets, allowed are 1 to 63"),
-        (".".join(["a" * 63] * 4), "takes 257 octets on the wire, allowed are 255"),
+        ("a" * 64, "label of 64 octets; the length must be 1 to 63"),
+        (".".join(["a" * 63] * 4), "is 257 octets in wire format; the maximum is 255"),
         ("ä.example", "ascii"),
     ],
 )
-def test_names_without_a_wire_form_are_refused(name: str, complaint: str) -> None:
-    with pytest.raises(ValueError, match=complaint):
+def test_to_wire_rejects_invalid_names(name: str, expected_error: str) -> None:
+    with pytest.raises(ValueError, match=expected_error):
         to_wire(name)
 
 
-def test_longest_name_fits() -> None:
+def test_to_wire_accepts_maximum_length_name() -> None:
     assert len(to_wire(".".join(["a" * 63] * 3 + ["a" * 61]))) == 255
 
 
@@ -90,28 +90,28 @@ def test_longest_name_fits() -> None:
         ("example.org", "example.com", False),
     ],
 )
-def test_within_counts_whole_labels(name: str, apex: str, expected: bool) -> None:
+def test_is_within_compares_whole_labels(name: str, apex: str, expected: bool) -> None:
     assert is_within(to_wire(name), to_wire(apex)) is expected
 
 
-def test_octets_of_a_label_that_look_like_labels_are_not_within() -> None:
+def test_is_within_ignores_length_bytes_inside_labels() -> None:
     assert not is_within(WireName(b"\x05a\x03com\0"), to_wire("com"))
 
 
 @pytest.mark.parametrize("owner", ["@", "*", "*.app", "www", "a.b.c", "0", "xn--bcher-kva", "a-b", "a" * 63])
-def test_owners_of_every_type(owner: str) -> None:
+def test_valid_owner_names_are_accepted(owner: str) -> None:
     assert validate_owner_name(owner, allow_underscore=False) is None
     assert validate_owner_name(owner, allow_underscore=True) is None
 
 
 @pytest.mark.parametrize("owner", ["_dmarc", "s1._domainkey", "*._domainkey", "_acme-challenge.www"])
-def test_underscores_begin_labels_of_txt_and_cname_only(owner: str) -> None:
+def test_leading_underscore_requires_allow_underscore(owner: str) -> None:
     assert validate_owner_name(owner, allow_underscore=True) is None
     assert validate_owner_name(owner, allow_underscore=False) is not None
 
 
 @pytest.mark.parametrize(
-    ("owner", "complaint"),
+    ("owner", "expected_error"),
     [
         ("", "empty"),
         ("WWW", "lowercase"),
@@ -132,19 +132,19 @@ def test_underscores_begin_labels_of_txt_and_cname_only(owner: str) -> None:
         ("__a", "label '__a'"),
         ("_-a", "label '_-a'"),
         ("bücher", "xn--"),
-        ("a" * 64, "64 octets, allowed are 1 to 63"),
-        (".".join(["a" * 60] * 5), "on the wire, allowed are 255"),
+        ("a" * 64, "64 octets; the length must be 1 to 63"),
+        (".".join(["a" * 60] * 5), "in wire format; the maximum is 255"),
     ],
 )
-def test_owners_that_are_objected_to(owner: str, complaint: str) -> None:
-    assert complaint in str(validate_owner_name(owner, allow_underscore=True))
+def test_invalid_owner_names_are_rejected(owner: str, expected_error: str) -> None:
+    assert expected_error in str(validate_owner_name(owner, allow_underscore=True))
 
 
-def test_domains_have_neither_wildcards_nor_underscores() -> None:
+def test_domain_name_rejects_wildcards_and_underscores() -> None:
     assert validate_domain_name("example.com") is None
     assert validate_domain_name("com") is None
-    for refused in ("*.example.com", "@", "_dmarc.example.com", "example.com.", ""):
-        assert validate_domain_name(refused) is not None
+    for invalid in ("*.example.com", "@", "_dmarc.example.com", "example.com.", ""):
+        assert validate_domain_name(invalid) is not None
 
 
 def test_targets_may_have_underscored_labels() -> None:
@@ -152,16 +152,16 @@ def test_targets_may_have_underscored_labels() -> None:
     assert validate_target_name("*.example.net") is not None
 
 
-def test_length_is_judged_on_the_wire_with_the_domain() -> None:
+def test_name_length_includes_zone_name() -> None:
     owner = ".".join(["a" * 63] * 3)
     assert validate_name_length(OwnerName(owner), Fqdn("b" * 61)) is None
-    complaint = validate_name_length(OwnerName(owner), Fqdn("b" * 62))
-    assert complaint is not None
-    assert "takes 256 octets on the wire, allowed are 255" in complaint
-    assert len(complaint) < 200
+    expected_error = validate_name_length(OwnerName(owner), Fqdn("b" * 62))
+    assert expected_error is not None
+    assert "is 256 octets in wire format; the maximum is 255" in expected_error
+    assert len(expected_error) < 200
 
 
 @given(NAMES)
-def test_accepted_domains_have_a_wire_form(name: str) -> None:
+def test_valid_domain_names_can_be_encoded(name: str) -> None:
     if validate_domain_name(name) is None:
         assert to_wire(name)

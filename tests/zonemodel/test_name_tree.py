@@ -1,4 +1,4 @@
-"""Which owner answers for a name: itself, the wildcard at the closest encloser, or nobody (RFC 4592 section 2.2.1 and 3.3.1)."""
+"""Tests for wildcard matching (RFC 4592 sections 2.2.1 and 3.3.1)."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ RFC_4592 = NameTree.from_owners(["@", "*", "sub.*", "host1", "_ssh._tcp.host1", 
         ("host.subdel", None),
     ],
 )
-def test_the_examples_of_the_rfc(name: str, source: str | None) -> None:
+def test_wildcard_matching_follows_rfc_4592_examples(name: str, source: str | None) -> None:
     assert RFC_4592.matching_owner(name) == source
 
 
-def test_a_zone_without_a_wildcard_makes_up_no_names() -> None:
+def test_missing_name_has_no_match_without_wildcard() -> None:
     tree = NameTree.from_owners(["@", "www", "a.b"])
     assert [tree.matching_owner(each) for each in ("mail", "x.www", "b", "c.b")] == [None, None, "b", None]

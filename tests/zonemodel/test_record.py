@@ -1,4 +1,4 @@
-"""Record bodies and their octets, checked against an independent codec (dnspython's)."""
+"""Tests that compare record encoding with dnspython."""
 
 from ipaddress import IPv4Address, IPv6Address
 
@@ -26,7 +26,7 @@ def from_text(kind: str, text: str) -> bytes:
     return wire
 
 
-def test_codes_are_those_of_the_registry() -> None:
+def test_type_codes_match_iana_registry() -> None:
     assert {each: int(dns.rdatatype.from_text(each)) for each in RecordType} == {each: each.code for each in RecordType}
 
 
@@ -35,49 +35,49 @@ def test_every_type_has_a_body_field() -> None:
 
 
 @given(st.lists(st.ip_addresses(v=4), min_size=1, max_size=5))
-def test_a(addresses: list[IPv4Address]) -> None:
+def test_a_rdata_matches_dnspython(addresses: list[IPv4Address]) -> None:
     body = RecordBodies(a=ABody(addresses=tuple(map(str, addresses))))
     assert encode_bodies(body) == tuple(sorted({from_text("A", str(each)) for each in addresses}))
 
 
 @given(st.lists(st.ip_addresses(v=6), min_size=1, max_size=5))
-def test_aaaa(addresses: list[IPv6Address]) -> None:
+def test_aaaa_rdata_matches_dnspython(addresses: list[IPv6Address]) -> None:
     body = RecordBodies(aaaa=AAAABody(addresses=tuple(map(str, addresses))))
     assert encode_bodies(body) == tuple(sorted({from_text("AAAA", str(each)) for each in addresses}))
 
 
-def test_one_address_in_two_spellings_is_one_record() -> None:
+def test_equivalent_ipv6_addresses_are_deduplicated() -> None:
     body = RecordBodies(aaaa=AAAABody(addresses=("2001:db8::1", "2001:0db8:0:0:0:0:0:1")))
     assert len(encode_bodies(body)) == 1
 
 
 @given(st.text(st.characters(codec="utf-8"), max_size=1200))
-def test_txt_is_split_in_strings_of_255_octets_and_joins_again(text: str) -> None:
+def test_txt_is_split_into_255_octet_strings(text: str) -> None:
     wire = encode_text(text)
     parsed = dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.TXT, wire, 0, len(wire))
-    strings = parsed.strings  # type: ignore[attr-defined]  # of dnspython's TXT class, which the generic type hides
+    strings = parsed.strings  # type: ignore[attr-defined]  # from_wire returns the base class
     assert b"".join(strings) == text.encode()
     assert all(len(each) == 255 for each in strings[:-1])
 
 
 @given(NAMES)
-def test_cname(target: str) -> None:
+def test_cname_rdata_matches_dnspython(target: str) -> None:
     assert encode_bodies(RecordBodies(cname=CNAMEBody(target=target))) == (from_text("CNAME", target + "."),)
 
 
 @given(st.integers(0, 65535), NAMES)
-def test_mx(preference: int, exchange: str) -> None:
+def test_mx_rdata_matches_dnspython(preference: int, exchange: str) -> None:
     body = RecordBodies(mx=MXBody(records=(MXRecord(preference=preference, exchange=exchange),)))
     assert encode_bodies(body) == (from_text("MX", f"{preference} {exchange}."),)
 
 
-def test_null_mx() -> None:
+def test_null_mx_encodes_root_exchange() -> None:
     body = RecordBodies(mx=MXBody(records=(MXRecord(preference=0, exchange="."),)))
     assert encode_bodies(body) == (b"\0\0\0",)
 
 
 @given(st.integers(0, 255), st.from_regex(r"[a-z0-9]{1,15}", fullmatch=True), st.from_regex(r"[ -~]*", fullmatch=True))
-def test_caa(flags: int, tag: str, value: str) -> None:
+def test_caa_rdata_matches_dnspython(flags: int, tag: str, value: str) -> None:
     body = RecordBodies(caa=CAABody(records=(CAARecord(flags=flags, tag=tag, value=value),)))
     (wire,) = encode_bodies(body)
     quoted = value.replace("\\", "\\\\").replace('"', '\\"')
@@ -85,12 +85,12 @@ def test_caa(flags: int, tag: str, value: str) -> None:
 
 
 @given(st.lists(NAMES, min_size=1, max_size=4, unique=True))
-def test_ns(names: list[str]) -> None:
+def test_ns_rdata_matches_dnspython(names: list[str]) -> None:
     body = RecordBodies(ns=NSBody(name_servers=tuple(names)))
     assert encode_bodies(body) == tuple(sorted(from_text("NS", f"{each}.") for each in names))
 
 
-def test_order_in_the_claim_does_not_matter() -> None:
+def test_encoding_is_independent_of_value_order() -> None:
     one = RecordBodies(txt=TXTBody(values=("b", "a", "ab")))
     other = RecordBodies(txt=TXTBody(values=("ab", "b", "a")))
     assert encode_bodies(one) == encode_bodies(other)
@@ -107,12 +107,12 @@ def test_order_in_the_claim_does_not_matter() -> None:
         RecordBodies(caa=CAABody(records=(CAARecord(flags=0, tag="ä", value="x"),))),
     ],
 )
-def test_values_without_a_wire_form_are_refused(bodies: RecordBodies) -> None:
+def test_encode_bodies_rejects_invalid_values(bodies: RecordBodies) -> None:
     with pytest.raises(ValueError, match=r".+"):
         encode_bodies(bodies)
 
 
-def test_numbers_outside_their_field_are_refused_at_the_edge() -> None:
+def test_record_models_reject_out_of_range_values() -> None:
     with pytest.raises(ValidationError):
         MXRecord(preference=65536, exchange="a")
     with pytest.raises(ValidationError):
@@ -121,7 +121,7 @@ def test_numbers_outside_their_field_are_refused_at_the_edge() -> None:
         ABody(addresses=())
 
 
-def test_bodies_cross_the_api_edge_in_camel_case() -> None:
+def test_record_bodies_serialize_to_camel_case() -> None:
     body = RecordBodies.model_validate({"ns": {"nameServers": ["ns1.example.net"]}, "unknown": 1})
     assert body.ns == NSBody(name_servers=("ns1.example.net",))
     assert body.dump() == {"ns": {"nameServers": ["ns1.example.net"]}}

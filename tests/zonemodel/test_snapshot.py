@@ -1,4 +1,4 @@
-"""Snapshots: digests, pages, serials (RFC 1982) and the wire data that a server answers from."""
+"""Tests for hosted zone snapshots: digests, pagination, serials and RRsets."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def a(name: str, *addresses: str, ttl: int = 300) -> HostedRecordSet:
     return HostedRecordSet(name=name, type=RecordType.A, ttl=ttl, a=ABody(addresses=addresses or ("192.0.2.1",)))
 
 
-def many(count: int) -> list[HostedRecordSet]:
+def make_record_sets(count: int) -> list[HostedRecordSet]:
     return [a(f"h{index}", f"10.0.{index // 256}.{index % 256}") for index in range(count)]
 
 
@@ -86,13 +86,13 @@ def inline(*record_sets: HostedRecordSet, servers: tuple[NameServer, ...] = SERV
 def by_key(snapshot: Snapshot) -> dict[tuple[WireName, int], RRset]:
     found = list(rrsets(snapshot))
     keyed = {(each.owner, each.rdtype): each for each in found}
-    assert len(keyed) == len(found), "a set appears once"
+    assert len(keyed) == len(found), "duplicate RRset"
     return keyed
 
 
 @given(st.randoms(use_true_random=False))
 def test_digest_of_record_sets_does_not_depend_on_their_order(rng: random.Random) -> None:
-    record_sets = many(20)
+    record_sets = make_record_sets(20)
     shuffled = rng.sample(record_sets, len(record_sets))
     assert record_sets_digest(shuffled) == record_sets_digest(record_sets)
 
@@ -108,7 +108,7 @@ def test_digest_of_record_sets_covers_name_type_ttl_and_value() -> None:
     assert len({record_sets_digest([each]) for each in variants}) == len(variants)
 
 
-def test_digest_of_a_snapshot_covers_its_head_and_not_the_order_of_lists() -> None:
+def test_snapshot_digest_covers_settings_and_ignores_list_order() -> None:
     base = snapshot_digest(DOMAIN, SOA_VALUES, SERVERS, Transfer(), ["a", "b"])
     assert base == snapshot_digest(DOMAIN, SOA_VALUES, SERVERS[::-1], Transfer(), ["b", "a"])
     others = {
@@ -122,8 +122,8 @@ def test_digest_of_a_snapshot_covers_its_head_and_not_the_order_of_lists() -> No
     assert base not in others
 
 
-def test_digest_survives_the_api() -> None:
-    manifest, pages = paged(many(50), 2)
+def test_digest_is_stable_across_json_round_trip() -> None:
+    manifest, pages = paged(make_record_sets(50), 2)
     sent = orjson.loads(orjson.dumps(manifest.dump()))
     received = {name: Page.model_validate(orjson.loads(orjson.dumps(page.dump()))) for name, page in pages.items()}
     snapshot = assemble(HostedZoneSpec.model_validate(sent), received)
@@ -132,22 +132,22 @@ def test_digest_survives_the_api() -> None:
 
 
 @given(st.integers(0, 400), st.sampled_from([1, 2, 4, 8]))
-def test_spread_keeps_every_record_set_once(count: int, page_count: int) -> None:
-    record_sets = many(count)
+def test_paginate_includes_each_record_set_once(count: int, page_count: int) -> None:
+    record_sets = make_record_sets(count)
     pages = paginate(record_sets, page_count)
     assert len(pages) <= page_count
     assert all(pages)
     assert sorted(each.name for page in pages for each in page) == sorted(each.name for each in record_sets)
 
 
-def test_spread_keeps_the_types_of_an_owner_together() -> None:
+def test_paginate_keeps_record_sets_of_one_name_together() -> None:
     texts = [HostedRecordSet(name=f"h{i}", type=RecordType.TXT, ttl=1, txt=TXTBody(values=("x",))) for i in range(100)]
-    owners = [{each.name for each in page} for page in paginate(many(100) + texts, 8)]
+    owners = [{each.name for each in page} for page in paginate(make_record_sets(100) + texts, 8)]
     assert sum(map(len, owners)) == 100
 
 
-def test_spread_is_even_and_an_edit_touches_one_page() -> None:
-    record_sets = many(4000)
+def test_pages_are_balanced_and_one_edit_changes_one_page() -> None:
+    record_sets = make_record_sets(4000)
     before = paginate(record_sets, 16)
     assert max(map(len, before)) < 2 * min(map(len, before))
     after = paginate([*record_sets[:-1], a(record_sets[-1].name, "203.0.113.9")], 16)
@@ -159,38 +159,40 @@ def test_page_count_is_a_power_of_two_and_keeps_pages_within_bounds(size: int, c
     count = page_count_for(size, current)
     assert count == 0 or count & (count - 1) == 0
     assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * PAGE_TARGET_BYTES
-    assert page_count_for(size, count) == count, "the same size again changes nothing"
+    assert page_count_for(size, count) == count, "page count must be stable"
 
 
 @pytest.mark.parametrize("count", [1, 2, 4, 8, 64])
-def test_page_count_does_not_flutter_at_a_boundary(count: int) -> None:
+def test_page_count_is_stable_near_size_boundary(count: int) -> None:
     boundary = count * PAGE_TARGET_BYTES
     assert page_count_for(boundary + 1, count) == count
     assert page_count_for(boundary - 1, 2 * count) == 2 * count
     assert page_count_for(MAX_INLINE_BYTES + 1, 0) == page_count_for(MAX_INLINE_BYTES - 1, 1) == 1
 
 
-def test_assemble_puts_inline_and_paged_zones_together_alike() -> None:
-    record_sets = many(30)
+def test_inline_and_paged_zones_have_same_rrsets() -> None:
+    record_sets = make_record_sets(30)
     manifest, pages = paged(record_sets, 4)
     snapshot = assemble(manifest, pages)
     assert isinstance(snapshot, Snapshot)
     assert by_key(snapshot).keys() == by_key(inline(*record_sets)).keys()
 
 
-def test_assemble_names_the_pages_that_are_missing() -> None:
-    manifest, pages = paged(many(100), 4)
+def test_assemble_reports_missing_pages() -> None:
+    manifest, pages = paged(make_record_sets(100), 4)
     absent = [ref.name for ref in manifest.pages[1:3]]
     assert assemble(manifest, {name: page for name, page in pages.items() if name not in absent}) == MissingPages(
         tuple(absent)
     )
 
 
-def test_assemble_refuses_a_page_that_is_not_what_its_digest_says() -> None:
-    manifest, pages = paged(many(100), 4)
+def test_assemble_rejects_page_digest_mismatch() -> None:
+    manifest, pages = paged(make_record_sets(100), 4)
     name = manifest.pages[0].name
     pages[name] = pages[name].model_copy(update={"record_sets": pages[name].record_sets[1:]})
-    with pytest.raises(SnapshotError, match=f"page {name} has the digest sha256:.*, the manifest names sha256:"):
+    with pytest.raises(
+        SnapshotError, match=f"page {name} has the digest sha256:.*, but the manifest specifies sha256:"
+    ):
         assemble(manifest, pages)
 
 
@@ -205,27 +207,29 @@ def test_assemble_refuses_a_page_that_is_not_what_its_digest_says() -> None:
         {"pages": ()},
     ],
 )
-def test_assemble_refuses_a_manifest_that_is_not_what_its_digest_says(change: dict[str, object]) -> None:
-    manifest, pages = paged(many(10), 2)
-    with pytest.raises(SnapshotError, match=r"the snapshot has the digest sha256:\w+, the manifest names sha256:"):
+def test_assemble_rejects_manifest_digest_mismatch(change: dict[str, object]) -> None:
+    manifest, pages = paged(make_record_sets(10), 2)
+    with pytest.raises(
+        SnapshotError, match=r"the snapshot has the digest sha256:\w+, but the manifest specifies sha256:"
+    ):
         assemble(manifest.model_copy(update=change), pages)
 
 
 @pytest.mark.parametrize("field", ["domain_name", "soa", "serial", "digest"])
-def test_assemble_refuses_a_manifest_that_lacks_a_field(field: str) -> None:
-    manifest, pages = paged(many(10), 2)
+def test_assemble_rejects_incomplete_manifest(field: str) -> None:
+    manifest, pages = paged(make_record_sets(10), 2)
     with pytest.raises(SnapshotError, match="a manifest needs"):
         assemble(manifest.model_copy(update={field: None}), pages)
 
 
-def test_the_serial_is_no_part_of_the_digest() -> None:
-    manifest, pages = paged(many(10), 2)
+def test_digest_excludes_serial() -> None:
+    manifest, pages = paged(make_record_sets(10), 2)
     snapshot = assemble(manifest.model_copy(update={"serial": 99}), pages)
     assert isinstance(snapshot, Snapshot)
     assert snapshot.serial == 99
 
 
-def test_apex_sets_are_made_from_the_head() -> None:
+def test_soa_and_apex_ns_are_generated_from_manifest() -> None:
     found = by_key(inline())
     apex = to_wire(DOMAIN)
     soa = found[apex, SOA_CODE]
@@ -236,14 +240,14 @@ def test_apex_sets_are_made_from_the_head() -> None:
     assert set(found[apex, RecordType.NS.code].rdatas) == {to_wire("ns1.example.com"), to_wire("ns2.example.net")}
 
 
-def test_name_servers_inside_the_zone_get_their_addresses() -> None:
+def test_in_zone_name_servers_get_address_records() -> None:
     found = by_key(inline())
     assert found[to_wire("ns1.example.com"), RecordType.A.code].rdatas == (bytes([192, 0, 2, 53]),)
     assert (to_wire("ns1.example.com"), RecordType.AAAA.code) in found
     assert not any(owner == to_wire("ns2.example.net") for owner, _ in found)
 
 
-def test_a_record_set_takes_the_place_of_a_synthesised_address_set() -> None:
+def test_record_set_overrides_generated_address_records() -> None:
     found = by_key(inline(a("ns1", "198.51.100.1", ttl=5)))
     assert found[to_wire("ns1.example.com"), RecordType.A.code] == RRset(
         to_wire("ns1.example.com"), RecordType.A.code, 5, (bytes([198, 51, 100, 1]),)
@@ -251,19 +255,19 @@ def test_a_record_set_takes_the_place_of_a_synthesised_address_set() -> None:
     assert (to_wire("ns1.example.com"), RecordType.AAAA.code) in found
 
 
-def test_a_name_server_at_the_apex_gets_its_addresses_there() -> None:
+def test_name_server_at_apex_gets_address_records() -> None:
     found = by_key(inline(servers=(NameServer(name="example.com", addresses=("192.0.2.9",)),)))
     assert found[to_wire(DOMAIN), RecordType.A.code].rdatas == (bytes([192, 0, 2, 9]),)
 
 
-def test_a_body_of_another_type_is_refused() -> None:
+def test_to_rrset_rejects_body_of_wrong_type() -> None:
     wrong = HostedRecordSet(name="www", type=RecordType.A, ttl=1, txt=TXTBody(values=("x",)))
-    with pytest.raises(ValueError, match="www A has the bodies txt, allowed is a alone"):
+    with pytest.raises(ValueError, match="www A must set only the field a, got txt"):
         to_rrset(wrong, DOMAIN)
     both = a("www").model_copy(update={"aaaa": AAAABody(addresses=("2001:db8::1",))})
-    with pytest.raises(ValueError, match="www A has the bodies a, aaaa, allowed is a alone"):
+    with pytest.raises(ValueError, match="www A must set only the field a, got a, aaaa"):
         to_rrset(both, DOMAIN)
-    with pytest.raises(ValueError, match="has the bodies none, allowed is cname alone"):
+    with pytest.raises(ValueError, match="must set only the field cname, got none"):
         to_rrset(HostedRecordSet(name="www", type=RecordType.CNAME, ttl=1), DOMAIN)
 
 
@@ -294,10 +298,10 @@ def test_the_next_serial_is_always_newer(previous: int, now_s: int) -> None:
         (0, 2**31, 1),
     ],
 )
-def test_serials_follow_the_clock_and_never_go_back(previous: int | None, now_s: int, expected: int) -> None:
+def test_serial_uses_unix_time_and_always_increases(previous: int | None, now_s: int, expected: int) -> None:
     assert next_serial(previous, now_s) == expected
 
 
-def test_page_names_tell_zone_and_content() -> None:
+def test_page_name_contains_zone_and_digest_prefix() -> None:
     digest = record_sets_digest([a("www")])
     assert page_name("example-com", digest) == "example-com." + digest[7:23]

@@ -1,4 +1,4 @@
-"""Master files: the grammar of RFC 1035 section 5, what makes a zone, and the way back to text."""
+"""Tests for master file parsing and formatting."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def found(body: str, owner: str, rdtype: int) -> RRset:
     return sets_of(parse(body))[to_wire(owner), rdtype]
 
 
-def refusal(text: str, origin: str | None = None) -> ZoneFileError:
+def parse_error(text: str, origin: str | None = None) -> ZoneFileError:
     with pytest.raises(ZoneFileError) as caught:
         parse_zone_text(text, origin, "zone.txt")
     assert str(caught.value) == f"zone.txt:{caught.value.line}: {caught.value.message}"
@@ -44,7 +44,7 @@ def refusal(text: str, origin: str | None = None) -> ZoneFileError:
 # Grammar
 
 
-def test_owners_are_inherited_completed_and_lowercased() -> None:
+def test_owner_names_are_inherited_qualified_and_lowercased() -> None:
     zone = parse("WWW A 192.0.2.1\n    AAAA 2001:db8::1\nsub.Example.COM. A 192.0.2.2\n@ A 192.0.2.3\n")
     assert {(owner, rdtype) for owner, rdtype in sets_of(zone) if rdtype != SOA} == {
         (to_wire("www.example.com"), A),
@@ -55,11 +55,11 @@ def test_owners_are_inherited_completed_and_lowercased() -> None:
 
 
 @pytest.mark.parametrize("prefix", ["300 IN", "IN 300", "300", "5m IN", "IN 5M", "300 CLASS1"])
-def test_ttl_and_class_come_in_either_order_or_not_at_all(prefix: str) -> None:
+def test_ttl_and_optional_class_are_accepted_in_either_order(prefix: str) -> None:
     assert found(f"www {prefix} A 192.0.2.1", "www.example.com", A).ttl_s == 300
 
 
-def test_an_absent_ttl_is_the_default_then_the_last_stated_then_the_soa_minimum() -> None:
+def test_ttl_defaults_to_directive_then_previous_record_then_soa_minimum() -> None:
     assert found("a 7 A 192.0.2.1\nb A 192.0.2.1", "b.example.com", A).ttl_s == 60
     no_default = (
         "$ORIGIN example.com.\n@ 9 SOA ns hostmaster 1 2 3 4 5\na A 192.0.2.1\nb 7 A 192.0.2.1\nc A 192.0.2.1\n"
@@ -70,13 +70,13 @@ def test_an_absent_ttl_is_the_default_then_the_last_stated_then_the_soa_minimum(
     assert {each.ttl_s for each in parse_zone_text(nothing_stated, None, "zone.txt").rrsets} == {5}
 
 
-def test_a_default_ttl_holds_from_its_line_on() -> None:
+def test_ttl_directive_applies_to_following_records() -> None:
     zone = sets_of(parse("a A 192.0.2.1\n$TTL 1h30m\nb A 192.0.2.1"))
     assert zone[to_wire("a.example.com"), A].ttl_s == 60
     assert zone[to_wire("b.example.com"), A].ttl_s == 5400
 
 
-def test_parentheses_comments_quotes_and_escapes() -> None:
+def test_parser_handles_parentheses_comments_quotes_and_escapes() -> None:
     body = 'www ( ; comment\n  TXT "a;b" (\n "c d" ) \\"e ) ; end\nx\\.y TXT "\\226\\\\" ; one label\n'
     assert found(body, "www.example.com", TXT).rdatas == (b'\x03a;b\x03c d\x02"e',)
     owner = from_labels([b"x.y", b"example", b"com"])
@@ -84,28 +84,28 @@ def test_parentheses_comments_quotes_and_escapes() -> None:
 
 
 @pytest.mark.parametrize("ending", ["\n", "\r\n", "\r"])
-def test_line_endings_of_every_system(ending: str) -> None:
+def test_line_numbers_are_correct_for_all_line_endings(ending: str) -> None:
     text = (HEAD + "www A 192.0.2.1\n\nbad A x\n").replace("\n", ending)
-    assert refusal(text).line == 6
+    assert parse_error(text).line == 6
 
 
-def test_origin_changes_names_after_it_on_both_sides() -> None:
+def test_origin_directive_applies_to_owners_and_rdata() -> None:
     body = "$ORIGIN sub\n@ NS ns1\n$ORIGIN example.com.\nwww CNAME @\n"
     assert found(body, "sub.example.com", NS).rdatas == (to_wire("ns1.sub.example.com"),)
     assert found(body, "www.example.com", CNAME).rdatas == (to_wire("example.com"),)
 
 
-def test_types_without_a_form_of_their_own() -> None:
+def test_generic_rdata_syntax_is_accepted() -> None:
     assert found("www TYPE65280 \\# 4 0A00 0001", "www.example.com", 65280).rdatas == (b"\x0a\0\0\x01",)
     assert found("www TYPE65280 \\# 0", "www.example.com", 65280).rdatas == (b"",)
     assert found("www A \\# 4 C0000201", "www.example.com", A).rdatas == (b"\xc0\0\x02\x01",)
 
 
-def test_record_data_are_uncompressed_and_keep_their_spelling() -> None:
+def test_rdata_is_uncompressed_and_preserves_case() -> None:
     assert found("www MX 10 Mail", "www.example.com", MX).rdatas == (b"\0\x0a" + to_wire("Mail.example.com"),)
 
 
-def test_a_byte_order_mark_is_no_part_of_the_first_name(tmp_path: Path) -> None:
+def test_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     (tmp_path / "zone").write_text("\ufeff" + HEAD)
     assert read_zone_file(tmp_path / "zone", None).origin == to_wire("example.com")
 
@@ -113,47 +113,47 @@ def test_a_byte_order_mark_is_no_part_of_the_first_name(tmp_path: Path) -> None:
 # Origin
 
 
-def test_the_origin_is_the_soa_owner_however_names_are_completed() -> None:
+def test_zone_origin_is_taken_from_soa_owner() -> None:
     text = "$ORIGIN com.\n$TTL 1\nexample SOA ns.example h 1 2 3 4 5\nwww.example A 192.0.2.1\n"
     zone = parse_zone_text(text, None, "zone.txt")
     assert zone.origin == to_wire("example.com")
     assert (to_wire("www.example.com"), A) in sets_of(zone)
 
 
-def test_the_origin_argument_completes_names_and_says_where_the_soa_stands() -> None:
+def test_origin_argument_qualifies_names_and_must_match_soa() -> None:
     text = "$TTL 1\n@ SOA ns h 1 2 3 4 5\nwww A 192.0.2.1\n"
     for origin in ("example.com", "example.com.", "EXAMPLE.com"):
         assert (to_wire("www.example.com"), A) in sets_of(parse_zone_text(text, origin, "zone.txt"))
-    error = refusal(HEAD, "example.org")
+    error = parse_error(HEAD, "example.org")
     assert (error.line, error.message) == (
         3,
-        "found the SOA record at example.com., allowed is the origin given: example.org.",
+        "the SOA record must be at the origin example.org., got example.com.",
     )
 
 
-def test_a_bad_origin_argument_is_refused() -> None:
+def test_invalid_origin_argument_is_rejected() -> None:
     for origin, why in (("a..b", "label is empty"), ("bücher.example", "xn--"), ("a" * 64, "63 octets")):
-        message = refusal(HEAD, origin).message
-        assert f"found the origin {origin!r}" in message
+        message = parse_error(HEAD, origin).message
+        assert f"invalid origin {origin!r}" in message
         assert why in message
-        assert "allowed is a domain name" in message
+        assert "expected a domain name" in message
 
 
-def test_the_root_is_a_zone() -> None:
+def test_root_zone_is_supported() -> None:
     zone = parse_zone_text(". 1 SOA a. b. 1 2 3 4 5\ncom. NS ns.com.\n", None, "zone.txt")
     assert zone.origin == b"\0"
     assert sets_of(zone)[to_wire("com"), NS].rdatas == (to_wire("ns.com"),)
 
 
-def test_names_are_not_guessed_without_an_origin() -> None:
-    assert "no origin is known" in refusal("www A 192.0.2.1\n").message
-    assert "no origin is known" in refusal("www.example.com. 5 MX 1 mail\n").message
+def test_relative_name_requires_origin() -> None:
+    assert "no origin is known" in parse_error("www A 192.0.2.1\n").message
+    assert "no origin is known" in parse_error("www.example.com. 5 MX 1 mail\n").message
 
 
 # Include
 
 
-def test_included_files_are_found_beside_the_file_that_names_them(tmp_path: Path) -> None:
+def test_include_path_is_relative_to_including_file(tmp_path: Path) -> None:
     (tmp_path / "sub").mkdir()
     (tmp_path / "zone").write_text(HEAD + "$INCLUDE sub/one sub\nwww A 192.0.2.1\n    TXT after\n")
     (tmp_path / "sub" / "one").write_text("@ A 192.0.2.2\n$INCLUDE two\n")
@@ -164,7 +164,7 @@ def test_included_files_are_found_beside_the_file_that_names_them(tmp_path: Path
     assert (to_wire("www.example.com"), TXT) in zone
 
 
-def test_errors_in_an_included_file_name_that_file(tmp_path: Path) -> None:
+def test_error_in_included_file_reports_that_file(tmp_path: Path) -> None:
     (tmp_path / "zone").write_text(HEAD + "$INCLUDE one\n")
     (tmp_path / "one").write_text("\nwww A x\n")
     with pytest.raises(ZoneFileError) as caught:
@@ -172,89 +172,89 @@ def test_errors_in_an_included_file_name_that_file(tmp_path: Path) -> None:
     assert (caught.value.file, caught.value.line) == (str(tmp_path / "one"), 2)
 
 
-def test_a_missing_include_is_an_error_of_the_line_that_names_it(tmp_path: Path) -> None:
+def test_missing_include_reports_directive_line(tmp_path: Path) -> None:
     (tmp_path / "zone").write_text(HEAD + "$INCLUDE nowhere\n")
     with pytest.raises(ZoneFileError, match=r"zone:4: cannot read .*nowhere: No such file"):
         read_zone_file(tmp_path / "zone", None)
 
 
-def test_files_that_include_themselves_end_in_an_error(tmp_path: Path) -> None:
+def test_recursive_include_hits_depth_limit(tmp_path: Path) -> None:
     (tmp_path / "zone").write_text(HEAD)
     (tmp_path / "loop").write_text("$INCLUDE loop\n")
     (tmp_path / "zone").write_text(HEAD + "$INCLUDE loop\n")
-    with pytest.raises(ZoneFileError, match=r"found \$INCLUDE at depth 9, allowed are 8"):
+    with pytest.raises(ZoneFileError, match=r"\$INCLUDE is nested more than 8 levels deep"):
         read_zone_file(tmp_path / "zone", None)
 
 
-# What makes a zone
+# Zone validation
 
 
-def test_duplicates_are_one_record_whatever_the_case_of_their_names() -> None:
+def test_duplicate_detection_ignores_case_of_names() -> None:
     assert found("a NS ns.Example.net.\nA NS NS.example.NET.", "a.example.com", NS).rdatas == (
         to_wire("ns.Example.net"),
     )
     assert len(found("a TXT x\na TXT X", "a.example.com", TXT).rdatas) == 2
 
 
-def test_differing_ttls_of_a_set_become_the_lowest_and_are_reported() -> None:
+def test_conflicting_ttls_use_minimum_with_warning() -> None:
     zone = parse("a 7 A 192.0.2.1\na 5 A 192.0.2.2\na 6 A 192.0.2.3\n")
     assert sets_of(zone)[to_wire("a.example.com"), A].ttl_s == 5
     assert zone.warnings == (
-        "zone.txt:5: a.example.com. A has the TTLs 7 and 5, taking 5 (RFC 2181 section 5.2)",
-        "zone.txt:6: a.example.com. A has the TTLs 5 and 6, taking 5 (RFC 2181 section 5.2)",
+        "zone.txt:5: a.example.com. A has the TTLs 7 and 5; using 5 (RFC 2181 section 5.2)",
+        "zone.txt:6: a.example.com. A has the TTLs 5 and 6; using 5 (RFC 2181 section 5.2)",
     )
     assert parse("a 7 A 192.0.2.1\na 7 A 192.0.2.2").warnings == ()
 
 
-def test_what_lies_outside_is_left_out_and_reported() -> None:
+def test_out_of_zone_records_are_skipped_with_warning() -> None:
     zone = parse("a A 192.0.2.1\nwww.example.org. A 192.0.2.1\ncom. NS a\nnotexample.com. TXT x\n")
     assert {owner for owner, _ in sets_of(zone)} == {to_wire("example.com"), to_wire("a.example.com")}
-    what = "left out www.example.org. and 2 more record sets, outside the zone example.com."
+    what = "skipped www.example.org. and 2 more record sets, outside the zone example.com."
     assert (zone.skipped, zone.warnings) == (3, (f"zone.txt:5: {what} (RFC 1035 section 5.2)",))
     assert parse("a A 192.0.2.1").skipped == 0
 
 
-def test_signatures_have_the_ttls_of_what_they_cover() -> None:
+def test_differing_rrsig_ttls_cause_no_warning() -> None:
     rrsig = "RRSIG {} 8 2 1 20300101000000 20290101000000 1 example.com. AQID"
     zone = parse(f"a 7 {rrsig.format('A')}\na 5 {rrsig.format('TXT')}\n")
     assert zone.warnings == ()
 
 
-def test_a_transfer_that_repeats_its_soa_is_a_zone() -> None:
+def test_repeated_identical_soa_is_accepted() -> None:
     soa = HEAD.splitlines()[2]
     assert len(found(soa, "example.com", SOA).rdatas) == 1
 
 
-REFUSALS = [
-    ("", 1, "no SOA record up to the end, exactly one is needed"),
-    ("www.example.com. 5 A 192.0.2.1\n", 2, "no SOA record up to the end"),
+INVALID_ZONES = [
+    ("", 1, "no SOA record; exactly one is required"),
+    ("www.example.com. 5 A 192.0.2.1\n", 2, "no SOA record"),
     (
         HEAD + "@ SOA ns hostmaster 2 2 3 4 5",
         4,
-        "second SOA record at example.com., allowed is one; the first is at zone",
+        "second SOA record at example.com. is not allowed; the first is at zone",
     ),
-    (HEAD + "a SOA ns hostmaster 2 2 3 4 5", 4, "second SOA record at a.example.com., allowed is one"),
-    (HEAD + "a CNAME b\n\na CNAME c", 6, "second CNAME record at a.example.com., allowed is one; the first is at zone"),
-    (HEAD + "a A 192.0.2", 4, "'a A 192.0.2' (text input is malformed), allowed is one IPv4 address such as 192.0.2.1"),
-    (HEAD + "a A 192.0.2.1 x", 4, '("x" is more than the record data hold), allowed is one IPv4'),
-    (HEAD + "a A", 4, "allowed is one IPv4"),
-    (HEAD + "a", 4, "no record type in 'a', allowed is [TTL] [IN] TYPE DATA"),
-    (HEAD + "a CH TXT x", 4, "found the class CH, allowed is IN"),
-    (HEAD + "a IN IN A 192.0.2.1", 4, "found the record type 'IN'"),
-    (HEAD + "a FOO x", 4, "found the record type 'FOO', allowed is a type mnemonic such as A or TXT, or TYPE"),
-    (HEAD + "a AXFR x", 4, "stands only in queries and messages"),
-    (HEAD + "a TYPE0 \\# 0", 4, "stands only in queries and messages"),
-    (HEAD + "a 2147483648 A 192.0.2.1", 4, "found the TTL 2147483648, allowed are 0 to 2147483647 seconds"),
-    (HEAD + "a 1x A 192.0.2.1", 4, "found the TTL '1x', allowed are 0 to 2147483647 seconds, or such as 1h30m"),
-    (HEAD + "$TTL x", 4, "found the TTL 'x'"),
-    (HEAD + "$TTL", 4, "found the TTL"),
+    (HEAD + "a SOA ns hostmaster 2 2 3 4 5", 4, "second SOA record at a.example.com. is not allowed"),
+    (HEAD + "a CNAME b\n\na CNAME c", 6, "second CNAME record at a.example.com. is not allowed; the first is at zone"),
+    (HEAD + "a A 192.0.2", 4, "'a A 192.0.2' (text input is malformed); expected one IPv4 address such as 192.0.2.1"),
+    (HEAD + "a A 192.0.2.1 x", 4, '(unexpected trailing token "x"); expected one IPv4'),
+    (HEAD + "a A", 4, "expected one IPv4"),
+    (HEAD + "a", 4, "no record type in 'a'; expected [TTL] [IN] TYPE DATA"),
+    (HEAD + "a CH TXT x", 4, "class must be IN, got CH"),
+    (HEAD + "a IN IN A 192.0.2.1", 4, "unknown record type 'IN'"),
+    (HEAD + "a FOO x", 4, "unknown record type 'FOO'; expected a type mnemonic such as A or TXT, or TYPE"),
+    (HEAD + "a AXFR x", 4, "cannot appear in a zone"),
+    (HEAD + "a TYPE0 \\# 0", 4, "cannot appear in a zone"),
+    (HEAD + "a 2147483648 A 192.0.2.1", 4, "invalid TTL 2147483648; expected 0 to 2147483647 seconds"),
+    (HEAD + "a 1x A 192.0.2.1", 4, "invalid TTL '1x'; expected 0 to 2147483647 seconds, or a duration such as 1h30m"),
+    (HEAD + "$TTL x", 4, "invalid TTL 'x'"),
+    (HEAD + "$TTL", 4, "invalid TTL"),
     (HEAD + "$ORIGIN", 4, "$ORIGIN NAME"),
     (
         HEAD + "$DATE",
         4,
-        "directive $DATE, allowed are $ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GENERATE",
+        "directive $DATE; expected one of $ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GENERATE",
     ),
-    (HEAD + "$INCLUDE other", 4, "$INCLUDE other, allowed only in a master file on disk"),
+    (HEAD + "$INCLUDE other", 4, "$INCLUDE other is allowed only in a master file on disk"),
     (HEAD + "   A 192.0.2.1\n" + "(", 5, "unbalanced parentheses"),
     (HEAD + 'a TXT "x\ny"', 4, "newline in quoted string"),
     (HEAD + "a TXT " + "x" * 256, 4, "strings of at most 255 octets each"),
@@ -262,36 +262,36 @@ REFUSALS = [
     (HEAD + "a..b A 192.0.2.1", 4, "label is empty"),
     (HEAD + "bücher A 192.0.2.1", 4, "write it in its xn-- form"),
     (HEAD + "a MX 10 bücher", 4, "write it in its xn-- form"),
-    (HEAD + "a TYPE99 \\# 3 0102", 4, "found 'a TYPE99"),
-    (HEAD + "a MX 65536 b", 4, "allowed is a preference from 0 to 65535 and a domain name"),
+    (HEAD + "a TYPE99 \\# 3 0102", 4, "cannot parse 'a TYPE99"),
+    (HEAD + "a MX 65536 b", 4, "expected a preference from 0 to 65535 and a domain name"),
     (" A 192.0.2.1", 1, "the first record has no owner"),
-    ("a.example. A 192.0.2.1", 1, "found no TTL in 'a.example. A 192.0.2.1' and nothing says one"),
+    ("a.example. A 192.0.2.1", 1, "no TTL in 'a.example. A 192.0.2.1' and no default"),
 ]
 
 
-@pytest.mark.parametrize(("text", "line", "message"), REFUSALS, ids=[message for _, _, message in REFUSALS])
-def test_refusals_say_where_what_was_found_and_what_is_allowed(text: str, line: int, message: str) -> None:
-    error = refusal(text)
+@pytest.mark.parametrize(("text", "line", "message"), INVALID_ZONES, ids=[message for _, _, message in INVALID_ZONES])
+def test_invalid_zone_reports_line_and_cause(text: str, line: int, message: str) -> None:
+    error = parse_error(text)
     assert error.line == line
     assert message in error.message
     assert len(error.message) < 400
 
 
-def test_files_that_cannot_be_read_are_named(tmp_path: Path) -> None:
+def test_unreadable_file_raises_zone_file_error(tmp_path: Path) -> None:
     with pytest.raises(ZoneFileError, match=r"cannot read .*: No such file or directory"):
         read_zone_file(tmp_path / "absent", None)
     with pytest.raises(ZoneFileError, match=r"cannot read .*: Is a directory"):
         read_zone_file(tmp_path, None)
 
 
-def test_octets_that_are_no_text_are_refused_with_the_escape_to_write(tmp_path: Path) -> None:
+def test_invalid_utf8_error_suggests_escape(tmp_path: Path) -> None:
     (tmp_path / "zone").write_bytes(HEAD.encode() + b"a TXT caf\xe9\n")
-    with pytest.raises(ZoneFileError, match=r"zone:4: found the octet 0xe9, which is not UTF-8; write it as \\233"):
+    with pytest.raises(ZoneFileError, match=r"zone:4: the octet 0xe9 is not UTF-8; write it as \\233"):
         read_zone_file(tmp_path / "zone", None)
 
 
 @given(st.text(st.sampled_from('a1 \t\n();"\\@.$AINTXSOC#')))
-def test_a_text_is_a_zone_or_a_refusal_and_nothing_else(body: str) -> None:
+def test_arbitrary_input_raises_only_zone_file_error(body: str) -> None:
     try:
         zone = parse(body)
     except ZoneFileError:
@@ -299,7 +299,7 @@ def test_a_text_is_a_zone_or_a_refusal_and_nothing_else(body: str) -> None:
     assert sum(each.rdtype == SOA for each in zone.rrsets) == 1
 
 
-# The way back
+# Formatting
 
 LABEL = st.one_of(
     st.binary(min_size=1, max_size=20),
@@ -334,7 +334,7 @@ SETS = st.builds(
 
 @settings(max_examples=effort(50, full=200))
 @given(st.lists(SETS, max_size=8, unique_by=lambda each: (each.owner, each.rdtype)))
-def test_a_zone_survives_its_text(sets: list[RRset]) -> None:
+def test_zone_round_trips_through_text(sets: list[RRset]) -> None:
     soa = next(each for each in parse("").rrsets if each.rdtype == SOA)
     zone = ZoneData(to_wire("example.com"), (soa, *sets))
     text = format_zone_file(zone)
@@ -344,7 +344,7 @@ def test_a_zone_survives_its_text(sets: list[RRset]) -> None:
     assert format_zone_file(again) == text
 
 
-def test_the_text_is_sorted_readable_and_the_same_for_the_same_sets() -> None:
+def test_formatted_zone_is_sorted_and_deterministic() -> None:
     mx = RecordBodies(
         mx=MXBody(records=(MXRecord(preference=20, exchange="b.example"), MXRecord(preference=3, exchange="a")))
     )
@@ -369,9 +369,9 @@ a.www 60 IN TXT "x y"
         assert format_zone_file(ZoneData(to_wire("example.com"), tuple(order))) == expected
 
 
-def test_octets_that_no_text_can_carry_are_refused() -> None:
+def test_format_rejects_malformed_rdata() -> None:
     broken = RRset(to_wire("example.com"), A, 1, (b"\x01\x02",))
-    with pytest.raises(ValueError, match="the octets 0102 are no A record data"):
+    with pytest.raises(ValueError, match="invalid A record data 0102"):
         format_zone_file(ZoneData(to_wire("example.com"), (broken,)))
 
 
@@ -397,7 +397,7 @@ SAMPLES = [
 
 
 @pytest.mark.parametrize("sample", SAMPLES, ids=[each.split()[0] for each in SAMPLES])
-def test_records_of_any_type_survive_the_text(sample: str) -> None:
+def test_sample_record_types_round_trip(sample: str) -> None:
     zone = parse(f"www {sample}\n")
     rdtype = int(dns.rdatatype.from_text(sample.split()[0]))
     assert (to_wire("www.example.com"), rdtype) in sets_of(zone)
@@ -406,8 +406,8 @@ def test_records_of_any_type_survive_the_text(sample: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA names no folder of zones")
-def test_real_zones_survive_the_text() -> None:
+@pytest.mark.skipif("DNS_API_DATA" not in os.environ, reason="DNS_API_DATA is not set")
+def test_real_zones_round_trip() -> None:
     paths = sorted((Path(os.environ["DNS_API_DATA"]) / "zones").glob("*.zone"))
     assert paths
     for path in paths:

@@ -36,12 +36,12 @@ from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 
 MAX_TTL_S: Final = 2**31 - 1
 EXPECTED_OWNER: Final = (
-    'a name relative to the zone: "@" for the apex, "*", "*.rel" or "rel" in lowercase ASCII without a trailing dot'
+    'a name relative to the zone ("www", "*.apps", or "@" for the apex) in lowercase ASCII without a trailing dot'
 )
 
 
 class RecordType(StrEnum):
-    """The types that have a body, spelled as in master files; `code` is the IANA RR TYPE number."""
+    """The record types that a RecordSet supports."""
 
     A = "A"
     AAAA = "AAAA"
@@ -83,16 +83,16 @@ class RecordType(StrEnum):
 
 
 class RecordBodies(Model):
-    """The body fields of a record set; exactly the one that its type names is present."""
+    """The type-specific data of a record set. Only the field for the record set's type may be set."""
 
-    a: Annotated[ABody | None, pydantic.Field(description="Body of an A record set.")] = None
-    aaaa: Annotated[AAAABody | None, pydantic.Field(description="Body of an AAAA record set.")] = None
-    txt: Annotated[TXTBody | None, pydantic.Field(description="Body of a TXT record set.")] = None
-    cname: Annotated[CNAMEBody | None, pydantic.Field(description="Body of a CNAME record set.")] = None
-    mx: Annotated[MXBody | None, pydantic.Field(description="Body of an MX record set.")] = None
-    caa: Annotated[CAABody | None, pydantic.Field(description="Body of a CAA record set.")] = None
+    a: Annotated[ABody | None, pydantic.Field(description="Record data for type A.")] = None
+    aaaa: Annotated[AAAABody | None, pydantic.Field(description="Record data for type AAAA.")] = None
+    txt: Annotated[TXTBody | None, pydantic.Field(description="Record data for type TXT.")] = None
+    cname: Annotated[CNAMEBody | None, pydantic.Field(description="Record data for type CNAME.")] = None
+    mx: Annotated[MXBody | None, pydantic.Field(description="Record data for type MX.")] = None
+    caa: Annotated[CAABody | None, pydantic.Field(description="Record data for type CAA.")] = None
     ns: Annotated[
-        NSBody | None, pydantic.Field(description="Body of an NS record set: the delegation of a child zone.")
+        NSBody | None, pydantic.Field(description="Record data for type NS, which delegates a child zone.")
     ] = None
 
 
@@ -144,15 +144,15 @@ def decode_body(record_type: RecordType, rdatas: Iterable[bytes]) -> dict[str, A
 
 
 def validate_owner_field(name: Field, record_type: str | None) -> Iterator[FieldError]:
-    """Object to a name that is no owner of that type; labels of TXT and CNAME owners may begin with an underscore."""
+    """Validate a record set's name. Only some record types allow labels with a leading underscore."""
     if not name.text:
         return
     if error := validate_owner_name(name.text, allow_underscore=record_type in UNDERSCORE_TYPES):
-        yield name.error(f"{EXPECTED_OWNER}; this one {error}")
+        yield name.error(f"{EXPECTED_OWNER}; the name {error}")
 
 
 def validate_body(record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
-    """Object to the body fields of a record set (a claim's spec or a ledger item); a type without a body is not judged."""
+    """Validate the body fields of a RecordSet spec or ZoneUnit item. Unknown record types are skipped."""
     record_type = record.child("type").text
     model = MODELS.get(record_type) if record_type else None
     if model is None or record_type is None:
@@ -170,20 +170,20 @@ def _forbid_other_bodies(record: Field, record_type: str) -> Iterator[FieldError
     for other in RecordType:
         body = record.child(other.field)
         if other.field != body_field and body.present:
-            allowed = f"nothing; a record set of type {record_type} has no body but {record.child(body_field).path}"
+            allowed = f"nothing; a record set of type {record_type} can set only {record.child(body_field).path}"
             yield body.error(allowed, FieldErrorType.FORBIDDEN)
 
 
 def validate_size(record: Field) -> Iterator[FieldError]:
-    """Object to the body of a record set that does not fit in an answer over any transport (RFC 1035 section 4.2.2)."""
+    """Yield an error if the record set does not fit in a DNS message, even over TCP (RFC 1035 section 4.2.2)."""
     name = record.child("type").text
     if name not in set(RecordType):
         return
     body = record.child(RecordType(name).field)
     try:
         octets = answer_octets(encode_bodies(RecordBodies.model_validate({RecordType(name).field: body.value})))
-    except ValueError:  # the Provider takes bodies that core would have refused, and judges them itself
+    except ValueError:  # A Provider that disables core validation checks such bodies itself.
         return
     if octets > MAX_ANSWER_OCTETS:
-        allowed = f"a set that takes at most {MAX_ANSWER_OCTETS} octets in a DNS message; this one takes {octets}"
+        allowed = f"a record set of at most {MAX_ANSWER_OCTETS} octets in a DNS message (actual size: {octets})"
         yield body.error(allowed, FieldErrorType.TOO_LONG)

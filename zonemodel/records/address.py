@@ -26,21 +26,23 @@ from zonemodel.records.model import (
 
 
 class ABody(Model):
-    """IPv4 addresses of the owner (RFC 1035 section 3.4.1)."""
+    """The data of an A record set (RFC 1035 section 3.4.1)."""
 
     addresses: Annotated[
         tuple[str, ...],
-        pydantic.Field(min_length=1, description="IPv4 addresses in dotted decimal form, each once."),
+        pydantic.Field(min_length=1, description="Unique IPv4 addresses in dotted decimal form."),
         ATOMIC_LIST,
     ]
 
 
 class AAAABody(Model):
-    """IPv6 addresses of the owner (RFC 3596)."""
+    """The data of an AAAA record set (RFC 3596)."""
 
     addresses: Annotated[
         tuple[str, ...],
-        pydantic.Field(min_length=1, description="IPv6 addresses, each once however it is spelled."),
+        pydantic.Field(
+            min_length=1, description="Unique IPv6 addresses. Different notations of one address count as duplicates."
+        ),
         ATOMIC_LIST,
     ]
 
@@ -67,7 +69,7 @@ class _AddressModel(StringModel[BodyT]):
         return canonical
 
     def _validate_addresses(self, addresses: Field, required: ToggleState, allowed: str) -> Iterator[FieldError]:
-        errors = list(validate_list(addresses, required, f"a list with at least one item, {allowed}"))
+        errors = list(validate_list(addresses, required, f"a non-empty list in which each item is {allowed}"))
         yield from errors
         if errors or required is ToggleState.OFF:
             return

@@ -36,7 +36,7 @@ _TAG: Final = re.compile(r"[a-z0-9]{1,255}\Z")
 
 
 class CAARecord(Model):
-    """One certification authority restriction (RFC 8659)."""
+    """A Certification Authority Authorization record (RFC 8659)."""
 
     flags: Annotated[int, pydantic.Field(ge=0, le=255, description="Flags octet; 128 marks the property as critical.")]
     tag: Annotated[
@@ -47,11 +47,13 @@ class CAARecord(Model):
 
 
 class CAABody(Model):
-    """Certification authority restrictions of the owner."""
+    """The data of a CAA record set."""
 
     records: Annotated[
         tuple[CAARecord, ...],
-        pydantic.Field(min_length=1, description="Restrictions, each triple of flags, tag and value once."),
+        pydantic.Field(
+            min_length=1, description="CAA records. Each combination of flags, tag and value must be unique."
+        ),
         ATOMIC_LIST,
     ]
 
@@ -61,7 +63,7 @@ class CAAModel(RecordModel[CAABody, CAARecord]):
 
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         records = record.at("caa.records")
-        errors = list(validate_list(records, ToggleState.ON, "a list with at least one item of flags, tag and value"))
+        errors = list(validate_list(records, ToggleState.ON, "a non-empty list of records with flags, tag and value"))
         yield from errors
         if errors:
             return
@@ -108,7 +110,7 @@ def encode_caa(flags: int, tag: str, value: str) -> bytes:
     """Encode CAA rdata (RFC 8659 section 4.1). Raises ValueError if a field is out of range."""
     octets = tag.encode("ascii")
     if not 1 <= len(octets) <= MAX_STRING_OCTETS:
-        raise ValueError(f"CAA tag {tag!r} has {len(octets)} octets, allowed are 1 to {MAX_STRING_OCTETS}")
+        raise ValueError(f"CAA tag {tag!r} must be 1 to {MAX_STRING_OCTETS} octets, got {len(octets)}")
     return bytes((flags, len(octets))) + octets + value.encode()
 
 
@@ -127,17 +129,17 @@ def _validate_tag(tag: Field) -> Iterator[FieldError]:
 
 
 def _validate_caa_value(value: Field) -> Iterator[FieldError]:
-    errors = list(require_string(value, "a text that is not empty"))
+    errors = list(require_string(value, "a non-empty string"))
     yield from errors
     if errors or value.text is None:
         return
     octets = encode_utf8(value.text)
     max_bytes = MAX_RDATA_BYTES - 2 - 255
     if octets is None:
-        yield value.error("a text without halves of surrogate pairs")
+        yield value.error("a string without unpaired Unicode surrogates")
     elif len(octets) > max_bytes:
         yield value.error(
-            f"a text of at most {max_bytes} octets; this one takes {len(octets)}", FieldErrorType.TOO_LONG
+            f"a string of at most {max_bytes} octets (actual size: {len(octets)})", FieldErrorType.TOO_LONG
         )
 
 

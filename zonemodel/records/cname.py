@@ -27,10 +27,10 @@ from zonemodel.records.model import (
 
 
 class CNAMEBody(Model):
-    """The canonical name of the owner (RFC 1035 section 3.3.1)."""
+    """The data of a CNAME record (RFC 1035 section 3.3.1)."""
 
     target: Annotated[
-        str, pydantic.Field(description="The name that the owner is an alias of: absolute, lowercase, no trailing dot.")
+        str, pydantic.Field(description="The target of the alias: an absolute, lowercase name without a trailing dot.")
     ]
 
 
@@ -43,7 +43,7 @@ class CNAMEModel(NameModel[CNAMEBody]):
         name = record.child("name")
         if name.text == APEX and toggles(CoreValidation.FORBID_CNAME_APEX) is ToggleState.ON:
             yield name.error(
-                "any name below the apex; a CNAME cannot stand beside the SOA of the zone (RFC 1034 section 3.6.2)",
+                "a name below the apex; a CNAME cannot coexist with the zone's SOA record (RFC 1034 section 3.6.2)",
                 FieldErrorType.FORBIDDEN,
             )
         yield from require_host(record.at("cname.target"), validate_target_name)

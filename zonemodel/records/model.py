@@ -44,11 +44,11 @@ ValueT = TypeVar("ValueT")
 
 
 class NotTextError(ValueError):
-    """Octets that a manifest cannot spell; the message says which."""
+    """Record data is not valid UTF-8, so a manifest cannot represent it."""
 
 
 class ToggleState(Enum):
-    """Whether a core validation holds; UNKNOWN while the Provider that could switch it off is not known."""
+    """The state of a core validation. It is UNKNOWN if the Provider, which could disable it, is unavailable."""
 
     ON = "on"
     OFF = "off"
@@ -56,7 +56,7 @@ class ToggleState(Enum):
 
 
 class CoreValidation(Enum):
-    """The core validations that a Provider may switch off for a record set."""
+    """The core validations that a Provider can disable for a record set."""
 
     REQUIRE_TTL = "require-ttl"
     REQUIRE_A_ADDRESSES = "require-a-addresses"
@@ -156,7 +156,7 @@ class NameModel(StringModel[BodyT]):
 
 
 def validate_list(field: Field, required: ToggleState, allowed: str) -> Iterator[FieldError]:
-    """Object to a list that is missing, empty or too long; with UNKNOWN a missing one passes, with OFF everything does."""
+    """Require a list of 1 to MAX_RECORDS items. UNKNOWN allows a missing list, and OFF skips the check."""
     if required is ToggleState.OFF or (required is ToggleState.UNKNOWN and not field.present):
         return
     yield from require_list(field, allowed, MAX_RECORDS)
@@ -165,7 +165,7 @@ def validate_list(field: Field, required: ToggleState, allowed: str) -> Iterator
 def require_host(
     host: Field, validate_name: Callable[[str], str | None] = validate_domain_name
 ) -> Iterator[FieldError]:
-    """Object to a field that is absent or no canonical name of a host; `object_to` states the label rules."""
+    """Yield an error if the field is missing or is not a canonical host name."""
     yield from require_string(host, EXPECTED_HOST)
     yield from validate_host(host, validate_name)
 
@@ -173,7 +173,7 @@ def require_host(
 def validate_host(
     host: Field, validate_name: Callable[[str], str | None] = validate_domain_name
 ) -> Iterator[FieldError]:
-    """Object to a text that is no canonical name of a host."""
+    """Yield an error if the field is a non-empty string that is not a canonical host name."""
     if not host.text:
         return
     if is_address(host.text):
@@ -181,11 +181,11 @@ def validate_host(
     elif _URI.match(host.text):
         yield host.error(f"{EXPECTED_HOST}, not a URL or URI")
     elif error := validate_name(host.text):
-        yield host.error(f"{EXPECTED_HOST}; this one {error}")
+        yield host.error(f"{EXPECTED_HOST}; the name {error}")
 
 
 def is_address(text: str) -> bool:
-    """Say whether a text is an IPv4 or IPv6 address."""
+    """Return whether `text` is an IPv4 or IPv6 address."""
     try:
         ip_address(text)
     except ValueError:
@@ -229,10 +229,7 @@ def parse_number(digits: str) -> int:
 
 
 def escape_octets(octets: bytes) -> str:
-    """Return octets as one printable line, each text for one value only: what is not printable ASCII, and the backslash, is escaped.
-
-    Answers are somebody else's, and their text goes to terminals and into zone files (escapes as in RFC 1035 section 5.1).
-    """
+    """Escape backslashes and non-printable octets (RFC 1035 section 5.1), making untrusted data safe to print."""
     return "".join(_PRINTABLE.get(each) or f"\\{each:03}" for each in octets)
 
 
@@ -249,4 +246,4 @@ def decode_utf8(octets: bytes, what: str) -> str:
     try:
         return octets.decode()
     except UnicodeDecodeError as error:
-        raise NotTextError(f"a {what} holds the octet 0x{octets[error.start]:02x}, which is not UTF-8") from error
+        raise NotTextError(f"the {what} contains the octet 0x{octets[error.start]:02x}, which is not UTF-8") from error

@@ -38,24 +38,22 @@ class MXRecord(Model):
 
     preference: Annotated[
         int,
-        pydantic.Field(
-            ge=0, le=65535, description="Preference of this exchange among the others; the lowest is tried first."
-        ),
+        pydantic.Field(ge=0, le=65535, description="Priority of this mail server. Lower values are tried first."),
     ]
     exchange: Annotated[
         str,
         pydantic.Field(
-            description='Host that accepts mail for the owner, or "." alone with preference 0 for none (RFC 7505).'
+            description='Host name of the mail server. A single record with "." and preference 0 disables mail (RFC 7505).'
         ),
     ]
 
 
 class MXBody(Model):
-    """Mail exchanges of the owner."""
+    """The data of an MX record set."""
 
     records: Annotated[
         tuple[MXRecord, ...],
-        pydantic.Field(min_length=1, description="Mail exchanges, each pair of preference and exchange once."),
+        pydantic.Field(min_length=1, description="MX records. Each pair of preference and exchange must be unique."),
         ATOMIC_LIST,
     ]
 
@@ -66,7 +64,7 @@ class MXModel(RecordModel[MXBody, MXRecord]):
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         records = record.at("mx.records")
         errors = list(
-            validate_list(records, ToggleState.ON, "a list with at least one item of preference and exchange")
+            validate_list(records, ToggleState.ON, "a non-empty list of records with preference and exchange")
         )
         yield from errors
         if errors:
@@ -116,12 +114,12 @@ def encode_mx(preference: int, exchange: str) -> bytes:
 
 
 def _validate_null_mx(records: Field, items: list[Field]) -> Iterator[FieldError]:
-    """Object to a "." exchange that is not the only record, with preference 0 (RFC 7505 section 3)."""
+    """Require a null MX to be the only record and to have preference 0 (RFC 7505 section 3)."""
     null = next((item for item in items if item.child("exchange").text == "."), None)
     if null is None:
         return
     if len(items) != 1:
-        yield records.error('exactly one item when an exchange is ".", which says that the name takes no mail')
+        yield records.error('exactly one item when an exchange is "." (null MX, RFC 7505)')
     preference = null.child("preference")
     if preference.integer not in {None, 0}:
         yield preference.error('0 when the exchange is "."')

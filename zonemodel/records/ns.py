@@ -30,7 +30,8 @@ class NSBody(Model):
     name_servers: Annotated[
         tuple[str, ...],
         pydantic.Field(
-            min_length=1, description="Names of the servers of the child zone: absolute, lowercase, no trailing dot."
+            min_length=1,
+            description="Host names of the child zone's name servers: absolute, lowercase, no trailing dot.",
         ),
         ATOMIC_LIST,
     ]
@@ -42,7 +43,7 @@ class NSModel(NameModel[NSBody]):
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         yield from validate_delegation(record.child("name"))
         servers = record.at("ns.nameServers")
-        errors = list(validate_list(servers, ToggleState.ON, "a list with at least one name of a server"))
+        errors = list(validate_list(servers, ToggleState.ON, "a non-empty list of name servers"))
         yield from errors
         if errors:
             return
@@ -59,7 +60,7 @@ class NSModel(NameModel[NSBody]):
 
 
 def validate_delegation(name: Field) -> Iterator[FieldError]:
-    """Object to an owner that cannot be delegated to a child zone: the apex and wildcards."""
+    """Reject NS record sets at the apex or at a wildcard name."""
     if name.text == "@":
         yield name.error(
             "the name of a child zone; the provider owns the NS records of the apex", FieldErrorType.FORBIDDEN

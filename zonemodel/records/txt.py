@@ -34,13 +34,13 @@ _NOT_PRINTABLE: Final = re.compile(r"[^\x20-\x7e]")
 
 
 class TXTBody(Model):
-    """Texts of the owner (RFC 1035 section 3.3.14)."""
+    """The data of a TXT record set (RFC 1035 section 3.3.14)."""
 
     values: Annotated[
         tuple[str, ...],
         pydantic.Field(
             min_length=1,
-            description="Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets are split on the wire.",
+            description="Unquoted values of 1 to 4000 octets. Values over 255 octets are split into multiple strings automatically.",
         ),
         ATOMIC_LIST,
     ]
@@ -54,7 +54,7 @@ class TXTModel(StringModel[TXTBody]):
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         values = record.at("txt.values")
         required = toggles(CoreValidation.REQUIRE_TXT_VALUES)
-        errors = list(validate_list(values, required, f"a list with at least one text of 1 to {MAX_TEXT_BYTES} octets"))
+        errors = list(validate_list(values, required, f"a non-empty list of strings of 1 to {MAX_TEXT_BYTES} octets"))
         yield from errors
         if errors or required is ToggleState.OFF:
             return
@@ -62,7 +62,7 @@ class TXTModel(StringModel[TXTBody]):
         items = list(values.items())
         for item in items:
             yield from _validate_text(item, printable)
-        yield from validate_unique(items, lambda item: item.text, "text")
+        yield from validate_unique(items, lambda item: item.text, "value")
 
     def values(self, body: TXTBody) -> Sequence[str]:
         return body.values
@@ -112,18 +112,18 @@ def _character_strings(rdata: bytes) -> list[bytes]:
 
 
 def _validate_text(item: Field, printable: bool) -> Iterator[FieldError]:
-    allowed = f"a text of 1 to {MAX_TEXT_BYTES} octets in UTF-8"
+    allowed = f"a string of 1 to {MAX_TEXT_BYTES} octets in UTF-8"
     errors = list(require_string(item, allowed))
     yield from errors
     if errors or item.text is None:
         return
     octets = encode_utf8(item.text)
     if octets is None:
-        yield item.error(f"{allowed}; this one holds half of a surrogate pair")
+        yield item.error(f"{allowed}, without unpaired surrogates")
     elif len(octets) > MAX_TEXT_BYTES:
-        yield item.error(f"{allowed}; this one takes {len(octets)}", FieldErrorType.TOO_LONG)
+        yield item.error(f"{allowed} (actual size: {len(octets)})", FieldErrorType.TOO_LONG)
     if printable and (unprintable := _NOT_PRINTABLE.search(item.text)):
         character = f"U+{ord(unprintable[0]):04X}"
         yield item.error(
-            f"printable ASCII only (0x20 to 0x7e); this one holds {character} at position {unprintable.start()}"
+            f"printable ASCII only (0x20 to 0x7e); the value contains {character} at position {unprintable.start()}"
         )

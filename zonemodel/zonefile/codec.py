@@ -1,8 +1,4 @@
-"""Master files (RFC 1035 section 5): a whole zone read from one, and written as one.
-
-Owns what makes records a zone: one SOA, nothing outside, one TTL and no duplicates in a set; what can be put right is, with a warning.
-Never serves or judges content.
-"""
+"""Reading and writing complete zones as master files (RFC 1035 section 5)."""
 
 from __future__ import annotations
 
@@ -30,22 +26,21 @@ _SINGLETON_TYPES: Final = {_SOA: "SOA", 5: "CNAME", 39: "DNAME"}
 
 
 def read_zone_file(path: Path, origin: str | None) -> ZoneData:
-    """Return the zone of a master file.
+    """Parse a master file. Raises ZoneFileError.
 
-    `origin` is the zone's apex; without it the SOA's owner is. $INCLUDE is relative to the file that holds it.
-    Raises ZoneFileError, which names file, line, what was found and what is allowed.
+    `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
     """
     return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent)
 
 
 def parse_zone_text(text: str, origin: str | None, source_name: str) -> ZoneData:
-    """Like `read_zone_file`, for text that errors call `source_name`; $INCLUDE is refused."""
+    """Parse master file text, without $INCLUDE support. `source_name` is used in error messages."""
     return _parse_zone(text, origin, source_name, None)
 
 
 @dataclass(slots=True)
 class _MutableRRset:
-    """A set while it grows; `rdatas` maps the canonical form to the form first written."""
+    """An RRset under construction. `rdatas` maps canonical RDATA to its first occurrence in the file."""
 
     ttl_s: int
     location: Location
@@ -75,9 +70,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
         rrset = sets[record.owner, record.rdtype] = _MutableRRset(record.ttl_s, record.location)
     elif record.canonical not in rrset.rdatas and (kind := _SINGLETON_TYPES.get(record.rdtype)) is not None:
         first = f"the first is at {rrset.location}"
-        raise record.location.error(
-            f"found a second {kind} record at {_format_name(record.owner)}, allowed is one; {first}"
-        )
+        raise record.location.error(f"a second {kind} record at {_format_name(record.owner)} is not allowed; {first}")
     rrset.rdatas.setdefault(record.canonical, record.rdata)
     if record.ttl_s == rrset.ttl_s:
         return
@@ -86,7 +79,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
         detail = f"{_format_name(record.owner)} {kind}"
         warnings.append(
-            f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}, taking {min_ttl_s} (RFC 2181 section 5.2)"
+            f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}; using {min_ttl_s} (RFC 2181 section 5.2)"
         )
     rrset.ttl_s = min_ttl_s
 
@@ -94,27 +87,27 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
 def _find_apex(
     sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, end: Location
 ) -> WireName:
-    """Return the owner of the one SOA."""
+    """Return the owner of the SOA record, which must be unique and match `explicit_origin` if given."""
     owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == _SOA]
     if not owners:
-        raise end.error("found no SOA record up to the end, exactly one is needed (RFC 1035 section 5.2)")
+        raise end.error("the zone has no SOA record; exactly one is required (RFC 1035 section 5.2)")
     (owner, first), *others = owners
     if others:
         detail = f"the first is at {first}"
-        raise others[0][1].error(f"found a second SOA record at {_format_name(others[0][0])}, allowed is one; {detail}")
+        raise others[0][1].error(f"a second SOA record at {_format_name(others[0][0])} is not allowed; {detail}")
     if explicit_origin is not None and owner != explicit_origin:
         raise first.error(
-            f"found the SOA record at {_format_name(owner)}, allowed is the origin given: {_format_name(explicit_origin)}"
+            f"the SOA record must be at the origin {_format_name(explicit_origin)}, got {_format_name(owner)}"
         )
     return owner
 
 
 def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: WireName, warnings: list[str]) -> int:
-    """Return how many sets there were."""
+    """Remove out-of-zone RRsets with a warning, and return the number removed."""
     outside = [key for key in sets if not is_within(key[0], apex)]
     if outside:
         others = f" and {len(outside) - 1} more record sets" if len(outside) > 1 else ""
-        description = f"left out {_format_name(outside[0][0])}{others}, outside the zone {_format_name(apex)}"
+        description = f"skipped {_format_name(outside[0][0])}{others}, outside the zone {_format_name(apex)}"
         warnings.append(f"{sets[outside[0]].location}: {description} (RFC 1035 section 5.2)")
     for key in outside:
         del sets[key]
@@ -122,10 +115,9 @@ def _drop_out_of_zone(sets: dict[tuple[WireName, int], _MutableRRset], apex: Wir
 
 
 def format_zone_file(zone: ZoneData) -> str:
-    """Return the zone as a master file that `parse_zone_text` reads back as the same sets.
+    """Format a zone as a master file. Raises ValueError for malformed RDATA.
 
-    Names are sorted as RFC 4034 section 6.1 has it, below each the SOA, the NS set and then the other types by number.
-    Raises ValueError for rdata that no text can carry.
+    Names are in canonical order (RFC 4034 section 6.1). Within a name, SOA and NS precede the other types.
     """
     lines = [f"$ORIGIN {_format_name(zone.origin)}"]
     apex = dns.name.from_wire(zone.origin, 0)[0]
@@ -143,7 +135,7 @@ def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:
 
 
 def _format_rdata(rdtype: dns.rdatatype.RdataType, wire: bytes) -> str:
-    """Prefer the type's own form, but take the generic one where the own form does not bring the same octets back."""
+    """Format RDATA, using the generic syntax (RFC 3597) if the type's own syntax does not round-trip."""
     try:
         if (legacy := format_rdata(rdtype, wire)) is not None:
             return legacy
@@ -157,7 +149,7 @@ def _format_rdata(rdtype: dns.rdatatype.RdataType, wire: bytes) -> str:
         dns.rdata.from_text(dns.rdataclass.IN, rdtype, generic)
     except dns.exception.DNSException as error:
         kind = dns.rdatatype.to_text(rdtype)
-        raise ValueError(f"the octets {wire.hex()} are no {kind} record data: {error}") from error
+        raise ValueError(f"invalid {kind} record data {wire.hex()}: {error}") from error
     return generic
 
 

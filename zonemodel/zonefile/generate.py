@@ -1,7 +1,4 @@
-"""$GENERATE: one line of a master file for many records, an extension of BIND that others took over.
-
-Owns the range and what $ stands for in the line. Never reads records.
-"""
+"""Expansion of BIND's $GENERATE directive."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 MAX_GENERATED: Final = 65536
-"""Records of one line: those of an IPv4 /16."""
+"""Maximum records per directive, enough for an IPv4 /16."""
 
 _RANGE: Final = re.compile(r"(\d{1,10})-(\d{1,10})(?:/(\d{1,10}))?")
 _DOLLAR: Final = re.compile(r"\\.|\$\$|\$(?:\{([^}]*)\})?", re.DOTALL)
@@ -23,12 +20,12 @@ GENERATE_SYNTAX: Final = (
 
 
 class GenerateError(ValueError):
-    """A line that cannot be; the message says what was found and what is allowed."""
+    """A $GENERATE directive is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
 class GenerateRange:
-    """The numbers of one line."""
+    """The inclusive range of a $GENERATE directive."""
 
     first: int
     last: int
@@ -36,15 +33,15 @@ class GenerateRange:
 
     @classmethod
     def parse(cls, text: str) -> GenerateRange:
-        """Raises GenerateError."""
+        """Parse `FIRST-LAST[/STEP]`. Raises GenerateError."""
         match = _RANGE.fullmatch(text)
         if match is None:
-            raise GenerateError(f"found the range {text!r}, allowed is FIRST-LAST or FIRST-LAST/STEP")
+            raise GenerateError(f"$GENERATE range {text!r} must be FIRST-LAST or FIRST-LAST/STEP")
         first, last, step = int(match[1]), int(match[2]), int(match[3] or 1)
         if first > last or not step:
-            raise GenerateError(f"found the range {text!r}, allowed is one that rises, by steps of 1 or more")
+            raise GenerateError(f"$GENERATE range {text!r} must be ascending, with a step of at least 1")
         if (last - first) // step >= MAX_GENERATED:
-            raise GenerateError(f"found the range {text!r}, allowed are {MAX_GENERATED} records a line")
+            raise GenerateError(f"$GENERATE range {text!r} exceeds {MAX_GENERATED} records")
         return cls(first, last, step)
 
     def __iter__(self) -> Iterator[int]:
@@ -52,7 +49,7 @@ class GenerateRange:
 
 
 def expand(line: str, number: int) -> str:
-    """Return the line with the number in it: $$ and an escaped $ stay one. Raises GenerateError."""
+    """Substitute `number` for each `$` in a template. `$$` and an escaped `$` are literal. Raises GenerateError."""
 
     def replaced(match: re.Match[str]) -> str:
         if match[0] == "$$":
@@ -67,14 +64,14 @@ def expand(line: str, number: int) -> str:
 def _format_number(number: int, modifiers: str) -> str:
     match = _MODIFIERS.fullmatch(modifiers)
     if match is None:
-        raise GenerateError(f"found ${{{modifiers}}}, allowed is ${{OFFSET[,WIDTH[,d|o|x|X|n|N]]}}")
+        raise GenerateError(f"invalid modifier ${{{modifiers}}}; expected ${{OFFSET[,WIDTH[,d|o|x|X|n|N]]}}")
     shifted, width, base = number + int(match[1]), int(match[2] or 0), match[3] or "d"
     if shifted < 0:
-        raise GenerateError(f"found ${{{modifiers}}}, which makes {number} less than 0")
+        raise GenerateError(f"modifier ${{{modifiers}}} gives a negative value for {number}")
     return _format_nibbles(shifted, width, base) if base in "nN" else f"{shifted:0{width}{base}}"
 
 
 def _format_nibbles(number: int, width: int, base: str) -> str:
-    """The hexadecimal digits backwards, as names below ip6.arpa have them; an even width, of digits and dots, makes a dot the last."""
+    """Format reversed, dot-separated nibbles as in ip6.arpa. `width` counts dots, so an even width ends in a dot."""
     digits = f"{number:{'x' if base == 'n' else 'X'}}".rjust((width + 1) // 2, "0")
     return ".".join(reversed(digits)) + "." * (2 * len(digits) == width)

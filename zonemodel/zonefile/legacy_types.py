@@ -1,8 +1,4 @@
-"""Record types of master files that dnspython knows no text form for, or knows more narrowly than their RFCs have it (RFC 1035, 2535, 2874,
-6742, 9460, and the IANA registry of DNS parameters).
-
-Owns their layouts, field by field, and the names of some. Never reads what other types have.
-"""
+"""Parsers for record types whose text format dnspython lacks or parses more strictly than the RFCs require."""
 
 from __future__ import annotations
 
@@ -23,7 +19,7 @@ from dns.rdtypes.IN.HTTPS import HTTPS
 from dns.rdtypes.IN.SVCB import SVCB
 
 FieldParser = Callable[[dns.tokenizer.Tokenizer, "dns.name.Name | None"], bytes]
-"""Reads one field of record data; relative names are completed with the name."""
+"""A parser for one RDATA field. The second argument is the origin for relative names."""
 
 _SERVICE_BINDINGS: Final = {64: SVCB, 65: HTTPS}
 _PRIORITY_BYTES: Final = 2
@@ -33,19 +29,16 @@ _BITMAP_TYPES: Final = 128
 _A6_BITS: Final = 128
 
 _TYPE_CODES: Final = {"EID": 31, "NIMLOC": 32, "ATMA": 34, "SINK": 40, "RKEY": 57, "TALINK": 58, "DOA": 259}
-"""Types whose very names dnspython does not know."""
+"""Type mnemonics that dnspython does not recognize."""
 
 
 def type_number(text: str) -> int | None:
-    """Return the number of a type that only this module knows the name of."""
+    """Return the code of a type that dnspython does not recognize, or None."""
     return _TYPE_CODES.get(text.upper())
 
 
 def parse_rdata(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.name.Name | None) -> bytes | None:
-    """Return the record data that follow, None when the type is none of these or the data are in the form of RFC 3597.
-
-    Raises dnspython's exceptions for what is not of the type's form.
-    """
+    """Parse RDATA, or return None if dnspython should parse it instead. Raises DNSException if it is malformed."""
     if rdtype in _SERVICE_BINDINGS:
         return _parse_alias_mode(rdtype, tokens, origin)
     layout = _LAYOUTS.get(rdtype)
@@ -61,12 +54,12 @@ def parse_rdata(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.name.N
 
 
 def _parse_alias_mode(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.name.Name | None) -> bytes | None:
-    """RFC 9460 section 2.4.2: parameters mean nothing to priority 0 and are no error, so they are read as those of another priority."""
+    """Parse SVCB or HTTPS in AliasMode, whose parameters dnspython rejects but RFC 9460 section 2.4.2 tolerates."""
     first = tokens.get()
     if first.is_identifier() and first.value == "\\#":
         size, data = tokens.get_int(), _parse_hex(tokens, origin)
         if size != len(data):
-            raise dns.exception.SyntaxError(f"{size} octets are announced and {len(data)} follow")  # type: ignore[no-untyped-call]  # dnspython
+            raise dns.exception.SyntaxError(f"declared length is {size} octets, got {len(data)}")  # type: ignore[no-untyped-call]  # dnspython
         _parse_as_service_mode(rdtype, data)
     elif first.is_identifier() and not first.value.strip("0"):
         tokens.unget(dns.tokenizer.Token(first.ttype, "1"))
@@ -86,17 +79,14 @@ def _parse_alias_mode(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.
 
 
 def _parse_as_service_mode(rdtype: int, data: bytes) -> dns.rdata.Rdata:
-    """Read the octets, with priority 1 where they say 0; raises dns.exception.FormError."""
+    """Parse wire-format SVCB or HTTPS data, replacing priority 0 with 1. Raises FormError."""
     if data.startswith(bytes(_PRIORITY_BYTES)):
         data = b"\0\1" + data[_PRIORITY_BYTES:]
     return dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.RdataType.make(rdtype), data, 0, len(data))
 
 
 def format_rdata(rdtype: int, data: bytes) -> str | None:
-    """Return the text that `read_data` makes these octets of, None when dnspython's own text does.
-
-    Raises dns.exception.FormError for octets that the type cannot have.
-    """
+    """Format SVCB or HTTPS data in AliasMode, or return None for anything else. Raises FormError."""
     if rdtype not in _SERVICE_BINDINGS or not data.startswith(bytes(_PRIORITY_BYTES)):
         return None
     return "0" + _parse_as_service_mode(rdtype, data).to_text()[1:]
@@ -110,14 +100,14 @@ def _uint_parser(octets: int) -> FieldParser:
     def read(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
         number = tokens.get_int()
         if number >= 1 << 8 * octets:
-            raise dns.exception.SyntaxError(f"{number} is more than {octets} octets hold")  # type: ignore[no-untyped-call]  # dnspython
+            raise dns.exception.SyntaxError(f"{number} does not fit in {octets} octets")  # type: ignore[no-untyped-call]  # dnspython
         return number.to_bytes(octets, "big")
 
     return read
 
 
 def _parse_hex_groups(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
-    """RFC 6742 section 2.1.2: half of an IPv6 address; zeros in front of a group may be left out, whole groups may not."""
+    """Parse four colon-separated hexadecimal groups with optional leading zeros (RFC 6742 section 2.1.2)."""
     text = tokens.get_string()
     groups = text.split(":")
     if len(groups) != _GROUPS or not all(1 <= len(group) <= _MAX_GROUP_DIGITS for group in groups):
@@ -129,7 +119,7 @@ def _parse_hex_groups(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | 
 
 
 def _parse_wks(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
-    """RFC 1035 section 3.4.2: an address, a protocol, and one bit for each port; names are those of the registry, not of this machine."""
+    """Parse WKS data (RFC 1035 section 3.4.2), using built-in service names instead of /etc/services."""
     address = _decode(lambda text: ipaddress.IPv4Address(text).packed, tokens.get_string(), "an IPv4 address")
     protocol = _parse_number(_PROTOCOLS, tokens.get_string(), 0xFF)
     bits = bytearray()
@@ -143,7 +133,7 @@ def _parse_wks(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -
 def _parse_number(known: Mapping[str, int], text: str, maximum: int) -> int:
     number = int(text) if text.isascii() and text.isdigit() else known.get(text.lower(), maximum + 1)
     if number > maximum:
-        raise dns.exception.SyntaxError(f"{text!r} is no number up to {maximum} and no name that is known")  # type: ignore[no-untyped-call]  # dnspython
+        raise dns.exception.SyntaxError(f"{text!r} must be a known name or a number up to {maximum}")  # type: ignore[no-untyped-call]  # dnspython
     return number
 
 
@@ -152,7 +142,7 @@ def _parse_algorithm(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | N
     try:
         return bytes((dns.dnssectypes.Algorithm.from_text(text),))
     except ValueError as error:
-        raise dns.exception.SyntaxError(f"{text!r} is no algorithm") from error  # type: ignore[no-untyped-call]  # dnspython
+        raise dns.exception.SyntaxError(f"unknown algorithm {text!r}") from error  # type: ignore[no-untyped-call]  # dnspython
 
 
 def _parse_string(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
@@ -182,13 +172,13 @@ def _decode(decode: Callable[[str], bytes], text: str, description: str) -> byte
 
 
 def _parse_atm_address(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
-    """An E.164 number after +, or the hexadecimal digits of an AESA."""
+    """Parse an E.164 number that starts with `+`, or a hexadecimal ATM End System Address."""
     text = _join_remaining(tokens).replace(".", "")
     return b"\x01" + text[1:].encode() if text.startswith("+") else b"\x00" + _decode(bytes.fromhex, text, "an address")
 
 
 def _parse_a6(tokens: dns.tokenizer.Tokenizer, origin: dns.name.Name | None) -> bytes:
-    """RFC 2874 section 3.1: the length of the prefix, the suffix unless that is all, the prefix name unless there is none."""
+    """Parse A6 data: prefix length, optional address suffix and optional prefix name (RFC 2874 section 3.1)."""
     prefix_bits = tokens.get_uint8()
     if prefix_bits > _A6_BITS:
         raise dns.exception.SyntaxError(f"the prefix length {prefix_bits} is more than {_A6_BITS}")  # type: ignore[no-untyped-call]  # dnspython
@@ -203,12 +193,14 @@ def _parse_a6(tokens: dns.tokenizer.Tokenizer, origin: dns.name.Name | None) -> 
 
 
 def _parse_nxt_bitmap(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
-    """RFC 2535 section 5.2: one bit for each of the first 128 types."""
+    """Parse an NXT type bitmap, which covers types 0 to 127 (RFC 2535 section 5.2)."""
     bits = bytearray(_BITMAP_TYPES // 8)
     for token in tokens.get_remaining():
         number = int(dns.rdatatype.from_text(token.value))
         if number >= _BITMAP_TYPES:
-            raise dns.exception.SyntaxError(f"{token.value} has no bit, allowed are types below {_BITMAP_TYPES}")  # type: ignore[no-untyped-call]  # dnspython
+            raise dns.exception.SyntaxError(
+                f"{token.value} does not fit in an NXT bitmap; types must be below {_BITMAP_TYPES}"
+            )  # type: ignore[no-untyped-call]  # dnspython
         bits[number // 8] |= 0x80 >> number % 8
     return bytes(bits).rstrip(b"\0")
 

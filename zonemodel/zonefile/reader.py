@@ -1,11 +1,4 @@
-"""What a refusal of a master file says: where, what was found, what is allowed.
-
-Owns the words. Never decides what is refused.
-
-The grammar of master files (RFC 1035 section 5, RFC 2308 section 4, RFC 3597): text in, records with their line out.
-
-Owns directives, inherited owners, origins and TTLs. Never judges a zone as a whole.
-"""
+"""The master file parser (RFC 1035 section 5, RFC 2308 section 4, RFC 3597)."""
 
 from __future__ import annotations
 
@@ -48,7 +41,7 @@ _RDATA_SYNTAX: Final = {
 
 
 class ZoneFileError(ValueError):
-    """A master file that cannot be read: where, what was found and what is allowed."""
+    """A master file is unreadable or invalid. The error includes the file name and line number."""
 
     def __init__(self, file: str, line: int, message: str) -> None:
         super().__init__(f"{file}:{line}: {message}")
@@ -59,7 +52,7 @@ class ZoneFileError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """Where an entry begins: lines count from 1."""
+    """A file name and 1-based line number."""
 
     file: str
     line: int
@@ -72,28 +65,28 @@ class Location:
 
 
 def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
-    """Return the form that a type's record data have in a master file."""
+    """Describe a type's RDATA syntax for error messages."""
     kind = dns.rdatatype.to_text(rdtype)
-    return _RDATA_SYNTAX.get(kind, f"the form of {kind}, or \\# with a length and hexadecimal digits (RFC 3597)")
+    return _RDATA_SYNTAX.get(kind, f"{kind} record data, or \\# with a length and hexadecimal digits (RFC 3597)")
 
 
 def describe_error(error: dns.exception.DNSException) -> str:
-    """Return dnspython's own words on one line; where they name tokens by their number, ours."""
+    """Format a dnspython error as one readable line."""
     if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
-        return "a relative name and no origin is known; give one or write $ORIGIN"
+        return "a name is relative and no origin is known; specify the origin or add $ORIGIN"
     text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
     if trailing := _TRAILING_TOKEN.fullmatch(text):
-        return f"{trailing[1]} is more than the record data hold"
+        return f"unexpected trailing token {trailing[1]}"
     return text[0].lower() + text[1:] if text[1:2].islower() else text
 
 
 def get_line(text: str, line: int) -> str:
-    """Return one line of a file, without its end."""
+    """Return the line with the given 1-based number, without its line ending."""
     return _LINE_END.split(text)[line - 1]
 
 
 def quote_line(text: str, line: int) -> str:
-    """Return one line of a file for a message: quoted, and its beginning only when it is long."""
+    """Quote and truncate a line for an error message."""
     stripped = get_line(text, line).strip()
     return repr(stripped if len(stripped) <= _MAX_QUOTED_LENGTH else f"{stripped[:_MAX_QUOTED_LENGTH]}...")
 
@@ -106,7 +99,7 @@ _DIRECTIVES: Final = "$ORIGIN NAME, $TTL SECONDS, $INCLUDE FILE [ORIGIN] and $GE
 
 @dataclass(frozen=True, slots=True)
 class ParsedRecord:
-    """One resource record: `owner` lowercase, `rdata` as written, `canonical` as RFC 4034 section 6.2 compares it."""
+    """A parsed record with a lowercase owner. `canonical` is its RDATA in canonical form (RFC 4034 section 6.2)."""
 
     owner: WireName
     rdtype: int
@@ -117,7 +110,7 @@ class ParsedRecord:
 
 
 class _AsciiOnly(dns.name.IDNACodec):
-    """Refuses Unicode labels: which A-label is meant depends on the IDNA version, so the file must say it."""
+    """A codec that rejects Unicode labels, because their encoding depends on the IDNA version."""
 
     def encode(self, label: str) -> bytes:
         if not label.isascii():
@@ -131,7 +124,7 @@ _ASCII_ONLY: Final = _AsciiOnly()  # type: ignore[no-untyped-call]  # dnspython 
 
 @dataclass(slots=True)
 class _TtlState:
-    """What an absent TTL means: $TTL, else the last stated one, else the SOA minimum. Shared with included files."""
+    """The sources of a default TTL, in order of precedence. Shared with included files."""
 
     default_s: int | None = None
     last_s: int | None = None
@@ -143,7 +136,7 @@ class _TtlState:
 
 
 def read_file(path: Path, name: str, location: Location | None = None) -> str:
-    """Return a file's text, calling it `name`; raises ZoneFileError, at `place` when the file is an included one."""
+    """Read a UTF-8 file. Raises ZoneFileError, attributed to the $INCLUDE at `location` if it cannot be opened."""
     where = location or Location(name, 1)
     try:
         data = path.read_bytes()
@@ -154,26 +147,24 @@ def read_file(path: Path, name: str, location: Location | None = None) -> str:
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         octet = data[error.start]
-        message = f"found the octet 0x{octet:02x}, which is not UTF-8; write it as \\{octet:03d}"
+        message = f"the octet 0x{octet:02x} is not UTF-8; write it as \\{octet:03d}"
         raise ZoneFileError(name, line, message) from error
 
 
 def parse_origin(text: str, location: Location) -> dns.name.Name:
-    """Return a zone's origin from its text, with or without the trailing dot; raises ZoneFileError at `place`."""
+    """Parse a zone origin with an optional trailing dot. Raises ZoneFileError."""
     try:
         return dns.name.from_text(text, dns.name.root, _ASCII_ONLY).canonicalize()
     except dns.exception.DNSException as error:
-        raise location.error(
-            f"found the origin {text!r} ({describe_error(error)}), allowed is a domain name"
-        ) from error
+        raise location.error(f"invalid origin {text!r} ({describe_error(error)}); expected a domain name") from error
 
 
 class ZoneReader:
-    """One pass over one source and what it includes.
+    """A single-pass parser for a master file and its includes.
 
-    `origin` completes relative names until an $ORIGIN comes; None means that the SOA's owner does, once it has been read.
-    `folder` is where $INCLUDE looks; None refuses it. A $TTL in an included file stays in force after it, as RFC 2308
-    section 4 has it; origin and owner do not, as RFC 1035 section 5.1 has it.
+    `origin` is the initial origin, defaulting to the SOA owner. `directory` is the base for $INCLUDE, or None to
+    forbid it. An included file's $TTL persists afterwards (RFC 2308 section 4), but its origin and current owner
+    do not (RFC 1035 section 5.1).
     """
 
     def __init__(
@@ -212,7 +203,7 @@ class ZoneReader:
             except dns.exception.DNSException as error:
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
                 found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
-                raise location.error(f"found {found}, allowed are {allowed}") from error
+                raise location.error(f"cannot parse {found}; expected one of {allowed}") from error
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
         if name == "$ORIGIN":
@@ -226,7 +217,7 @@ class ZoneReader:
         elif name == "$GENERATE":
             yield from self._generate(location)
         else:
-            raise location.error(f"found the directive {name}, allowed are {_DIRECTIVES}")
+            raise location.error(f"unknown directive {name}; expected one of {_DIRECTIVES}")
 
     def _include(self, location: Location) -> Iterator[ParsedRecord]:
         file = self._tokens.get_string()
@@ -234,9 +225,9 @@ class ZoneReader:
         origin = self._tokens.as_name(rest[0], self._origin) if rest else self._origin
         self._tokens.get_eol_as_token()
         if self._directory is None:
-            raise location.error(f"found $INCLUDE {file}, allowed only in a master file on disk")
+            raise location.error(f"$INCLUDE {file} is allowed only in a master file on disk")
         if self._depth >= MAX_INCLUDE_DEPTH:
-            raise location.error(f"found $INCLUDE at depth {self._depth + 1}, allowed are {MAX_INCLUDE_DEPTH}")
+            raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
         path = self._directory / file
         text = read_file(path, str(path), location)
         nested = ZoneReader(text, str(path), origin, path.parent, depth=self._depth + 1, ttl=self._ttl)
@@ -249,7 +240,7 @@ class ZoneReader:
         _, *parts = get_line(self._text, location.line).split(None, 2)
         try:
             if len(parts) < 2:
-                raise GenerateError(f"found no record behind $GENERATE, allowed is {GENERATE_SYNTAX}")
+                raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
             text = "\n".join(expand(parts[1], number) for number in GenerateRange.parse(parts[0]))
             nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
             for record in nested.records():
@@ -266,7 +257,7 @@ class ZoneReader:
                 return None
             self._tokens.unget(token)
             if self._owner is None:
-                raise location.error("the first record has no owner; write one at the beginning of the line, or @")
+                raise location.error("the first record has no owner; start the line with a name or @")
         else:
             self._owner = self._absolute_owner(first, location)
         ttl_s, rdtype = self._parse_ttl_class_type(location)
@@ -277,10 +268,10 @@ class ZoneReader:
             ttl_s = self._ttl.implied_s
         if ttl_s is None:
             found = quote_line(self._text, location.line)
-            raise location.error(f"found no TTL in {found} and nothing says one; state it or write $TTL")
+            raise location.error(f"no TTL in {found} and no default; add a TTL or a $TTL directive")
         wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
         if len(wire) > MAX_RDATA_OCTETS:
-            raise location.error(f"the record data take {len(wire)} octets, allowed are {MAX_RDATA_OCTETS}")
+            raise location.error(f"record data must be at most {MAX_RDATA_OCTETS} octets, got {len(wire)}")
         owner = WireName(self._owner.to_digestable())
         return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location)
 
@@ -288,7 +279,7 @@ class ZoneReader:
         name = self._tokens.as_name(token, self._origin)
         if not name.is_absolute():
             raise location.error(
-                f"the name {token.value!r} is relative and no origin is known; give one or write $ORIGIN"
+                f"the name {token.value!r} is relative and no origin is known; specify the origin or add $ORIGIN"
             )
         return name
 
@@ -300,14 +291,14 @@ class ZoneReader:
             token = self._tokens.get()
             if not token.is_identifier():
                 found = quote_line(self._text, location.line)
-                raise location.error(f"found no record type in {found}, allowed is [TTL] [IN] TYPE DATA")
+                raise location.error(f"no record type in {found}; expected [TTL] [IN] TYPE DATA")
             text = token.value
             if ttl_s is None and text[0].isdigit():
                 ttl_s = self._ttl.last_s = _parse_ttl(text, location)
             elif not class_seen and (rdclass := _parse_class(text)) is not None:
                 class_seen = True
                 if rdclass != dns.rdataclass.IN:
-                    raise location.error(f"found the class {text}, allowed is IN")
+                    raise location.error(f"class must be IN, got {text}")
             else:
                 return ttl_s, _parse_type(text, location)
 
@@ -321,7 +312,7 @@ class ZoneReader:
             )
         except dns.exception.DNSException as error:
             found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
-            raise location.error(f"found {found}, allowed is {rdata_syntax(rdtype)}") from error
+            raise location.error(f"cannot parse {found}; expected {rdata_syntax(rdtype)}") from error
         if isinstance(rdata, SOA):
             self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
         return rdata
@@ -332,10 +323,10 @@ def _parse_ttl(text: str, location: Location) -> int:
         ttl_s = dns.ttl.from_text(text)
     except dns.ttl.BadTTL as error:
         raise location.error(
-            f"found the TTL {text!r}, allowed are 0 to {MAX_TTL_S} seconds, or such as 1h30m"
+            f"invalid TTL {text!r}; expected 0 to {MAX_TTL_S} seconds, or a duration such as 1h30m"
         ) from error
     if ttl_s > MAX_TTL_S:
-        raise location.error(f"found the TTL {text}, allowed are 0 to {MAX_TTL_S} seconds (RFC 2181 section 8)")
+        raise location.error(f"invalid TTL {text}; expected 0 to {MAX_TTL_S} seconds (RFC 2181 section 8)")
     return ttl_s
 
 
@@ -353,7 +344,7 @@ def _parse_type(text: str, location: Location) -> dns.rdatatype.RdataType:
         rdtype = dns.rdatatype.from_text(text)
     except (dns.rdatatype.UnknownRdatatype, ValueError) as error:
         allowed = "a type mnemonic such as A or TXT, or TYPE0 to TYPE65535 (RFC 3597)"
-        raise location.error(f"found the record type {text!r}, allowed is {allowed}") from error
+        raise location.error(f"unknown record type {text!r}; expected {allowed}") from error
     if rdtype == 0 or dns.rdatatype.is_metatype(rdtype):
-        raise location.error(f"found the type {text}, which stands only in queries and messages, never in a zone")
+        raise location.error(f"{text} is a reserved or meta type and cannot appear in a zone")
     return rdtype

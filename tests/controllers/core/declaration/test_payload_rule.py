@@ -161,12 +161,12 @@ def test_invalid_record_set_is_rejected_without_blocking_others(spec: dict[str, 
     [
         (
             {"type": "A", "a": {"addresses": []}},
-            "spec.a.addresses: found [], allowed: a value of which holds: list should",
+            "spec.a.addresses: found [], expected a value of which holds: list should",
         ),
-        ({"type": "A", "a": {}}, "spec.a.addresses: found {}, allowed: a value of which holds: field required"),
+        ({"type": "A", "a": {}}, "spec.a.addresses: found {}, expected a value of which holds: field required"),
         (
             {"type": "A", "a": {"addresses": ["192.0.2.1"]}, "ttl": 0},
-            "spec.ttl: found 0, allowed: a value of which holds",
+            "spec.ttl: found 0, expected a value of which holds",
         ),
         (
             {"type": "MX", "mx": {"records": [{"preference": 70000, "exchange": "a.test"}]}},
@@ -208,7 +208,7 @@ def test_body_of_another_type_is_rejected_when_body_is_optional() -> None:
     toggle = {"name": "require-a-addresses", "when": "true"}
     contract = {"supportedTypes": TYPES, "disableValidations": [toggle]}
     composed = compose(inputs(claim, provider=provider(recordSet=contract)))
-    assert acceptance(composed, claim).message.startswith("spec.mx: found an object, allowed: nothing")
+    assert acceptance(composed, claim).message.startswith("spec.mx: found an object, expected nothing")
     assert not items(composed)
 
 

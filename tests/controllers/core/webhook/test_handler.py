@@ -89,12 +89,12 @@ async def test_denial_is_an_invalid_status_that_lists_all_errors() -> None:
         {
             "field": "spec.ttl",
             "reason": "FieldValueInvalid",
-            "message": "found 0, allowed: an integer from 1 to 2147483647",
+            "message": "found 0, expected an integer from 1 to 2147483647",
         },
         {
             "field": "spec.a.addresses[1]",
             "reason": "FieldValueInvalid",
-            "message": 'found "x", allowed: an IPv4 address such as 192.0.2.1',
+            "message": 'found "x", expected an IPv4 address such as 192.0.2.1',
         },
     ]
     for cause in status["details"]["causes"]:

@@ -71,8 +71,8 @@ def test_every_fault_is_told_with_its_field() -> None:
     for part in (
         'spec.parameters.nameServers[1]: found "192.0.2.1:53"',
         'spec.parameters.nameServers[2]: found "a b"',
-        'spec.parameters.resolvers[0]: found "dns.example", allowed: the address of a resolver',
-        'spec.parameters.probeInterval: found "9s", allowed: a duration of 10 s to 86400 s',
+        'spec.parameters.resolvers[0]: found "dns.example", expected the address of a resolver',
+        'spec.parameters.probeInterval: found "9s", expected a duration of 10 s to 86400 s',
         'spec.parameters.probeTimeout: found "31s"',
     ):
         assert part in found.message

@@ -77,63 +77,63 @@ def test_name_servers_inside_the_zone_need_addresses_and_others_do_not() -> None
 @pytest.mark.parametrize("payload", [None, {}])
 def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
     assert faults_of(payload) == [
-        "spec.parameters.nameServers: found nothing, allowed: a value, since the field is required"
+        "spec.parameters.nameServers: found nothing, expected a value, since the field is required"
     ]
 
 
 @pytest.mark.parametrize(
     ("payload", "expected"),
     [
-        ({"nameServers": []}, "nameServers: found [], allowed: at least 1 item"),
-        ({"nameServers": "ns1"}, 'nameServers: found "ns1", allowed: a list'),
-        ({"nameServers": [{"name": 5}]}, "nameServers[0].name: found 5, allowed: a text"),
-        ({"nameServers": ["ns1"]}, 'nameServers[0]: found "ns1", allowed: an object'),
+        ({"nameServers": []}, "nameServers: found [], expected at least 1 item"),
+        ({"nameServers": "ns1"}, 'nameServers: found "ns1", expected a list'),
+        ({"nameServers": [{"name": 5}]}, "nameServers[0].name: found 5, expected a text"),
+        ({"nameServers": ["ns1"]}, 'nameServers[0]: found "ns1", expected an object'),
         (
             {"nameServers": [{"name": "NS1.dns.test"}]},
-            'nameServers[0].name: found "NS1.dns.test", allowed: a domain name; it must be lowercase',
+            'nameServers[0].name: found "NS1.dns.test", expected a domain name; it must be lowercase',
         ),
         (
             {"nameServers": [*SERVERS, *SERVERS]},
             (
-                'nameServers[1].name: found "ns1.dns.test", allowed: each name once; '
+                'nameServers[1].name: found "ns1.dns.test", expected each name once; '
                 "it is the same as spec.parameters.nameServers[0].name"
             ),
         ),
         (
             {"nameServers": [{"name": "ns1.dns.test", "addresses": ["192.0.2"]}]},
-            'nameServers[0].addresses[0]: found "192.0.2", allowed: an IPv4 or IPv6 address',
+            'nameServers[0].addresses[0]: found "192.0.2", expected an IPv4 or IPv6 address',
         ),
         (
             {"nameServers": [{"name": "ns1.dns.test", "addresses": ["2001:db8::1", "2001:DB8:0::1"]}]},
             (
-                'nameServers[0].addresses[1]: found "2001:DB8:0::1", allowed: each entry once; '
+                'nameServers[0].addresses[1]: found "2001:DB8:0::1", expected each entry once; '
                 "it is the same as spec.parameters.nameServers[0].addresses[0]"
             ),
         ),
-        ({"nameServers": SERVERS, "soa": {"refresh": 0}}, "soa.refresh: found 0, allowed: 1 or more"),
-        ({"nameServers": SERVERS, "soa": {"ttl": 2**31}}, "soa.ttl: found 2147483648, allowed: 2147483647 or less"),
-        ({"nameServers": SERVERS, "soa": {"ttl": "60"}}, 'soa.ttl: found "60", allowed: an integer'),
-        ({"nameServers": SERVERS, "soa": {"ttl": True}}, "soa.ttl: found true, allowed: an integer"),
+        ({"nameServers": SERVERS, "soa": {"refresh": 0}}, "soa.refresh: found 0, expected 1 or more"),
+        ({"nameServers": SERVERS, "soa": {"ttl": 2**31}}, "soa.ttl: found 2147483648, expected 2147483647 or less"),
+        ({"nameServers": SERVERS, "soa": {"ttl": "60"}}, 'soa.ttl: found "60", expected an integer'),
+        ({"nameServers": SERVERS, "soa": {"ttl": True}}, "soa.ttl: found true, expected an integer"),
         (
             {"nameServers": SERVERS, "negativeTtl": 60},
-            "negativeTtl: found 60, allowed: nothing, since there is no such field",
+            "negativeTtl: found 60, expected nothing, since there is no such field",
         ),
         (
             {"nameServers": SERVERS, "negativeTTL": 60, "soa": {"minimum": 30}},
-            "negativeTTL: found 60, allowed: the same as spec.parameters.soa.minimum, which is 30, or only one of them",
+            "negativeTTL: found 60, expected the same as spec.parameters.soa.minimum, which is 30, or only one of them",
         ),
-        ({"nameServers": SERVERS, "minReadyServers": 0}, "minReadyServers: found 0, allowed: 1 or more"),
+        ({"nameServers": SERVERS, "minReadyServers": 0}, "minReadyServers: found 0, expected 1 or more"),
         (
             {"nameServers": SERVERS, "transfer": {"allow": ["192.0.2.1/24"]}},
             (
-                'transfer.allow[0]: found "192.0.2.1/24", allowed: an IPv4 or IPv6 address, '
+                'transfer.allow[0]: found "192.0.2.1/24", expected an IPv4 or IPv6 address, '
                 "a prefix such as 192.0.2.0/24 without host bits, or key:<name>"
             ),
         ),
         (
             {"nameServers": SERVERS, "transfer": {"notify": ["2001:db8::1:65536:1:2:3:4:5"]}},
             (
-                'transfer.notify[0]: found "2001:db8::1:65536:1:2:3:4:5", allowed: an IPv4 or IPv6 address, '
+                'transfer.notify[0]: found "2001:db8::1:65536:1:2:3:4:5", expected an IPv4 or IPv6 address, '
                 "with a port as 192.0.2.1:5300 or [2001:db8::1]:5300 when it is not 53"
             ),
         ),

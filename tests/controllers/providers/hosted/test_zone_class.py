@@ -49,7 +49,7 @@ async def test_class_is_accepted_for_its_generation(world: Harness) -> None:
         (
             {"parameters": {**PARAMETERS, "negativeTTL": -1, "color": "red"}},
             "InvalidParameters",
-            "spec.parameters.negativeTTL: found -1, allowed: 0 or more; spec.parameters.color: found",
+            "spec.parameters.negativeTTL: found -1, expected 0 or more; spec.parameters.color: found",
         ),
     ],
 )

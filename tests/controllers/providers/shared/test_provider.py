@@ -86,4 +86,4 @@ async def test_class_of_another_controller_is_left_alone(world: Harness) -> None
 async def test_own_kind_is_judged_at_admission(world: Harness) -> None:
     refused = await world.admission_error(world.pen("pink"))
     assert "spec.colour" in refused
-    assert 'found "pink", allowed: blue or black' in refused
+    assert 'found "pink", expected blue or black' in refused
