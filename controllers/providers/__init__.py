@@ -1,0 +1,1 @@
+"""DNS provider implementations and their shared helpers."""

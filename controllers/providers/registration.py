@@ -1,7 +1,6 @@
-"""How a provider is built into the product: one `Registration` for each, made by its package, listed in `controllers.registry`.
+"""Types for registering a provider in `controllers.registry`.
 
-Everything else follows from it: options of the commands, definitions and Provider among the manifests, admission of the provider's own
-kinds, and what the manager runs.
+CLI flags, CRDs, admission and the manager's controllers are all derived from each `ProviderRegistration`.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ FlagValue = str | int | float | bool
 
 @dataclass(frozen=True, slots=True)
 class ProviderContext:
-    """Given to a provider when it is attached to a manager."""
+    """Dependencies that the manager passes to a provider."""
 
     client: Client
     informers: SharedInformers
@@ -55,7 +54,7 @@ class ProviderContext:
 
 @dataclass(frozen=True, slots=True)
 class RunningProvider:
-    """What the manager runs for a provider during one leadership term."""
+    """A provider's controllers and conversion queue for one leadership term."""
 
     controllers: Sequence[Controller[Any]]
     conversions: ConversionQueue
@@ -63,10 +62,10 @@ class RunningProvider:
 
 @dataclass(frozen=True, slots=True)
 class AttachedProvider:
-    """A provider in a manager's process, leading or not.
+    """A provider attached to a manager.
 
-    `informers` are its own caches, which run all the time; their indexes are there already. `lead` is called at each beginning of a
-    leadership, when all caches are complete; the context is left at its end.
+    `informers` run on every replica. The `lead` context is entered once the manager is the leader and its caches
+    have synced, and is exited when leadership ends.
     """
 
     lead: Callable[[], AbstractAsyncContextManager[RunningProvider]]
@@ -75,7 +74,7 @@ class AttachedProvider:
 
 @dataclass(frozen=True, slots=True)
 class EnabledProvider:
-    """A provider with its configuration. `attach` is called once for each manager, before any cache runs."""
+    """A configured provider. `attach` is called once per manager, before informers start."""
 
     attach: Callable[[ProviderContext], AttachedProvider]
     kinds: tuple[ExtensionKind, ...] = ()
@@ -84,9 +83,9 @@ class EnabledProvider:
 
 @dataclass(frozen=True, slots=True)
 class ProviderFlag:
-    """An option of the provider's own: `--<provider>-<name>` and `<PROVIDER>_<NAME>`, of the type that its default has.
+    """A provider-specific flag, exposed as `--<provider>-<name>` and the variable `<PROVIDER>_<NAME>`.
 
-    `name` is in lower case with underscores. One that is `fixed_in_up` is no option of `dns-api up`.
+    `name` is snake_case, and the type of `default` is the flag's type. `manager_only` omits it from `dns-api up`.
     """
 
     name: str
@@ -97,10 +96,7 @@ class ProviderFlag:
 
 @dataclass(frozen=True, slots=True)
 class ProviderOptions:
-    """What a provider is told at its start; `namespace` is the manager's, `settings` has a value for each setting by its name.
-
-    `endpoint_conversion` says whether its conversion of endpoints is served.
-    """
+    """Startup options. `namespace` is the manager's; `endpoint_conversion` enables serving endpoint conversions."""
 
     namespace: str
     binding: ProviderBinding
@@ -113,7 +109,7 @@ class MissingLibraryError(Exception):
 
 
 class FlagError(Exception):
-    """The value of a setting is not allowed; the message says what was found and what is allowed."""
+    """A provider flag has an invalid value."""
 
     def __init__(self, flag: str, message: str) -> None:
         super().__init__(message)
@@ -130,12 +126,11 @@ class IdentityKind:
 
 @dataclass(frozen=True, slots=True)
 class ProviderRegistration:
-    """One provider.
+    """The static description of a provider.
 
-    `name` stands in options, environment variables and the name of the extra that installs its `libraries`. `title` is what people call
-    it. `enabled` says whether the manager runs it unless told otherwise. `endpoint` is how it converts endpoints, if it does.
-    `configure` may raise SettingError; it and everything that this object refers to must not import a library that is not always
-    there: `EnabledProvider.attach` is the first to do so.
+    `name` is used in flags, environment variables and the package extra that installs `libraries`. `title` is the
+    display name, and `enabled` is the default. `configure` may raise FlagError. Optional libraries must not be
+    imported before `EnabledProvider.attach` runs.
     """
 
     name: str
@@ -159,7 +154,7 @@ class ProviderRegistration:
     """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
 
     def enable(self, options: ProviderOptions) -> EnabledProvider:
-        """Return the provider, ready to be attached. Raises MissingLibraryError, SettingError."""
+        """Configure the provider. Raises MissingLibraryError or FlagError."""
         if any(find_spec(name) is None for name in self.libraries):
             raise MissingLibraryError(missing_extra_message(f"The {self.title} provider is enabled and", self.name))
         enabled = self.configure(options)

@@ -1,11 +1,6 @@
-"""The envelope that every answer of Cloudflare's API comes in: `success`, `errors`, `result`, `result_info`.
+"""Rate-limited Cloudflare API client. It translates errors and does not retry.
 
-Owns the judgement whether an answer is one at all: a page of a proxy in between, or a success without a result, is a `BadAnswerError`.
-
-The one place where Cloudflare's API is called: one method for each request that the provider makes, through Cloudflare's SDK.
-
-Owns the translation of foreign exceptions and answers into our own values and errors, and taking turns. Retries nothing, keeps
-nothing, and shows the token to nobody. The SDK is asked for raw answers, since it takes a success without a result for an empty one.
+Responses are parsed from raw bytes because the SDK treats a missing `result` as an empty one.
 """
 
 from __future__ import annotations
@@ -54,12 +49,12 @@ from kube.ratelimit import RateLimiter, WaitTooLongError
 from kube.timestamp import parse_http_date, parse_retry_after
 from kube.tls import set_verify_flags
 
-NOT_JSON: Final = "Cloudflare API gave no JSON answer"
+NOT_JSON: Final = "Cloudflare API did not return a valid JSON response"
 
 
 @dataclass(frozen=True, slots=True)
 class ResultPage:
-    """One page of a listing, with what the envelope says of the whole."""
+    """One page of a list response."""
 
     items: Sequence[Any]
     total_count: int
@@ -67,32 +62,32 @@ class ResultPage:
 
 
 def read_result(body: bytes, status: int, *, authenticating: bool = False) -> Any:
-    """Return `result` of a successful answer. Raises CloudflareError."""
+    """Return the `result` field of a response, or raise CloudflareError."""
     return _require_success(body, status, authenticating).get("result")
 
 
 def read_page(body: bytes, status: int) -> ResultPage:
-    """Return one page of a successful answer. Raises CloudflareError, BadAnswerError when the page does not say how many there are."""
+    """Parse one page of a list response, or raise CloudflareError."""
     envelope = _require_success(body, status, authenticating=False)
     items, info = envelope.get("result"), envelope.get("result_info")
     if not isinstance(items, list) or not isinstance(info, Mapping):
-        raise InvalidResponseError("Cloudflare API gave a listing without its items or without their number")
+        raise InvalidResponseError("Cloudflare API returned a list without result or result_info")
     total, pages = info.get("total_count"), info.get("total_pages")
     if not isinstance(total, int) or not isinstance(pages, int):
-        raise InvalidResponseError("Cloudflare API gave a listing without the number of its items")
+        raise InvalidResponseError("Cloudflare API returned a list without total_count or total_pages")
     return ResultPage(items, total, pages)
 
 
 def read_object(body: bytes, status: int, *, authenticating: bool = False) -> Mapping[str, Any]:
-    """Return `result` where it has to be an object. Raises CloudflareError."""
+    """Return the `result` field of a response. Raises CloudflareError unless it is an object."""
     result = read_result(body, status, authenticating=authenticating)
     if not isinstance(result, Mapping):
-        raise InvalidResponseError("Cloudflare API answered with a success that has no result")
+        raise InvalidResponseError("Cloudflare API reported success but returned no result")
     return result
 
 
 def parse_api_errors(envelope: Mapping[str, Any]) -> list[ApiErrorDetail]:
-    """Return the errors of an envelope that have a code and a message."""
+    """Parse the `errors` field, skipping entries without a numeric code."""
     errors = envelope.get("errors")
     if not isinstance(errors, list):
         return []
@@ -104,7 +99,7 @@ def parse_api_errors(envelope: Mapping[str, Any]) -> list[ApiErrorDetail]:
 
 
 def parse_envelope(body: bytes) -> Mapping[str, Any] | None:
-    """Return an answer's envelope, None when it is none."""
+    """Parse a response body, or return None if it is not a Cloudflare API envelope."""
     try:
         envelope = orjson.loads(body)
     except orjson.JSONDecodeError:
@@ -131,7 +126,7 @@ PageFetcher = Callable[[int], Awaitable[Any]]
 
 @dataclass(frozen=True, slots=True)
 class RecordListing:
-    """All records of a zone as of `at`, by the clock of the API."""
+    """The result of listing records. `listed_at` comes from the response's Date header."""
 
     records: tuple[CloudflareRecord, ...]
     listed_at: datetime
@@ -139,7 +134,7 @@ class RecordListing:
 
 @dataclass(frozen=True, slots=True)
 class ZoneListing:
-    """The zones of a name as of `at`, by the clock of the API."""
+    """The result of listing zones. `listed_at` comes from the response's Date header."""
 
     zones: tuple[CloudflareZone, ...]
     listed_at: datetime
@@ -152,7 +147,7 @@ def _tls_context() -> ssl.SSLContext:
 
 
 class CloudflareClient:
-    """Calls the API with one token. Every method raises CloudflareError; close it when it is no longer needed."""
+    """API client for one token. Failed requests raise CloudflareError. The caller must close it."""
 
     def __init__(self, token: str, address: ApiEndpoint, limiter: RateLimiter) -> None:
         timeout = httpx.Timeout(TIMEOUT_S, connect=CONNECT_TIMEOUT_S)
@@ -160,37 +155,35 @@ class CloudflareClient:
         self._sdk = AsyncCloudflare(
             api_token=token, base_url=address.url, max_retries=0, timeout=timeout, http_client=http
         )
-        # The SDK would add credentials that it finds in the environment, which are nobody's here.
+        # Stop the SDK from using credentials from environment variables.
         self._sdk.api_key = self._sdk.api_email = self._sdk.user_service_key = None
         self._per_page = address.records_per_page
         self.limiter = limiter
 
     async def close(self) -> None:
-        """Close connections."""
         await self._sdk.close()
 
     async def verify_token(self) -> TokenInfo:
-        """Return what the API says of the token (`GET /user/tokens/verify`)."""
+        """Call `GET /user/tokens/verify`."""
         response = await self._call(self._sdk.user.tokens.with_raw_response.verify, authenticating=True)
         return parse_token(read_object(_response_body(response), response.status_code, authenticating=True))
 
     async def list_accounts(self) -> tuple[CloudflareAccount, ...]:
-        """Return the accounts that the token sees (`GET /accounts`)."""
+        """List the accounts that the token can access."""
         items, _ = await self._paginate(
             lambda page: self._sdk.accounts.with_raw_response.list(page=page, per_page=ZONES_PER_PAGE)
         )
         return tuple(parse_account(each) for each in items)
 
     async def get_zone(self, zone_id: str) -> CloudflareZone:
-        """Return a zone. Raises NotFoundError."""
+        """Fetch a zone, or raise NotFoundError."""
         response = await self._call(lambda: self._sdk.zones.with_raw_response.get(zone_id=zone_id))
         zone = parse_zone(read_object(_response_body(response), response.status_code))
         if zone.id != zone_id:
-            raise InvalidResponseError("Cloudflare API gave another zone than the one that was asked for")
+            raise InvalidResponseError("Cloudflare API returned a different zone than requested")
         return zone
 
     async def list_zones_by_name(self, name: str, account_id: str) -> ZoneListing:
-        """Return the account's zones of a name."""
         listings = [await self._list_zones(each, account_id) for each in name_variants(name)]
         zones = {zone.id: zone for items, _ in listings for zone in map(parse_zone, items)}
         named = (zone for zone in zones.values() if (zone.name, zone.account_id) == (name, account_id))
@@ -211,7 +204,7 @@ class CloudflareClient:
         return parse_zone(read_object(_response_body(response), response.status_code))
 
     async def delete_zone(self, zone_id: str) -> None:
-        """Delete a zone; one that is gone already is as good."""
+        """Delete a zone if it exists."""
         try:
             response = await self._call(lambda: self._sdk.zones.with_raw_response.delete(zone_id=zone_id))
             read_result(_response_body(response), response.status_code)
@@ -219,7 +212,7 @@ class CloudflareClient:
             return
 
     async def list_records(self, zone_id: str) -> RecordListing:
-        """Return all records of a zone; a listing that is not whole, or changes from page to page, is UnavailableError."""
+        """List all records in a zone. Raises UnavailableError if the pages are incomplete or inconsistent."""
         items, listed_at = await self._paginate(
             lambda page: self._sdk.dns.records.with_raw_response.list(
                 zone_id=zone_id, page=page, per_page=self._per_page
@@ -228,17 +221,16 @@ class CloudflareClient:
         return RecordListing(parse_records(items), listed_at)
 
     async def get_record(self, zone_id: str, record_id: str) -> CloudflareRecord:
-        """Return one record. Raises NotFoundError."""
+        """Fetch a record, or raise NotFoundError."""
         response = await self._call(
             lambda: self._sdk.dns.records.with_raw_response.get(dns_record_id=record_id, zone_id=zone_id)
         )
         record = parse_record(read_object(_response_body(response), response.status_code))
         if record.id != record_id:
-            raise InvalidResponseError("Cloudflare API gave another record than the one that was asked for")
+            raise InvalidResponseError("Cloudflare API returned a different record than requested")
         return record
 
     async def list_txt_records(self, zone_id: str, name: str) -> RecordListing:
-        """Return the TXT records of a name."""
         items, listed_at = await self._paginate(
             lambda page: self._sdk.dns.records.with_raw_response.list(
                 zone_id=zone_id, name={"exact": name}, type="TXT", page=page, per_page=self._per_page
@@ -248,7 +240,7 @@ class CloudflareClient:
         return RecordListing(tuple(each for each in records if (each.name, each.type) == (name, "TXT")), listed_at)
 
     async def submit_batch(self, zone_id: str, change: Change) -> tuple[CloudflareRecord, ...]:
-        """Apply a change as a whole; returns the records that it has posted, in their order. Raises BadAnswerError."""
+        """Apply a change atomically and return the created records in request order."""
         body: dict[str, Any] = {}
         if change.deletes:
             body["deletes"] = [{"id": each} for each in change.deletes]
@@ -260,25 +252,25 @@ class CloudflareClient:
         result = read_object(_response_body(response), response.status_code)
         posted = parse_records(result.get("posts") or ())
         if len(posted) != len(change.posts):
-            raise InvalidResponseError("Cloudflare API did not name the records of a batch")
+            raise InvalidResponseError("Cloudflare API did not return the records that the batch created")
         return posted
 
     async def _paginate(self, fetch: PageFetcher) -> tuple[list[Any], datetime]:
-        """Return the items of all pages, and when the first one was given. All or nothing."""
+        """Return the items of all pages and the server time of the first page."""
         items: list[Any] = []
         total, listed_at, number = 0, datetime.now(UTC), 0
         while number < MAX_PAGES:
             number += 1
-            response = await self._call(lambda number=number: fetch(number))  # type: ignore[misc] # a default is typed by no lambda
+            response = await self._call(lambda number=number: fetch(number))  # type: ignore[misc]  # mypy cannot infer lambda defaults
             page = read_page(_response_body(response), response.status_code)
             if number == 1:
                 total, listed_at = page.total_count, parse_http_date(response.headers.get("date", "")) or listed_at
             items += page.items
             if page.total_count != total or len(items) > total or (not page.items and len(items) < total):
-                raise InvalidResponseError("Cloudflare API gave pages that do not fit together")
+                raise InvalidResponseError("Cloudflare API returned inconsistent pages")
             if len(items) == total:
                 return items, listed_at
-        raise InvalidResponseError(f"Cloudflare API gave more than {MAX_PAGES} pages")
+        raise InvalidResponseError(f"Cloudflare API returned more than {MAX_PAGES} pages")
 
     async def _call(self, request: Callable[[], Awaitable[Any]], *, authenticating: bool = False) -> Any:
         try:
@@ -301,7 +293,7 @@ def _response_body(response: Any) -> bytes:
 
 @contextmanager
 def _translate_errors(authenticating: bool) -> Iterator[None]:
-    """Raise what the SDK and its transport raise as errors of ours, without their texts."""
+    """Translate SDK and transport exceptions, dropping their text because it may contain the token."""
     try:
         yield
     except cloudflare.APIStatusError as error:
@@ -309,14 +301,14 @@ def _translate_errors(authenticating: bool) -> Iterator[None]:
     except (cloudflare.CloudflareError, httpx.HTTPError, httpx.InvalidURL, httpx.StreamError) as error:
         raise UnavailableError(f"Cloudflare API cannot be reached: {type(error).__name__}") from None
     except UnicodeEncodeError:
-        raise UnavailableError("the access token cannot stand in a header") from None
+        raise UnavailableError("the access token is not a valid HTTP header value") from None
 
 
 def _status_error(error: cloudflare.APIStatusError, authenticating: bool) -> CloudflareError:
     response = error.response
     envelope = parse_envelope(response.content)
     if envelope is None and response.status_code not in {429, *range(500, 600)}:
-        # Not the API's word: a proxy or a wrong address. Nothing is missing, and no token is wrong, because a stranger says so.
+        # A proxy or a wrong URL produced this response, so a 401 or 404 must not be taken at face value.
         return InvalidResponseError(f"{NOT_JSON}: HTTP {response.status_code}")
     errors = parse_api_errors(envelope) if envelope is not None else []
     return classify_error(

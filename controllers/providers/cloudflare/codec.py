@@ -1,27 +1,8 @@
-"""Domain names as Cloudflare's API writes them, and as we compare them.
+"""Conversion to and from Cloudflare's representation of records, zones, accounts and tokens.
 
-The API keeps zones of internationalised names under their Unicode form (U-labels of RFC 5890) whichever form they were created with, and
-takes either form for records. We compare A-labels, which are what a U-label encodes to by RFC 3492: nothing is mapped, since the API has
-done that. Owns both directions.
-
-TXT contents as Cloudflare's API writes them: quoted character strings, one or several, or the bare text.
-
-Pure. Owns both directions. What was declared is compared by its octets, so quotes, escapes and the places where a text is split are
-no difference (RFC 1035 section 5.1 for the quoted form).
-
-DNS records as Cloudflare's API shows them, parsed into what can be compared.
-
-Owns the parse of one record and of its identifier. A content that cannot be read is a value that equals nothing, never an error; an
-identifier that is none makes the whole answer worthless, since nothing could be changed or deleted by it.
-
-Zones, accounts and tokens as Cloudflare's API shows them.
-
-Owns their parse. Raises BadAnswerError where an identifier is none or a field that is decided by is missing.
-
-Changes of records as one request of Cloudflare's batch endpoint takes them.
-
-A batch takes effect as a whole or not at all; its deletions come first, then what is patched, then what is new, whatever their order
-here. Pure values.
+Cloudflare returns internationalized names as U-labels (RFC 5890); they are compared as A-labels. TXT content is
+compared by octets, ignoring quoting and string boundaries. Unparsable record content matches nothing, whereas a
+malformed ID raises InvalidResponseError.
 """
 
 from __future__ import annotations
@@ -46,12 +27,12 @@ ACE_PREFIX: Final = "xn--"
 
 
 def parse_name(text: str) -> str:
-    """Return a name of the API: lowercase, of A-labels, without the last dot."""
+    """Normalize a name to lowercase A-labels without a trailing dot."""
     return ".".join(map(_to_a_label, text.lower().rstrip(".").split(".")))
 
 
 def name_variants(name: str) -> tuple[str, ...]:
-    """Return the forms that a name may be looked for by: as it is and, where it has another one, in Unicode."""
+    """Return the name and, if it differs, its Unicode form."""
     return tuple(dict.fromkeys((name, ".".join(map(_to_u_label, name.split("."))))))
 
 
@@ -66,7 +47,7 @@ def _to_u_label(label: str) -> str:
         return label
     try:
         text = label.removeprefix(ACE_PREFIX).encode("ascii").decode("punycode")
-        text.encode()  # half of a surrogate pair can be written in Punycode and sent to nobody
+        text.encode()  # Punycode can encode lone surrogates, which UTF-8 cannot
     except UnicodeError:
         return label
     return text if parse_name(text) == label else label
@@ -77,19 +58,19 @@ _ESCAPE: Final = re.compile(r"\\(\d{3}|.)", re.DOTALL)
 
 
 def quote_txt(text: str) -> str:
-    """Return a declared text as content: quoted strings of at most 255 octets."""
+    """Format TXT content as quoted strings of at most 255 octets."""
     return " ".join(f'"{_escape(chunk)}"' for chunk in split_strings(text.encode()))
 
 
 def parse_txt_candidates(content: str) -> tuple[bytes, ...]:
-    """Return what a content may say, likeliest first: its quoted strings together, and the content as it stands."""
+    """Return the possible interpretations of TXT content: unquoted first, then verbatim."""
     bare = content.encode()
     quoted = _unquote(content)
     return (bare,) if quoted is None or quoted == bare else (quoted, bare)
 
 
 def _unquote(content: str) -> bytes | None:
-    """Return the octets of a sequence of quoted strings, None when the content is not wholly one."""
+    """Decode a sequence of quoted strings, or return None if the content is anything else."""
     output, position = bytearray(), 0
     end = len(content.rstrip())
     while position < end:
@@ -133,15 +114,16 @@ _CAA: Final = re.compile(r'(\d+)\s+([A-Za-z0-9]+)\s+"?(.*?)"?\Z', re.DOTALL)
 
 
 def is_valid_id(value: object) -> bool:
-    """Say whether a value is an identifier of Cloudflare's: 32 lowercase hexadecimal digits."""
+    """Return whether the value is a Cloudflare ID (32 lowercase hexadecimal digits)."""
     return isinstance(value, str) and _ID.match(value) is not None
 
 
 @dataclass(frozen=True, slots=True)
 class CloudflareRecord:
-    """One record of a zone. `values` are the octets that it may stand for, likeliest first; none when they cannot be read.
+    """A DNS record as returned by Cloudflare.
 
-    `name` is absolute and lowercase; `ttl_s` is 1 for the automatic one; `tags` are sorted.
+    `values` lists the possible interpretations of the content, most likely first, and is empty if it is
+    unparsable. `name` is absolute and lowercase, `ttl_s` is 1 for an automatic TTL, and `tags` is sorted.
     """
 
     id: str
@@ -156,12 +138,11 @@ class CloudflareRecord:
 
 
 def parse_record(raw: object) -> CloudflareRecord:
-    """Parse one record. Raises BadAnswerError when it has no identifier, name or type."""
     if not isinstance(raw, Mapping) or not is_valid_id(raw.get("id")):
-        raise InvalidResponseError("Cloudflare API gave a record with a malformed identifier")
+        raise InvalidResponseError("Cloudflare API returned a record with a malformed ID")
     name, record_type = raw.get("name"), raw.get("type")
     if not isinstance(name, str) or not isinstance(record_type, str):
-        raise InvalidResponseError("Cloudflare API gave a record without name or type")
+        raise InvalidResponseError("Cloudflare API returned a record without a name or type")
     ttl = raw.get("ttl")
     return CloudflareRecord(
         id=str(raw["id"]),
@@ -177,15 +158,15 @@ def parse_record(raw: object) -> CloudflareRecord:
 
 
 def parse_records(raw: Iterable[object]) -> tuple[CloudflareRecord, ...]:
-    """Parse records that have to be different ones. Raises BadAnswerError when two have one identifier."""
+    """Parse records. Raises InvalidResponseError on duplicate IDs."""
     records = tuple(parse_record(each) for each in raw)
     if len({each.id for each in records}) != len(records):
-        raise InvalidResponseError("Cloudflare API gave two records with one identifier")
+        raise InvalidResponseError("Cloudflare API returned two records with the same ID")
     return records
 
 
 def parse_time(text: object) -> datetime | None:
-    """Return a time of the API, None when it is none."""
+    """Parse an ISO 8601 timestamp, or return None if it is invalid."""
     if not isinstance(text, str):
         return None
     try:
@@ -196,13 +177,13 @@ def parse_time(text: object) -> datetime | None:
 
 
 def normalize_tag(tag: str) -> str:
-    """Return a tag with its name in lowercase: names have no case, values do."""
+    """Lowercase the name of a `name:value` tag. Only the value is case-sensitive."""
     name, colon, value = tag.partition(":")
     return f"{name.lower()}{colon}{value}"
 
 
 RecordFields = dict[str, Any]
-"""Fields of a record as the API takes them."""
+"""The JSON fields of a record in an API request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -259,7 +240,7 @@ def _format_content(content: str) -> RecordFields:
 
 def _format_mx(mx: MXRecord) -> RecordFields:
     if mx.exchange == ".":
-        raise ValueError('exchange: found ".", allowed are names: Cloudflare has no null MX (RFC 7505)')
+        raise ValueError('exchange: Cloudflare does not support null MX records (".", RFC 7505)')
     return {"content": mx.exchange, "priority": mx.preference}
 
 
@@ -297,14 +278,12 @@ CODECS: Final[Mapping[str, CloudflareCodec]] = {
 FULL_ZONE_TYPE: Final = "full"
 MAX_BATCH_FREE: Final = 200
 MAX_BATCH_PAID: Final = 3500
-"""Changes that one batch may hold, on the free plan and on all others."""
+"""Maximum changes per batch on the free and paid plans."""
 _PAID_PLANS: Final = frozenset({"pro", "business", "enterprise"})
 
 
 @dataclass(frozen=True, slots=True)
 class CloudflareZone:
-    """One zone."""
-
     id: str
     name: str
     status: str
@@ -317,8 +296,6 @@ class CloudflareZone:
 
 @dataclass(frozen=True, slots=True)
 class CloudflareAccount:
-    """One account that a token sees."""
-
     id: str
     name: str
     type: str
@@ -326,7 +303,7 @@ class CloudflareAccount:
 
 @dataclass(frozen=True, slots=True)
 class TokenInfo:
-    """What the API says of the token that asks."""
+    """The result of verifying an API token."""
 
     id: str
     status: str
@@ -335,12 +312,11 @@ class TokenInfo:
 
 
 def parse_zone(raw: object) -> CloudflareZone:
-    """Parse one zone. Raises BadAnswerError."""
     if not isinstance(raw, Mapping) or not is_valid_id(raw.get("id")):
-        raise InvalidResponseError("Cloudflare API gave a zone with a malformed identifier")
+        raise InvalidResponseError("Cloudflare API returned a zone with a malformed ID")
     name, account, plan = raw.get("name"), raw.get("account"), raw.get("plan")
     if not isinstance(name, str) or not isinstance(account, Mapping) or not isinstance(account.get("id"), str):
-        raise InvalidResponseError("Cloudflare API gave a zone without name or account")
+        raise InvalidResponseError("Cloudflare API returned a zone without a name or account")
     legacy = plan.get("legacy_id") if isinstance(plan, Mapping) else None
     return CloudflareZone(
         id=str(raw["id"]),
@@ -355,17 +331,15 @@ def parse_zone(raw: object) -> CloudflareZone:
 
 
 def parse_account(raw: object) -> CloudflareAccount:
-    """Parse one account. Raises BadAnswerError."""
     if not isinstance(raw, Mapping) or not is_valid_id(raw.get("id")):
-        raise InvalidResponseError("Cloudflare API gave an account with a malformed identifier")
+        raise InvalidResponseError("Cloudflare API returned an account with a malformed ID")
     return CloudflareAccount(str(raw["id"]), str(raw.get("name") or ""), str(raw.get("type") or ""))
 
 
 def parse_token(raw: Mapping[str, Any]) -> TokenInfo:
-    """Parse what is said of the token. Raises BadAnswerError."""
     status = raw.get("status")
     if not is_valid_id(raw.get("id")) or not isinstance(status, str):
-        raise InvalidResponseError("Cloudflare API verified the token without naming it")
+        raise InvalidResponseError("Cloudflare API returned a token without a valid ID or status")
     return TokenInfo(str(raw["id"]), status, parse_time(raw.get("expires_on")), parse_time(raw.get("not_before")))
 
 
@@ -375,7 +349,7 @@ def _parse_strings(raw: object) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """What is to be done to the records of one RecordSet, all of it or none."""
+    """An atomic set of record changes. Cloudflare applies deletes, then patches, then posts."""
 
     deletes: tuple[str, ...] = ()
     patches: tuple[tuple[str, RecordFields], ...] = ()
@@ -386,17 +360,14 @@ class Change:
 
     @property
     def size(self) -> int:
-        """How many records it touches."""
         return len(self.deletes) + len(self.patches) + len(self.posts)
 
     @property
     def net_added(self) -> int:
-        """How many more records there are after it."""
         return len(self.posts) - len(self.deletes)
 
 
 def merge_changes(changes: Iterable[Change]) -> Change:
-    """Return several changes as one."""
     parts: Sequence[Change] = tuple(changes)
     return Change(
         deletes=tuple(each for part in parts for each in part.deletes),

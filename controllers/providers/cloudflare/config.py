@@ -1,7 +1,4 @@
-"""Which classes and ledgers are ours, where the API is, and how patient we are with it.
-
-Owns the runtime settings as one value; flags and environment variables are read elsewhere.
-"""
+"""Runtime configuration of the Cloudflare provider."""
 
 from __future__ import annotations
 
@@ -16,12 +13,12 @@ BINDING: Final = ProviderBinding.for_provider(GROUP)
 DEFAULT_RATE_LIMIT: Final = RateLimitPolicy(rate_per_s=3.5, burst=150, max_wait_s=5.0, pause_s=10.0)
 """Stays within Cloudflare's limit of 1,200 requests per five minutes."""
 RECORDS_PER_PAGE: Final = 5000
-"""As many as a page may hold: pages are not of one moment, and a record can slip from one to the other between two requests."""
+"""The maximum page size. Pages are not a consistent snapshot, so fewer pages mean fewer missed records."""
 
 
 @dataclass(frozen=True, slots=True)
 class ApiEndpoint:
-    """Where the API is, None for Cloudflare's own address, and how many records a page of it has."""
+    """The API base URL (None for the default) and page size."""
 
     url: str | None = None
     records_per_page: int = RECORDS_PER_PAGE
@@ -29,12 +26,16 @@ class ApiEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class Intervals:
-    """Waiting times in seconds.
+    """Requeue and retry intervals.
 
-    A zone is looked at again `confirm_s` after a change of it, `resync_s` after a look that found nothing to do. A change that the
-    API refused is repeated after `refusal_s`. A record that was programmed is called unknown after `outage_s` without an answer.
-    A request whose outcome is not known may still take effect for `grace_s`. A working identity is checked each `check_s`, one that
-    was refused each `recheck_s`.
+    Attributes:
+        confirm_s: Delay before verifying an applied change.
+        resync_s: Resync period of an unchanged zone.
+        rejection_retry_s: Delay before retrying a rejected change.
+        outage_s: How long a record stays Programmed while the API is unavailable.
+        grace_s: How long a request with an unknown outcome may still take effect.
+        credential_check_s: Time between checks of a working token.
+        credential_retry_s: Time between checks of a rejected token.
     """
 
     confirm_s: float = 1.0
@@ -50,8 +51,6 @@ class Intervals:
 
 @dataclass(frozen=True, slots=True)
 class CloudflareConfig:
-    """Everything that the provider is told at its start."""
-
     binding: ProviderBinding = BINDING
     address: ApiEndpoint = field(default_factory=ApiEndpoint)
     intervals: Intervals = field(default_factory=Intervals)

@@ -1,16 +1,6 @@
-"""What claims, classes and results say about Cloudflare: the payloads whose schemas stand in the Provider.
+"""The Cloudflare Provider manifest, its payload types and their validation.
 
-Owns the types and their words. What makes a payload wrong beyond its schema is said in `payload_rule`.
-
-What is wrong with a payload, as the controllers judge it once more: admission may have been passed by.
-
-Pure. Every fault is named, with the field, what was found and what is allowed.
-
-What endpoints become at Cloudflare: addresses A and AAAA records, one name a CNAME, which is flattened at the apex. Pure.
-
-The Provider object of the Cloudflare provider: what its claims may say, for admission, tools and people.
-
-Made from the same types that the controllers parse with. Reconciled by nobody.
+The controllers validate payloads again because admission can be bypassed.
 """
 
 from __future__ import annotations
@@ -60,7 +50,7 @@ MAX_RECORD_IDS: Final = 1000
 
 
 class Payload(Model):
-    """A part of a payload: a field that it does not know is an error, since it would be without effect."""
+    """Base model that rejects unknown fields."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -71,30 +61,31 @@ class Parameters(Payload):
     zone_creation_policy: Annotated[
         CreationPolicy,
         Field(
-            description="Create: a zone is created at Cloudflare when a Zone adopts none. Deny: Zones have to adopt one.",
+            description="Create creates a Cloudflare zone unless the Zone adopts one. Deny requires adoption.",
             json_schema_extra={"default": "Create"},
         ),
     ] = CreationPolicy.CREATE
     zone_deletion_policy: Annotated[
         DeletionPolicy,
         Field(
-            description="Retain: the zone stays at Cloudflare when its Zone is deleted. Delete: it is deleted with it.",
+            description="Whether to retain or delete the Cloudflare zone when its Zone is deleted.",
             json_schema_extra={"default": "Retain"},
         ),
     ] = DeletionPolicy.RETAIN
     ownership: Annotated[
-        OwnershipParameter, Field(description="Ownership in zones that several programs write to; none when left out.")
+        OwnershipParameter,
+        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
 
 
 class ZoneAdoption(Payload):
-    """An existing zone to take over."""
+    """An existing zone to adopt."""
 
     zone_id: Annotated[
         str,
         Field(
             alias="zoneID",
-            description="Identifier of the zone: 32 lowercase hexadecimal digits, shown in its overview at Cloudflare.",
+            description="Zone ID (32 lowercase hexadecimal digits), shown on the zone's Cloudflare overview page.",
             json_schema_extra={"pattern": ID_PATTERN},
         ),
     ]
@@ -111,28 +102,28 @@ class Options(Payload):
 
     ttl: Annotated[
         AutoTtl | None,
-        Field(description="Auto: Cloudflare chooses the time to live, which spec.ttl then must not."),
+        Field(description="Set to Auto to let Cloudflare choose the TTL. Mutually exclusive with spec.ttl."),
     ] = None
     proxied: Annotated[
         bool | None,
-        Field(description="Whether traffic goes through Cloudflare; for A, AAAA and CNAME, and with ttl: Auto only."),
+        Field(description="Whether Cloudflare proxies the traffic. Requires type A, AAAA or CNAME and ttl: Auto."),
     ] = None
     comment: Annotated[
         str | None,
         Field(
-            description="Comment on each record, one line of at most 100 characters. Left alone when left out.",
+            description="Single-line comment for each record, up to 100 characters. If unset, comments are not managed.",
             json_schema_extra={"maxLength": MAX_COMMENT_CHARS, "pattern": LINE_PATTERN},
         ),
     ] = None
     tags: Annotated[
         tuple[str, ...] | None,
         Field(
-            description="Tags of each record, at most 20, each as name:value. Left alone when left out.",
+            description="Up to 20 name:value tags for each record. If unset, tags are not managed.",
             json_schema_extra={
                 "maxItems": MAX_TAGS,
                 "items": {
                     "type": "string",
-                    "description": "A tag as name:value; the name has 1 to 32 letters, digits, - or _, the value at most 100.",
+                    "description": "A name:value tag. The name is 1 to 32 letters, digits, - or _. The value is up to 100 characters.",
                     "pattern": TAG_PATTERN,
                     "maxLength": 133,
                 },
@@ -153,13 +144,13 @@ def _id_list_schema(description: str) -> dict[str, Any]:
 
 
 class RecordAdoption(Payload):
-    """Existing records to take over."""
+    """Existing records to adopt."""
 
     record_ids: Annotated[
         tuple[str, ...],
         Field(
             alias="recordIDs",
-            description="Identifiers of all records of the name and type; they must say what the RecordSet says.",
+            description="IDs of all existing records with this name and type. The records must match the RecordSet.",
             json_schema_extra=_id_list_schema("Identifier of a record: 32 lowercase hexadecimal digits."),
         ),
     ]
@@ -170,19 +161,19 @@ class ZoneInfo(Model):
 
     id: Annotated[str, Field(description="Identifier of the zone, to be used in spec.adoption.")]
     status: Annotated[
-        str, Field(description="State that Cloudflare tells: pending until the domain is delegated to it.")
+        str, Field(description="Zone status reported by Cloudflare. It is pending until the domain is delegated.")
     ]
     type: Annotated[str, Field(description="Type of the zone; full means that Cloudflare is authoritative for it.")]
 
 
 class ZoneData(Model):
-    """Public facts about a zone at Cloudflare."""
+    """Observed state of the Cloudflare zone."""
 
     zone: Annotated[ZoneInfo, Field(description="The zone at Cloudflare.")]
 
 
 class RecordSetData(Model):
-    """Public facts about the records of a RecordSet at Cloudflare."""
+    """Observed state of the Cloudflare records."""
 
     record_ids: Annotated[
         tuple[str, ...],
@@ -202,14 +193,14 @@ MAX_TTL_S: Final = 86400
 PROXIABLE_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 _TAG: Final = re.compile(TAG_PATTERN)
 _TAG_DESCRIPTION: Final = (
-    "name:value with a name of 1 to 32 letters, digits, - or _, not beginning with cf-, and a value of one line"
+    "name:value on one line, where name is 1 to 32 letters, digits, - or _ and does not start with cf-"
 )
 
 P = TypeVar("P", bound=Payload)
 
 
 def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
-    """Return a payload as its type, or all that is wrong with its shape; `field` is its place in the claim."""
+    """Parse a payload, or return a message listing its schema errors with paths under `field`."""
     try:
         return model.model_validate(payload or {})
     except ValidationError as error:
@@ -219,33 +210,33 @@ def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str)
 
 
 def validate_options(source: UnitRecordSet, options: Options) -> Iterator[str]:
-    """Yield what is wrong with an item's settings."""
+    """Yield an error message for each invalid TTL or option."""
     if options.ttl is not None and source.ttl is not None:
-        yield f"ttl: found {source.ttl}, allowed is nothing beside options.ttl: Auto"
+        yield f"ttl: must not be set when options.ttl is Auto, got {source.ttl}"
     if options.ttl is None and (source.ttl is None or not MIN_TTL_S <= source.ttl <= MAX_TTL_S):
         found = "nothing" if source.ttl is None else source.ttl
-        yield f"ttl: found {found}, allowed are {MIN_TTL_S} to {MAX_TTL_S}, or options.ttl: Auto"
+        yield f"ttl: must be between {MIN_TTL_S} and {MAX_TTL_S} unless options.ttl is Auto, got {found}"
     if options.proxied and source.type not in PROXIABLE_TYPES:
-        yield f"options.proxied: found true for {source.type}, allowed for A, AAAA and CNAME"
+        yield f"options.proxied: requires type A, AAAA or CNAME, got {source.type}"
     if options.proxied and options.ttl is None:
-        yield "options.proxied: found true with a fixed ttl, allowed with options.ttl: Auto"
+        yield "options.proxied: requires options.ttl: Auto"
     if options.comment is not None and (len(options.comment) > MAX_COMMENT_CHARS or "\n" in options.comment):
-        yield f"options.comment: found {len(options.comment)} characters, allowed is one line of {MAX_COMMENT_CHARS}"
+        yield f"options.comment: must be one line of at most {MAX_COMMENT_CHARS} characters, got {len(options.comment)}"
     yield from _validate_tags(options.tags or ())
 
 
 def _validate_tags(tags: tuple[str, ...]) -> Iterator[str]:
     if len(tags) > MAX_TAGS:
-        yield f"options.tags: found {len(tags)}, allowed are {MAX_TAGS}"
+        yield f"options.tags: must have at most {MAX_TAGS} items, got {len(tags)}"
     for tag in tags:
         if not _TAG.fullmatch(tag) or tag.lower().startswith("cf-"):
-            yield f"options.tags: found {tag[:40]!r}, allowed is {_TAG_DESCRIPTION}"
+            yield f"options.tags: must be {_TAG_DESCRIPTION}, got {tag[:40]!r}"
     if len({normalize_tag(tag) for tag in tags}) != len(tags):
-        yield "options.tags: found a tag twice, allowed is each once; names have no case"
+        yield "options.tags: must be unique (tag names are case-insensitive)"
 
 
 def parse_adopted_ids(source: UnitRecordSet) -> tuple[str, ...] | str:
-    """Return the identifiers that an item adopts, none when it adopts nothing, or what is wrong with them."""
+    """Return `adoption.recordIDs` (empty if unset), or an error message."""
     if source.adoption is None:
         return ()
     adoption = parse_payload(RecordAdoption, source.adoption, "adoption")
@@ -253,7 +244,7 @@ def parse_adopted_ids(source: UnitRecordSet) -> tuple[str, ...] | str:
         return adoption
     ids = adoption.record_ids
     if not ids or not all(map(is_valid_id, ids)) or len(set(ids)) != len(ids):
-        return "adoption.recordIDs: allowed are different identifiers of 32 lowercase hexadecimal digits, at least one"
+        return "adoption.recordIDs: must list one or more unique IDs of 32 lowercase hexadecimal digits"
     return ids
 
 
@@ -262,7 +253,7 @@ convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=True)
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
 
-_DESCRIPTION: Final = "Zones and DNS records in an account at Cloudflare, reached with an API token."
+_DESCRIPTION: Final = "Manages zones and DNS records in a Cloudflare account using an API token."
 _HAS_AUTO_TTL: Final = "(has(self.spec.options) && has(self.spec.options.ttl))"
 _IS_PROXIED: Final = "(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied)"
 _TAGS: Final = "!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags"
@@ -273,36 +264,35 @@ _SAME_TAG: Final = (
 
 RECORD_SET_RULES: Final = (
     ValidationRule(
-        rule=f"!{_HAS_AUTO_TTL} || !has(self.spec.ttl)", message="spec.ttl: nothing beside options.ttl: Auto"
+        rule=f"!{_HAS_AUTO_TTL} || !has(self.spec.ttl)", message="spec.ttl: must not be set when options.ttl is Auto"
     ),
     ValidationRule(
         rule=f"!has(self.spec.ttl) || (self.spec.ttl >= {MIN_TTL_S} && self.spec.ttl <= {MAX_TTL_S})",
-        message=f"spec.ttl: {MIN_TTL_S} to {MAX_TTL_S} seconds, or options.ttl: Auto",
+        message=f"spec.ttl: must be between {MIN_TTL_S} and {MAX_TTL_S} seconds",
     ),
     ValidationRule(
         rule=f"!{_IS_PROXIED} || self.spec.type in ['A', 'AAAA', 'CNAME']",
-        message="spec.options.proxied: true for A, AAAA and CNAME only",
+        message="spec.options.proxied: requires type A, AAAA or CNAME",
     ),
     ValidationRule(
-        rule=f"!{_IS_PROXIED} || {_HAS_AUTO_TTL}", message="spec.options.proxied: true with options.ttl: Auto only"
+        rule=f"!{_IS_PROXIED} || {_HAS_AUTO_TTL}", message="spec.options.proxied: requires options.ttl: Auto"
     ),
     ValidationRule(
         rule="!has(self.spec.mx) || self.spec.mx.records.all(each, each.exchange != '.')",
-        message='spec.mx.records: names of hosts; Cloudflare has no null MX (".")',
+        message='spec.mx.records: Cloudflare does not support null MX records (".")',
     ),
     ValidationRule(
         rule=f"{_TAGS}.all(each, !each.lowerAscii().startsWith('cf-'))",
-        message="spec.options.tags: names that do not begin with cf-, which Cloudflare keeps for itself",
+        message="spec.options.tags: the prefix cf- is reserved by Cloudflare",
     ),
     ValidationRule(
         rule=f"{_TAGS}.all(one, {_TAGS.rsplit(' || ', 1)[1]}.filter(other, {_SAME_TAG}).size() == 1)",
-        message="spec.options.tags: each tag once; names have no case",
+        message="spec.options.tags: must be unique (tag names are case-insensitive)",
     ),
 )
 
 
 def provider_manifest() -> dict[str, Any]:
-    """Return the Provider, ready to be applied."""
     version = ProviderVersion(
         name=BINDING.provider_version,
         served=True,
@@ -314,16 +304,16 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=payload_schema(ZoneAdoption, "An existing zone at Cloudflare to take over."),
-                status_provider_data=payload_schema(ZoneData, "Public facts about a zone at Cloudflare."),
+                adoption=payload_schema(ZoneAdoption, "An existing Cloudflare zone to adopt."),
+                status_provider_data=payload_schema(ZoneData, "Observed state of the Cloudflare zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(map(RecordType, CODECS)),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
-                adoption=payload_schema(RecordAdoption, "Existing records at Cloudflare to take over."),
-                status_provider_data=payload_schema(RecordSetData, "Public facts about the records at Cloudflare."),
+                adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),
+                status_provider_data=payload_schema(RecordSetData, "Observed state of the Cloudflare records."),
             ),
             validation_rules=RECORD_SET_RULES,
             disable_validations=(

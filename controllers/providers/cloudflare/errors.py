@@ -1,16 +1,6 @@
-"""What can go wrong between us and Cloudflare's API, as one tree of exceptions.
+"""Cloudflare API errors and the condition reasons that they map to.
 
-    CloudflareError
-    ├── UnavailableError            nothing is known of what became of a write
-    │   ├── ThrottledError          not let through yet; nothing was done
-    │   └── BadAnswerError          an answer that the API reference does not allow
-    ├── AccessDeniedError           the token may not do this; nothing was done
-    │   └── TokenRefusedError       the token itself is not taken
-    ├── NotFoundError               the zone or record is not there; nothing was done
-    ├── AlreadyExistsError          something of that name is in the way; nothing was done
-    └── RejectedError               the request is not taken as it is; nothing was done
-
-Each class carries the condition reason that it means. Messages are bounded and never hold a token, a body or an account.
+Messages are length-limited and never contain tokens, response bodies or account IDs.
 """
 
 from __future__ import annotations
@@ -29,14 +19,14 @@ _SECRET_LIKE: Final = re.compile(r"[A-Za-z0-9_\-+/=.]{30,}")
 
 @dataclass(frozen=True, slots=True)
 class ApiErrorDetail:
-    """The first entry of an answer's `errors`."""
+    """An entry in the `errors` field of a response."""
 
     code: int
     message: str
 
 
 class CloudflareError(Exception):
-    """Any failure of a call."""
+    """A failed API call. If `outcome_known` is false, the request may have taken effect."""
 
     reason: ClassVar[Reason] = Reason.PROVIDER_UNAVAILABLE
     outcome_known: ClassVar[bool] = True
@@ -49,27 +39,27 @@ class CloudflareError(Exception):
 
 
 class UnavailableError(CloudflareError):
-    """No answer, or one that says nothing about the request."""
+    """A network or server failure."""
 
     outcome_known = False
 
 
 class ThrottledError(UnavailableError):
-    """Too many requests: to be repeated after `retry_after_s` at the earliest."""
+    """A throttled request, which may be retried after `retry_after_s`."""
 
     outcome_known = True
 
 
 class RateLimitedError(ThrottledError):
-    """The account's requests are too many for one more now: it was not sent, and nothing is wrong with anything."""
+    """A request that the client-side rate limiter did not send."""
 
 
 class InvalidResponseError(UnavailableError):
-    """An answer that is not what the API reference says."""
+    """A response that does not match the API reference."""
 
 
 class AccessDeniedError(CloudflareError):
-    """The token may not do this."""
+    """The token lacks the required permission."""
 
     reason = Reason.PROVIDER_ACCESS_DENIED
 
@@ -79,19 +69,19 @@ class InvalidTokenError(AccessDeniedError):
 
 
 class NotFoundError(CloudflareError):
-    """What the request names is not there."""
+    """The zone or record does not exist."""
 
     reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND
 
 
 class AlreadyExistsError(CloudflareError):
-    """Something is in the way of what the request would create."""
+    """A conflicting zone or record exists."""
 
     reason = Reason.PROVIDER_CONFLICT
 
 
 class RejectedError(CloudflareError):
-    """The request is not taken as it is."""
+    """The API rejected the request as invalid."""
 
     reason = Reason.PROVIDER_INVALID_REQUEST
 
@@ -99,7 +89,7 @@ class RejectedError(CloudflareError):
 TOKEN_CODES: Final = frozenset({1000, 6003, 6103, 6111, 9106, 9107, 9109})
 NOT_FOUND_CODES: Final = frozenset({1001, 7003, 81044})
 NO_ROUTE_CODES: Final = frozenset({7000})
-"""The API has no such request: its address is wrong, which says nothing about what was asked for."""
+"""Codes for an unknown API path. They indicate a wrong base URL, not a missing resource."""
 CONFLICT_CODES: Final = frozenset({1061, 81053, 81054, 81055, 81056, 81057, 81058})
 THROTTLE_CODES: Final = frozenset({971, 10429})
 AUTHENTICATION_CODES: Final = frozenset({10000, 10001})
@@ -108,9 +98,9 @@ AUTHENTICATION_CODES: Final = frozenset({10000, 10001})
 def classify_error(
     status: int, errors: Sequence[ApiErrorDetail], retry_after_s: float, *, authenticating: bool
 ) -> CloudflareError:
-    """Return the error that a refusal means; `authenticating` when the request asks about nothing but the token.
+    """Map an error response to an exception. `authenticating` marks a token verification request.
 
-    A status of 5xx, or a refusal in a successful status, says nothing about what became of a write.
+    A 5xx status, or an error body with a success status, leaves the outcome of a write unknown.
     """
     code = errors[0].code if errors else 0
     message = format_api_error(status, errors)
@@ -135,13 +125,13 @@ def classify_error(
 
 
 def format_api_error(status: int, errors: Sequence[ApiErrorDetail]) -> str:
-    """Return a message that holds the status and the first error's code and message, bounded."""
+    """Format the HTTP status and the first error."""
     detail = f", code {errors[0].code}: {sanitize_message(errors[0].message)}" if errors else ""
     return f"{REJECTED}: HTTP {status}{detail}"
 
 
 def sanitize_message(text: str) -> str:
-    """Return a text of the API for a message: one line, bounded, without anything that might be a credential or an identifier."""
+    """Truncate API text to one short line and redact anything that resembles a credential or ID."""
     line = " ".join(text.split())
     line = _SECRET_LIKE.sub("…", "".join(each for each in line if each.isprintable()))
     return line if len(line) <= MAX_MESSAGE_CHARS else f"{line[: MAX_MESSAGE_CHARS - 1]}…"

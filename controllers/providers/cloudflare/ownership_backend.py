@@ -1,11 +1,6 @@
-"""A zone at Cloudflare as ownership needs it: TXT values added and deleted one at a time.
+"""Storage of ownership TXT records in a Cloudflare zone.
 
-Owns the translation into requests, and of their failures into ownership's. Values are records of their own here, so that adding one never
-touches another; one is deleted by its identifier after it was read. Never decides anything and never retries a write.
-
-The way to a zone's ownership at Cloudflare for a person at a terminal: with a token from the environment, and no cluster.
-
-Owns the making and the closing. What is read and written goes the way of the controllers.
+Each TXT value is a separate Cloudflare record, so writing one never affects another. Writes are not retried.
 """
 
 from __future__ import annotations
@@ -18,7 +13,7 @@ from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import AUTO_TTL, Change, CloudflareRecord, quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import AlreadyExistsError, CloudflareError, NotFoundError, ThrottledError
-from controllers.providers.cloudflare.errors import UnavailableError as NoAnswerError
+from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
 from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
@@ -30,7 +25,7 @@ MAX_TXT_VALUE_BYTES: Final = 2000
 
 
 class CloudflareBackend:
-    """One zone of an account, as `ownership.backends.protocol.Backend` describes it."""
+    """The Cloudflare implementation of the ownership `Backend` protocol."""
 
     enumerates: Final = True
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
@@ -42,22 +37,19 @@ class CloudflareBackend:
         self.zone = zone
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return the values at every name of manifests, from a listing made now."""
+        """List the zone again and return the TXT records of all ownership manifests."""
         self._listed = None
         return [text for text in await self._list_txt() if state_hash(text.name, self.zone) is not None]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Return the values at every name of markers."""
         return [text for text in await self._list_txt() if is_marker_name(text.name, self.zone)]
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        """Return the values of a name."""
         if self._listed is not None:
             return [text.value for text in self._listed if text.name == name]
         return [text.value for text in _extract_txt(await self._get_txt_records(name))]
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        """Add a value beside those that are there."""
         self._listed = None
         body = {"type": "TXT", "name": name, "content": quote_txt(value.decode()), "ttl": AUTO_TTL}
         with _translate_write_errors():
@@ -67,7 +59,6 @@ class CloudflareBackend:
                 return
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        """Delete the record that holds this value."""
         record_ids = tuple(
             each.id for each in await self._get_txt_records(name) if each.values and each.values[0] == value
         )
@@ -100,7 +91,7 @@ def _extract_txt(records: Iterable[CloudflareRecord]) -> Iterator[TxtRecord]:
 
 @contextmanager
 def translate_read_errors() -> Iterator[None]:
-    """Have a read that failed be one: nothing is known, nothing was written."""
+    """Translate Cloudflare errors from a read into ownership backend errors."""
     try:
         yield
     except CloudflareError as error:
@@ -118,16 +109,16 @@ def _translate_write_errors() -> Iterator[None]:
 def _to_backend_error(error: CloudflareError, unavailable_type: type[BackendError]) -> BackendError:
     if isinstance(error, ThrottledError):
         return UnavailableError(error.message)
-    if isinstance(error, NoAnswerError):
+    if isinstance(error, ApiUnavailableError):
         return unavailable_type(error.message)
     return RejectedError(error.message)
 
 
 @asynccontextmanager
 async def open_cloudflare_backend(zone_id: str, token: str, url: str | None) -> AsyncIterator[CloudflareBackend]:
-    """Have a zone as a backend; `url` is the API's where it is not Cloudflare's own.
+    """Open a backend for the CLI, which runs without a cluster. `url` overrides the API base URL.
 
-    Raises UnavailableError and RefusedError when it cannot be looked at.
+    Raises UnavailableError or RejectedError if the zone cannot be read.
     """
     client = CloudflareClient(token, ApiEndpoint(url), RateLimiter(DEFAULT_RATE_LIMIT))
     try:

@@ -16,7 +16,7 @@ from controllers.runtime.controller import Watches
 
 
 def attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
-    """Make the provider a part of a manager."""
+    """Create the provider's informers for a manager."""
     informers = CloudflareInformers.create(context)
     return AttachedProvider(lambda: lead(context, informers, config), (informers.identities, informers.secrets))
 

@@ -1,4 +1,4 @@
-"""The provider as a part of the product."""
+"""Registration of the Cloudflare provider."""
 
 from __future__ import annotations
 
@@ -23,12 +23,11 @@ from controllers.runtime.rbac import READ_VERBS, allow
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
-    """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config), KINDS)
 
 
 def _attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
-    from controllers.providers.cloudflare.provider import attach  # the SDK is there where the provider is enabled only
+    from controllers.providers.cloudflare.provider import attach  # the SDK is an optional dependency
 
     return attach(config, context)
 
@@ -50,7 +49,7 @@ CLOUDFLARE: Final = ProviderRegistration(
     permissions=allow(SECRETS, READ_VERBS),
     egress_ports=(443,),
     zone_adoption_key="zoneID",
-    flags=(ProviderFlag("api_url", "", "Base URL of the API, when it is not Cloudflare's own."),),
+    flags=(ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),),
     enabled=True,
     libraries=("cloudflare",),
 )

@@ -1,12 +1,4 @@
-"""Secrets with API tokens: which have changed, and the token in one.
-
-Owns the form of the token. The cache keeps names and versions only; a value is read when it is needed and kept nowhere.
-
-The accounts that can be operated on now: for each working identity a client and the account's identifier.
-
-Owns the clients of one leadership. Tokens stand in the clients alone. A client that is no longer used is closed at the end, since a
-request may still be on its way through it.
-"""
+"""API tokens from Secrets, and the clients of verified accounts."""
 
 from __future__ import annotations
 
@@ -27,7 +19,7 @@ from kube.objects import ObjectKey, ObjectMeta
 
 @dataclass(frozen=True, slots=True)
 class ApiToken:
-    """A token and the version of the Secret that it stands in. Never shown: it has no representation."""
+    """A token and the version of its Secret. The repr hides the token."""
 
     text: str
     version: str
@@ -38,26 +30,28 @@ class ApiToken:
 
 @dataclass(frozen=True, slots=True)
 class MissingToken:
-    """Why there is no token."""
+    """The reason that a token could not be read."""
 
     reason: IdentityReason
     message: str
 
 
 def secret_informer(client: Client) -> Informer[ObjectMeta]:
-    """Return the cache of which Secrets there are, without their values."""
+    """Create a Secret informer that caches only metadata."""
     return Informer(client, SECRETS, ObjectMeta.parse)
 
 
 async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiToken | MissingToken:
-    """Return the token that a reference names. Raises KubeError when the API server cannot tell."""
+    """Read a token from its Secret. Raises KubeError for failures other than NotFound and Forbidden."""
     key = ObjectKey(namespace, ref.name)
     try:
         secret = await client.get(SECRETS, name=ref.name, namespace=namespace)
     except NotFound:
         return MissingToken(IdentityReason.SECRET_NOT_FOUND, f"Secret {key} does not exist.")
     except Forbidden:
-        return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} may not be read.")
+        return MissingToken(
+            IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"The controller lacks RBAC permission to read Secret {key}."
+        )
     encoded = (secret.get("data") or {}).get(ref.key)
     if not isinstance(encoded, str):
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} has no key {ref.key}.")
@@ -66,7 +60,7 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
     except (binascii.Error, UnicodeDecodeError):
         text = ""
     if not text or not text.isprintable() or " " in text:
-        message = f"The value of {ref.key} in Secret {key} is no token: one line of visible ASCII is needed."
+        message = f"Key {ref.key} in Secret {key} must contain a token: printable ASCII without spaces."
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, message)
     meta = ObjectMeta.parse(secret)
     return ApiToken(text, f"{meta.uid}/{meta.resource_version}")
@@ -74,7 +68,7 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """One account as an identity reaches it; `serial` is new with every token."""
+    """An account and its client. `token_generation` changes whenever the token does."""
 
     id: str
     client: CloudflareClient
@@ -94,26 +88,23 @@ class AccountRegistry:
         """Publishes an identity's key when Cloudflare rejects a token that was verified earlier."""
 
     def get(self, identity: ObjectKey) -> Account | None:
-        """Return the account of an identity, None while its token is not known to work."""
+        """Return the identity's account, or None if its token is not verified."""
         return self._accounts.get(identity)
 
     def put(self, identity: ObjectKey, account_id: str, client: CloudflareClient) -> None:
-        """Have an account operated on with a client from now on."""
         self._retire(identity)
         self._accounts[identity] = Account(account_id, client, next(self._generations))
         self.changed.publish(identity)
 
     def remove(self, identity: ObjectKey) -> None:
-        """Have an account left alone from now on."""
         if self._retire(identity):
             self.changed.publish(identity)
 
     def retire(self, client: CloudflareClient) -> None:
-        """Have a client closed in the end."""
+        """Keep a client until `close`, because it may still have requests in flight."""
         self._retired.append(client)
 
     async def close(self) -> None:
-        """Close every client."""
         clients = [*self._retired, *(each.client for each in self._accounts.values())]
         self._accounts.clear()
         self._retired.clear()

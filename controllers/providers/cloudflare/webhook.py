@@ -1,7 +1,4 @@
-"""What is wrong with a CloudflareIdentity: for admission, and once more for its controller.
-
-Pure. Every fault is named at once, by field.
-"""
+"""CloudflareIdentity validation, shared by admission and the controller."""
 
 from __future__ import annotations
 
@@ -21,7 +18,6 @@ Manifest = Mapping[str, Any]
 
 
 def validate_spec(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with an identity."""
     ref = Field("", new).at("spec.accessToken.secretRef")
     key = ref.child("key")
     errors = [*require_object_name(ref.child("name")), *require_string(key, SECRET_KEY_DESCRIPTION)]
@@ -38,7 +34,6 @@ def validate_spec(new: Manifest, old: Manifest | None) -> list[FieldError]:
 
 
 def validate_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
-    """Return everything that is wrong with an identity's status."""
     root = Field("", new)
     generation = root.at("metadata.generation").integer or 0
     observed = root.at("status.observedGeneration")

@@ -1,5 +1,1 @@
-"""The external provider: zones that somebody else edits, observed by DNS queries.
-
-Owns status of ZoneUnit and of ZoneClass where they are bound to its controller name. It holds no credential, reads no Secret and writes
-no DNS: it asks the zone's servers and says what is still missing.
-"""
+"""Read-only provider that queries externally managed zones and reports how they differ from the desired records."""

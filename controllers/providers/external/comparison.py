@@ -1,14 +1,4 @@
-"""What a record set of the ledger looks like in DNS: the values to expect in answers, and the lines of a zone file. Pure.
-
-What the answers of all servers mean for one record set, and for the zone.
-
-Pure. Owns the order in which objections count: a server that says something else outweighs one that says nothing, since only the
-first is known to be wrong.
-
-The lines that a person has yet to put into the zone, or to take out of it.
-
-Pure. Lines are those of a zone file (RFC 1035 section 5.1), ready to be pasted; what is to go stands in comments.
-"""
+"""Comparison of desired records with DNS answers, and zone file hints for fixing the differences."""
 
 from __future__ import annotations
 
@@ -42,7 +32,7 @@ DEFAULT_TTL_S: Final = 300
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecordSet:
-    """One record set: values are texts as answers spell them, `lines` what a person puts into a zone file."""
+    """A record set as canonical `values` for comparison and as zone file `lines` for display."""
 
     owner: Fqdn
     type: RecordType
@@ -52,7 +42,7 @@ class DesiredRecordSet:
 
 
 def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
-    """Return what an item looks like. Raises ValueError for one that has no body or a value without a wire form."""
+    """Convert a ZoneUnit item. Raises ValueError if its records are missing or cannot be encoded."""
     owner = owner_fqdn(OwnerName(item.name), domain)
     rdtype = dns.rdatatype.RdataType(item.type.code)
     rdatas = [dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)) for wire in encode_bodies(item)]
@@ -82,7 +72,7 @@ ServerAnswers = Sequence[tuple[str, Answer]]
 
 
 class AnswerMatch(IntEnum):
-    """What one server's answer means for the records that are wanted; the smaller, the more it counts."""
+    """The result of comparing one server's answer. The lowest value across servers determines the condition."""
 
     MISMATCH = 0
     NOT_FOUND = 1
@@ -93,14 +83,14 @@ class AnswerMatch(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class RecordSetComparison:
-    """The verdict on a record set; `missing` when its lines are still to be put into the zone."""
+    """A Programmed condition. `missing` means that the zone is known to need an edit."""
 
     programmed: ConditionResult
     missing: bool
 
 
 def compare_records(desired: DesiredRecordSet, answers: ServerAnswers, *, require_all: bool) -> RecordSetComparison:
-    """Return what the servers' answers mean for the records; `require_all` asks that every one of them is right."""
+    """Compare answers with the desired records. Without `require_all`, one matching server is enough."""
     comparisons = [(_classify_answer(desired, answer), name, answer) for name, answer in answers]
     matching = sum(match_kind is AnswerMatch.MATCH for match_kind, _, _ in comparisons)
     if comparisons and (matching == len(comparisons) or (matching and not require_all)):
@@ -112,7 +102,7 @@ def compare_records(desired: DesiredRecordSet, answers: ServerAnswers, *, requir
 
 
 def check_removed(desired: DesiredRecordSet, answers: ServerAnswers) -> ConditionResult | None:
-    """Return None when every server has answered and none serves any of the values, else what is waited for."""
+    """Return None if every server confirms that the records are gone, otherwise the blocking condition."""
     unanswered = [(name, answer) for name, answer in answers if not answer.outcome.is_answer]
     serving = [
         (name, answer)
@@ -120,28 +110,28 @@ def check_removed(desired: DesiredRecordSet, answers: ServerAnswers) -> Conditio
         if (answer.values if answer.outcome is AnswerKind.DATA else answer.glue) & desired.values
     ]
     if serving:
-        text = f"{len(serving)} of {len(answers)} servers still serve it: {_format_names(serving)}. Remove it from the zone."
+        text = f"{len(serving)} of {len(answers)} servers still serve the record set: {_format_names(serving)}. Remove it from the zone."
         return condition_false(Reason.PROVIDER_CHANGE_PENDING, text)
     if not answers or unanswered:
         text = (
-            f"Not known whether it is gone: no word from {_format_answers(unanswered)}."
+            f"Cannot confirm the deletion: no answer from {_format_answers(unanswered)}."
             if unanswered
-            else "No server is known."
+            else "No name servers were found for the zone."
         )
         return condition_unknown(Reason.PROVIDER_UNAVAILABLE, text)
     return None
 
 
 def evaluate_zone_authority(probe_round: ProbeRound) -> ConditionResult:
-    """Return whether every server speaks for the zone."""
+    """Return the zone's Programmed condition, which requires every server to be authoritative."""
     answers = probe_round.apex(dns.rdatatype.SOA)
     errors = [*probe_round.errors]
     if omitted := probe_round.unqueried_servers():
-        errors.append(f"the apex names {_format_list(omitted)}, which nobody asks")
-    note = f" Seen besides: {'; '.join(dict.fromkeys(errors))}." if errors else ""
+        errors.append(f"the apex NS set includes servers that are not queried: {_format_list(omitted)}")
+    note = f" Warnings: {'; '.join(dict.fromkeys(errors))}." if errors else ""
     if not answers:
         reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND if probe_round.denied else Reason.PROVIDER_UNAVAILABLE
-        return _truncate_message(condition_false(reason, f"No name server of {probe_round.zone} is found.{note}"))
+        return _truncate_message(condition_false(reason, f"No name servers were found for {probe_round.zone}.{note}"))
     lame = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.LAME, AnswerKind.REFERRAL)]
     absent = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.NO_NAME, AnswerKind.NO_DATA)]
     unknown = [
@@ -158,18 +148,18 @@ def evaluate_zone_authority(probe_round: ProbeRound) -> ConditionResult:
         )
     if unknown:
         return _truncate_message(
-            condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No word from {_format_answers(unknown)}.{note}")
+            condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No answer from {_format_answers(unknown)}.{note}")
         )
     serials = {value.split()[2] for _, answer in answers for value in answer.values}
     if len(serials) > 1:
         serial_list = ", ".join(f"{name} {value.split()[2]}" for name, answer in answers for value in answer.values)
         note = f" Serials differ: {serial_list}.{note}"
-    message = f"{len(answers)} of {len(answers)} servers speak for the zone.{note}"
+    message = f"{len(answers)} of {len(answers)} servers are authoritative for the zone.{note}"
     return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
 
 
 def apex_name_servers(probe_round: ProbeRound) -> tuple[str, ...]:
-    """Return the NS set at the apex as the servers tell it: of all of them when they differ, canonical names only."""
+    """Return the valid names in the union of all servers' apex NS sets."""
     answers = probe_round.apex(dns.rdatatype.NS)
     names = {value for _, answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
     return tuple(sorted(name for name in names if validate_domain_name(name) is None)[:MAX_NAME_SERVERS])
@@ -180,7 +170,7 @@ def _classify_answer(desired: DesiredRecordSet, answer: Answer) -> AnswerMatch:
         case AnswerKind.DATA:
             return AnswerMatch.MATCH if answer.values == desired.values else AnswerMatch.MISMATCH
         case AnswerKind.REFERRAL if answer.glue and answer.glue == desired.values:
-            return AnswerMatch.MATCH  # addresses below a delegation are given with it, and never by themselves
+            return AnswerMatch.MATCH  # addresses below a delegation are served only as glue
         case AnswerKind.ALIAS | AnswerKind.REFERRAL:
             return AnswerMatch.MISMATCH
         case AnswerKind.NO_DATA | AnswerKind.NO_NAME:
@@ -203,7 +193,7 @@ def _programmed_condition(
         if answer.outcome is AnswerKind.DATA and desired.ttl_s is not None and answer.ttl_s != desired.ttl_s
     ]
     if ttl_mismatches:
-        message += f" TTL: want {desired.ttl_s}, got {_format_list(ttl_mismatches)}."
+        message += f" TTL: expected {desired.ttl_s}, got {_format_list(ttl_mismatches)}."
     return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
 
 
@@ -217,30 +207,32 @@ def _mismatch_condition(
             more = (
                 f" and {len(affected) - MAX_SERVERS_IN_MESSAGE} more" if len(affected) > MAX_SERVERS_IN_MESSAGE else ""
             )
-            message = f"Want {format_values(desired.values)}; got from {count}: {got}{more}."
+            message = f"Expected {format_values(desired.values)}; {count} differ: {got}{more}."
             return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
         case AnswerMatch.NOT_FOUND:
-            message = f"Want {format_values(desired.values)}; not there on {count}: {_format_answers(affected)}."
+            message = f"Expected {format_values(desired.values)}; not found on {count}: {_format_answers(affected)}."
             return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message))
         case AnswerMatch.LAME:
             return _truncate_message(
-                condition_false(Reason.PROVIDER_CONFLICT, f"Not authoritative: {count}: {_format_answers(affected)}.")
+                condition_false(
+                    Reason.PROVIDER_CONFLICT, f"{count} are not authoritative: {_format_answers(affected)}."
+                )
             )
         case _ if len(affected) == queried:
             text = (
                 f"No server answers: {_format_answers(affected)}."
                 if queried
-                else "No name server of the zone is found."
+                else "No name servers were found for the zone."
             )
             return _truncate_message(condition_false(Reason.PROVIDER_UNAVAILABLE, text))
         case _:
             return _truncate_message(
-                condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No word from {count}: {_format_answers(affected)}.")
+                condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No answer from {count}: {_format_answers(affected)}.")
             )
 
 
 def format_answer(answer: Answer) -> str:
-    """Return an answer in a few words."""
+    """Summarize an answer for a condition message."""
     match answer.outcome:
         case AnswerKind.DATA:
             return format_values(answer.values)
@@ -259,9 +251,11 @@ def format_answer(answer: Answer) -> str:
 
 
 def format_values(values: Iterable[str]) -> str:
-    """Return values as one bounded text."""
-    text = ", ".join(sorted(values))
-    return text if len(text) <= MAX_VALUES_CHARS else f"{text[: MAX_VALUES_CHARS - 1]}…"
+    return _truncate(", ".join(sorted(values)), MAX_VALUES_CHARS)
+
+
+def _truncate(text: str, max_chars: int) -> str:
+    return text if len(text) <= max_chars else f"{text[: max_chars - 1]}…"
 
 
 def _format_answers(answers: ServerAnswers) -> str:
@@ -278,9 +272,7 @@ def _format_list(items: Sequence[str]) -> str:
 
 
 def _truncate_message(condition: ConditionResult) -> ConditionResult:
-    if len(condition.message) <= MAX_MESSAGE_CHARS:
-        return condition
-    return ConditionResult(condition.status, condition.reason, f"{condition.message[: MAX_MESSAGE_CHARS - 1]}…")
+    return ConditionResult(condition.status, condition.reason, _truncate(condition.message, MAX_MESSAGE_CHARS))
 
 
 REMOVE_PREFIX: Final = "; remove: "
@@ -289,13 +281,13 @@ MAX_EXTRA_RECORDS: Final = 16
 
 
 def lines_to_set(desired: DesiredRecordSet, answers: Iterable[Answer]) -> tuple[str, ...]:
-    """Return the lines of the whole record set, and comments about what stands in its place."""
+    """Return the desired zone file lines, followed by comments listing the records to remove."""
     found = list(answers)
     lines = [*desired.lines]
     aliases = {answer.chain[0] for answer in found if answer.outcome is AnswerKind.ALIAS}
     lines += (f"{REMOVE_PREFIX}{desired.owner}. CNAME {target}." for target in sorted(aliases))
     extra = sorted(_extra_records(desired, found))
-    lines += (f"{REMOVE_PREFIX}{each[:MAX_LINE_CHARS]}" for each in extra[:MAX_EXTRA_RECORDS])
+    lines += (f"{REMOVE_PREFIX}{_truncate(each, MAX_LINE_CHARS)}" for each in extra[:MAX_EXTRA_RECORDS])
     if len(extra) > MAX_EXTRA_RECORDS:
         lines.append(
             f"{REMOVE_PREFIX}{len(extra) - MAX_EXTRA_RECORDS} more records of {desired.type} at {desired.owner}."
@@ -304,7 +296,7 @@ def lines_to_set(desired: DesiredRecordSet, answers: Iterable[Answer]) -> tuple[
 
 
 def lines_to_remove(desired: DesiredRecordSet) -> tuple[str, ...]:
-    """Return comments that name the records to take out."""
+    """Return zone file comments listing the records to remove."""
     return tuple(f"{REMOVE_PREFIX}{line}" for line in desired.lines)
 
 

@@ -1,4 +1,4 @@
-"""Which classes and ledgers are ours, and how their servers are reached."""
+"""Runtime configuration of the external provider."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ BINDING: Final = ProviderBinding.for_provider(PROVIDER_NAME)
 
 @dataclass(frozen=True, slots=True)
 class ExternalConfig:
-    """The runtime binding, the port of servers that are known by name only, and how often one server may be asked."""
+    """The provider binding, default name server port and per-server query rate limit."""
 
     binding: ProviderBinding = BINDING
     port: int = DNS_PORT

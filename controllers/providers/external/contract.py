@@ -1,9 +1,4 @@
-"""What endpoints become in an external zone: addresses A and AAAA records, one name a CNAME, which the apex cannot have. Pure.
-
-The Provider object of the external provider: what its claims may say, for admission, tools and people.
-
-Made from the same types that the controllers parse with. Reconciled by nobody.
-"""
+"""The external Provider manifest and its status payloads."""
 
 from __future__ import annotations
 
@@ -41,42 +36,43 @@ convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
 
-_DESCRIPTION: Final = "Zones that somebody else edits: the product asks their servers and says what is still missing."
+_DESCRIPTION: Final = "Monitors externally managed zones with DNS queries and reports missing or incorrect records."
 MAX_PENDING_LINES: Final = 2 * MAX_LINES
 
 
 class ServerData(Model):
     """One server of an external zone."""
 
-    server: Annotated[str, Field(description="The server: its name, with its address when it has several.")]
-    answer: Annotated[str, Field(description="NOERROR when it speaks for the zone, or what it said instead.")]
-    serial: Annotated[int | None, Field(ge=0, description="Serial of the zone that it has.")] = None
+    server: Annotated[str, Field(description="Server name, followed by the address if it has several.")]
+    answer: Annotated[
+        str, Field(description="NOERROR if the server is authoritative for the zone, otherwise the failure.")
+    ]
+    serial: Annotated[int | None, Field(ge=0, description="SOA serial returned by the server.")] = None
 
 
 class ZoneData(Model):
-    """Public facts about an external zone."""
+    """Observed state of an external zone."""
 
     servers: Annotated[
         tuple[ServerData, ...],
-        Field(max_length=64, description="The servers that were asked, and what they have.", json_schema_extra=ATOMIC),
+        Field(max_length=64, description="Results for each queried name server.", json_schema_extra=ATOMIC),
     ] = ()
 
 
 class RecordSetData(Model):
-    """Public facts about an external record set."""
+    """Observed state of an external record set."""
 
     pending: Annotated[
         tuple[str, ...],
         Field(
             max_length=MAX_PENDING_LINES,
-            description="Zone file lines that a person has yet to put into the zone; comments say what to take out.",
+            description="Zone file lines to add to the zone. Comment lines list records to remove.",
             json_schema_extra=ATOMIC,
         ),
     ] = ()
 
 
 def provider_manifest() -> dict[str, Any]:
-    """Return the Provider, ready to be applied."""
     version = ProviderVersion(
         name=BINDING.provider_version,
         served=True,
@@ -86,16 +82,16 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=empty_payload_schema("External zones are never changed, so there is nothing to take over."),
-                status_provider_data=payload_schema(ZoneData, "Public facts about an external zone."),
+                adoption=empty_payload_schema("Must be empty. The external provider does not adopt zones."),
+                status_provider_data=payload_schema(ZoneData, "Observed state of an external zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(RecordType),
             schemas=RecordSetSchemas(
-                options=empty_payload_schema("External record sets have no settings beyond the core ones."),
-                adoption=empty_payload_schema("External records are never changed, so there is nothing to take over."),
-                status_provider_data=payload_schema(RecordSetData, "Public facts about an external record set."),
+                options=empty_payload_schema("Must be empty. The external provider has no RecordSet options."),
+                adoption=empty_payload_schema("Must be empty. The external provider does not adopt records."),
+                status_provider_data=payload_schema(RecordSetData, "Observed state of an external record set."),
             ),
         ),
         record_withdrawal=RecordWithdrawalContract(

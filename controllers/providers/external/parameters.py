@@ -1,9 +1,4 @@
-"""Parameters of an external ZoneClass: as they are written, and as the prober reads them.
-
-Whether a ZoneClass of ours can be followed: it has no identity, and parameters that mean something.
-
-Pure. All faults are told at once, by field path.
-"""
+"""Parsing and validation of external ZoneClass parameters."""
 
 from __future__ import annotations
 
@@ -28,14 +23,14 @@ _UNITS_S: Final = (3600, 60, 1)
 
 
 class DeletionPolicy(StrEnum):
-    """When the deletion of a record set is complete."""
+    """The policy that determines when a RecordSet deletion completes."""
 
     OBSERVE = "Observe"
     FORGET = "Forget"
 
 
 class Parameters(Model):
-    """What stands in spec.parameters."""
+    """Parameters of an external ZoneClass."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -44,8 +39,8 @@ class Parameters(Model):
         Field(
             max_length=32,
             description=(
-                "Servers to ask, each an address or a name, with :port if it is not 53; when left out, those that the delegation of "
-                "the zone leads to."
+                "Name servers to query, each an IP address or host name with an optional :port. "
+                "Defaults to the servers in the zone's delegation."
             ),
             json_schema_extra=ATOMIC,
         ),
@@ -55,8 +50,8 @@ class Parameters(Model):
         Field(
             max_length=8,
             description=(
-                "Addresses of resolvers that find the delegation and the addresses of servers, with :port if it is not 53; when left "
-                "out, those of the controller's host."
+                "Recursive resolvers used to discover name servers, each an IP address with an optional :port. "
+                "Defaults to the controller's system resolvers."
             ),
             json_schema_extra=ATOMIC,
         ),
@@ -65,7 +60,7 @@ class Parameters(Model):
         str,
         Field(
             pattern=DURATION_PATTERN,
-            description="Time between two looks at all servers, such as 60s or 5m; 10s or more.",
+            description="How often to query the name servers, such as 60s or 5m. The minimum is 10s.",
             json_schema_extra={"default": "60s"},
         ),
     ] = "60s"
@@ -73,21 +68,21 @@ class Parameters(Model):
         str,
         Field(
             pattern=DURATION_PATTERN,
-            description="Time that a server has to answer one question, 1s to 30s.",
+            description="Timeout for each DNS query, from 1s to 30s.",
             json_schema_extra={"default": "5s"},
         ),
     ] = "5s"
     require_all_servers: Annotated[
         bool,
         Field(
-            description="Whether every server must serve a record set before it counts as programmed, or one is enough.",
+            description="If true, a RecordSet is Programmed only when all servers serve it. If false, one is enough.",
             json_schema_extra={"default": True},
         ),
     ] = True
     deletion_policy: Annotated[
         DeletionPolicy,
         Field(
-            description="Observe waits until no server serves a deleted record set any more, Forget does not look.",
+            description="Observe blocks RecordSet deletion until no server serves its records. Forget does not wait.",
             json_schema_extra={"default": "Observe"},
         ),
     ] = DeletionPolicy.OBSERVE
@@ -95,7 +90,7 @@ class Parameters(Model):
 
 @dataclass(frozen=True, slots=True)
 class ProbeSettings:
-    """The parameters, read; no `name_servers` means discovery, no `resolvers` those of this host."""
+    """Parsed parameters. Empty `name_servers` enables discovery; empty `resolvers` uses the system resolvers."""
 
     name_servers: tuple[Address | ServerName, ...] = ()
     resolvers: tuple[Address, ...] = ()
@@ -106,10 +101,10 @@ class ProbeSettings:
 
 
 def parse_duration(text: str) -> int:
-    """Return seconds. Raises ValueError for what is no duration such as 90s, 5m or 1h30m."""
+    """Parse a duration such as 90s, 5m or 1h30m into seconds, or raise ValueError."""
     match = re.match(DURATION_PATTERN, text)
     if match is None or not text:
-        raise ValueError(f"found {text!r}, allowed: a duration such as 90s, 5m or 1h30m")
+        raise ValueError(f"must be a duration such as 90s, 5m or 1h30m, got {text!r}")
     parts = (int(part[:-1]) if part else 0 for part in match.groups())
     return sum(part * unit_s for part, unit_s in zip(parts, _UNITS_S, strict=True))
 
@@ -124,7 +119,7 @@ T = TypeVar("T", bound=Address | ServerName)
 
 
 def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResult:
-    """Return the settings of a class in the storage version, or what stands against it."""
+    """Parse a ZoneClass in the storage version, or return the condition that rejects it."""
     if rejection := forbid_identity_ref(zone_class):
         return rejection
     try:
@@ -148,7 +143,7 @@ def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResul
 def _parse_unique(
     name: str, texts: tuple[str, ...], parse: Callable[[str], T], errors: list[FieldError]
 ) -> Iterator[T]:
-    """Yield what the texts mean, each once; what means nothing is a fault."""
+    """Yield parsed entries, appending invalid and duplicate ones to `errors`."""
     first: dict[T, int] = {}
     for index, text in enumerate(texts):
         path = f"{PARAMETERS_PATH}.{name}[{index}]"

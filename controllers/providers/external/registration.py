@@ -38,12 +38,11 @@ async def lead(manager: ProviderContext, prober: Prober, config: ExternalConfig)
 
 
 def enable_external(config: ExternalConfig) -> EnabledProvider:
-    """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config))
 
 
 def _attach(config: ExternalConfig, context: ProviderContext) -> AttachedProvider:
-    """The pace outlives a leadership: servers do not care who of us asks."""
+    """Create the prober once per process so that its rate limits persist across leadership terms."""
     prober = Prober(
         NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(config.queries_per_s))), config.port, context.wall_clock
     )

@@ -1,7 +1,4 @@
-"""The runtime settings of the provider as one value: whose classes it follows and how patient it is with the name servers.
-
-Flags and environment variables are read elsewhere.
-"""
+"""Runtime configuration of the hosted provider."""
 
 from __future__ import annotations
 
@@ -20,12 +17,14 @@ SERVER_SERVICE: Final = "dns-api-server"
 
 @dataclass(frozen=True, slots=True)
 class Intervals:
-    """Waiting times in seconds.
+    """Status delays and requeue intervals.
 
-    A result that says no more than "not yet" is written when it has been so for `pending_s`, since most snapshots are served
-    within milliseconds. A record that was served is called unserved after `outage_s` only, so that a restart of the name servers
-    does not rewrite every result twice. Pages that no manifest names are deleted after `page_s` at the latest. A write that the
-    API refused is repeated after `refusal_s`; every zone is looked at again after `resync_s`.
+    Attributes:
+        pending_s: Delay before reporting a change as pending. Most are served within milliseconds.
+        outage_s: Delay before reporting an outage, so that a server restart does not rewrite every status.
+        page_retention_s: Maximum lifetime of an unreferenced snapshot page.
+        rejection_retry_s: Delay before retrying a write that the API server rejected.
+        resync_s: Resync period of an unchanged zone.
     """
 
     pending_s: float = 0.3
@@ -37,10 +36,7 @@ class Intervals:
 
 @dataclass(frozen=True, slots=True)
 class HostedConfig:
-    """The binding of the provider, and the Service whose ready endpoints are the live name servers.
-
-    `namespace` is the manager's, where that Service stands.
-    """
+    """Provider settings. The ready endpoints of `server_service` in `namespace` are the live name servers."""
 
     namespace: str
     server_service: str = SERVER_SERVICE

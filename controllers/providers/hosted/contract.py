@@ -1,11 +1,4 @@
-"""The CustomResourceDefinition of HostedZone.
-
-What endpoints become in a hosted zone: addresses A and AAAA records, one name a CNAME, which the apex cannot have. Pure.
-
-The Provider object of the hosted provider: what its claims may say, for admission, tools and people.
-
-Made from the same types that the controllers parse with. Reconciled by nobody.
-"""
+"""The hosted Provider manifest and the HostedZone CRD."""
 
 from __future__ import annotations
 
@@ -61,20 +54,19 @@ convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
 
-_DESCRIPTION: Final = "Zones served by the product's own authoritative name servers, without an account anywhere."
+_DESCRIPTION: Final = "Serves zones from the built-in authoritative name servers. No cloud account is required."
 
 
 class ZoneData(Model):
-    """Public facts about a hosted zone."""
+    """Observed state of a hosted zone."""
 
     hosted_zone: Annotated[
         str,
-        Field(description="HostedZone in the Zone's namespace that holds the snapshot which the name servers serve."),
+        Field(description="Name of the HostedZone, in the Zone's namespace, that contains the published snapshot."),
     ]
 
 
 def provider_manifest() -> dict[str, Any]:
-    """Return the Provider, ready to be applied."""
     version = ProviderVersion(
         name=PROVIDER_VERSION,
         served=True,
@@ -84,22 +76,16 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=empty_payload_schema(
-                    "Hosted zones are made by the provider, so there is nothing to take over."
-                ),
-                status_provider_data=payload_schema(ZoneData, "Public facts about a hosted zone."),
+                adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt zones."),
+                status_provider_data=payload_schema(ZoneData, "Observed state of a hosted zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(RecordType),
             schemas=RecordSetSchemas(
-                options=empty_payload_schema("Hosted record sets have no settings beyond the core ones."),
-                adoption=empty_payload_schema(
-                    "Hosted records are made by the provider, so there is nothing to take over."
-                ),
-                status_provider_data=empty_payload_schema(
-                    "Nothing is to be told of a hosted record set beyond its conditions."
-                ),
+                options=empty_payload_schema("Must be empty. The hosted provider has no RecordSet options."),
+                adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt records."),
+                status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
             ),
         ),
         record_withdrawal=RecordWithdrawalContract(

@@ -1,18 +1,6 @@
-"""What a schema can say of the texts in ZoneClass parameters, so that admission names a wrong one by its field at once.
+"""Parsing and validation of hosted ZoneClass parameters.
 
-Looser than `parameter_rule`, which has the last word: a pattern never refuses what the rule accepts.
-
-ZoneClass parameters of the hosted provider, and the head of a zone that they give.
-
-Owns the types and their meaning for a zone. What makes a payload wrong is said in `parameter_rule`.
-
-What makes hosted ZoneClass parameters wrong, all of it at once, by field path.
-
-The Provider's schema catches most of it at admission; this is the controller's own word, which stands when admission was not there.
-
-What a hosted ZoneClass has to say for itself.
-
-Pure. Whose class it is and whether its Provider fits is judged for every provider alike, before.
+The schema patterns catch most errors at admission. They must accept everything that `parse_parameters` accepts.
 """
 
 from __future__ import annotations
@@ -52,13 +40,12 @@ DEFAULT_NEGATIVE_TTL_S: Final = 300
 
 
 class Payload(Model):
-    """A part of the parameters: a field that it does not know is an error, since it would be without effect."""
+    """Base model that rejects unknown fields."""
 
     model_config = ConfigDict(extra="forbid")
 
 
 def _string_set_schema(pattern: str, description: str) -> dict[str, Any]:
-    """Say of a list what its items look like; what is wrong with them in detail is `parameter_rule`'s to say."""
     return {
         "items": {"type": "string", "description": description, "pattern": pattern},
         "x-kubernetes-list-type": "set",
@@ -66,7 +53,7 @@ def _string_set_schema(pattern: str, description: str) -> dict[str, Any]:
 
 
 class NameServerParameter(Payload, NameServer):
-    """One apex name server of the class's zones."""
+    """A name server in the apex NS set."""
 
     name: Annotated[
         str,
@@ -78,14 +65,14 @@ class NameServerParameter(Payload, NameServer):
     addresses: Annotated[
         tuple[str, ...],
         Field(
-            description="IPv4 and IPv6 addresses, needed when the name lies inside the zone.",
+            description="IPv4 and IPv6 addresses. Required if the server's name is inside the zone.",
             json_schema_extra=_string_set_schema(ADDRESS_PATTERN, "An IPv4 or IPv6 address."),
         ),
     ] = ()
 
 
 class TransferParameter(Payload, Transfer):
-    """Who may transfer the class's zones and who is told of changes."""
+    """Zone transfer access control and NOTIFY targets."""
 
     allow: Annotated[
         tuple[str, ...],
@@ -100,31 +87,31 @@ class TransferParameter(Payload, Transfer):
         tuple[str, ...],
         Field(
             description="Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).",
-            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An address, with a port when it is not 53."),
+            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
         ),
     ] = ()
 
 
 class SOAParameter(Payload, SOATimers):
-    """Start of authority values of the class's zones (RFC 1035 section 3.3.13)."""
+    """SOA record fields (RFC 1035 section 3.3.13)."""
 
     mname: Annotated[
         str | None,
         Field(
-            description="Primary name server in the SOA record; the first of nameServers when left out.",
+            description="Primary name server in the SOA record. Defaults to the first entry in nameServers.",
             json_schema_extra={"pattern": DOMAIN_PATTERN},
         ),
     ] = None
     rname: Annotated[
         str | None,
         Field(
-            description="Mailbox of the person responsible, as a domain name; hostmaster.<zone> when left out.",
+            description="Administrator's mailbox, written as a domain name. Defaults to hostmaster.<zone>.",
             json_schema_extra={"pattern": MAILBOX_PATTERN},
         ),
     ] = None
     minimum: Annotated[
         int | None,
-        Field(ge=0, le=MAX_TTL_S, description="Same as negativeTTL; give one of them."),
+        Field(ge=0, le=MAX_TTL_S, description="Alias for negativeTTL. Set only one of the two."),
     ] = None
 
 
@@ -140,18 +127,19 @@ class Parameters(Payload):
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
         ),
     ]
-    soa: Annotated[SOAParameter, Field(description="Start of authority values of the zones.")] = SOAParameter()
+    soa: Annotated[SOAParameter, Field(description="SOA record fields for zones of this class.")] = SOAParameter()
     negative_ttl: Annotated[
         int | None,
         Field(
             alias="negativeTTL",
             ge=0,
             le=MAX_TTL_S,
-            description="Seconds that a negative answer may be cached (RFC 2308); 300 when left out.",
+            description="Seconds that a negative answer may be cached (RFC 2308). Defaults to 300.",
         ),
     ] = None
     transfer: Annotated[
-        TransferParameter, Field(description="Zone transfer permissions and notifications; nobody when left out.")
+        TransferParameter,
+        Field(description="Zone transfer access control and NOTIFY targets. Transfers are denied by default."),
     ] = TransferParameter()
     min_ready_servers: Annotated[
         int,
@@ -161,7 +149,7 @@ class Parameters(Payload):
 
 @dataclass(frozen=True, slots=True)
 class ZoneHeader:
-    """Everything in a snapshot but the record sets and the serial."""
+    """The fields of a snapshot other than its record sets and serial."""
 
     domain_name: Fqdn
     soa: SOA
@@ -170,7 +158,6 @@ class ZoneHeader:
 
 
 def build_header(parameters: Parameters, domain: Fqdn) -> ZoneHeader:
-    """Return the head of a zone of the class."""
     soa = parameters.soa
     negative = soa.minimum if parameters.negative_ttl is None else parameters.negative_ttl
     return ZoneHeader(
@@ -192,20 +179,20 @@ def build_header(parameters: Parameters, domain: Fqdn) -> ZoneHeader:
 
 
 def servers_without_addresses(parameters: Parameters, domain: Fqdn) -> Iterator[tuple[int, str]]:
-    """Yield index and name of the name servers that lie inside the zone and could not be found for want of an address."""
+    """Yield the index and name of each in-zone name server that has no glue addresses."""
     for index, server in enumerate(parameters.name_servers):
         if not server.addresses and relative_to(Fqdn(server.name), domain) is not None:
             yield index, server.name
 
 
 def in_zone_name_servers(header: ZoneHeader) -> frozenset[OwnerName]:
-    """Return the owners inside the zone at which the head puts the addresses of name servers."""
+    """Return the relative names of the in-zone name servers that have addresses."""
     owners = (relative_to(Fqdn(server.name), header.domain_name) for server in header.name_servers if server.addresses)
     return frozenset(owner for owner in owners if owner is not None)
 
 
 def without_addresses(header: ZoneHeader, owners: Container[str]) -> ZoneHeader:
-    """Return the head without the addresses that it puts at these owners."""
+    """Return a copy of the header without the addresses of the name servers at `owners`."""
     servers = tuple(
         NameServer(name=server.name)
         if server.addresses and relative_to(Fqdn(server.name), header.domain_name) in owners
@@ -219,15 +206,13 @@ PARAMETERS_PATH: Final = "spec.parameters"
 KEY_PREFIX: Final = "key:"
 ADDRESS_DESCRIPTION: Final = "an IPv4 or IPv6 address"
 ALLOW_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, a prefix such as 192.0.2.0/24 without host bits, or key:<name>"
-NOTIFY_DESCRIPTION: Final = (
-    f"{ADDRESS_DESCRIPTION}, with a port as 192.0.2.1:5300 or [2001:db8::1]:5300 when it is not 53"
-)
+NOTIFY_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION} with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
 
 _WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
 _TYPE_DESCRIPTIONS: Final = {
     "int_type": "an integer",
     "int_from_float": "an integer",
-    "string_type": "a text",
+    "string_type": "a string",
     "tuple_type": "a list",
     "model_type": "an object",
     "model_attributes_type": "an object",
@@ -236,7 +221,7 @@ _TYPE_DESCRIPTIONS: Final = {
 
 
 def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[FieldError, ...]:
-    """Return the parameters, or every fault of the payload; a null counts as left out."""
+    """Parse the parameters or return all validation errors. Null values are treated as unset."""
     try:
         parameters = Parameters.model_validate_json(orjson.dumps(_without_nulls(payload or {})), strict=True)
     except ValidationError as error:
@@ -285,7 +270,7 @@ def _validate_soa(parameters: Parameters) -> Iterator[FieldError]:
 def _validate_unique(
     path: str, texts: tuple[str, ...], allowed: str, parse: Callable[[str], object]
 ) -> Iterator[FieldError]:
-    """Object to texts that `parse` refuses with ValueError, and to those that mean the same as an earlier one."""
+    """Yield errors for duplicates and for entries on which `parse` raises ValueError."""
     first: dict[object, int] = {}
     for index, text in enumerate(texts):
         try:
@@ -301,7 +286,7 @@ def _validate_unique(
 
 def _parse_address(text: str) -> IPv4Address | IPv6Address:
     if "%" in text:
-        raise ValueError("a scope means something on one host only")
+        raise ValueError("scoped IPv6 addresses are not supported")
     return ip_address(text)
 
 
@@ -326,7 +311,7 @@ def _parse_notify_target(text: str) -> object:
 
 
 def _is_cascading_error(error: ErrorDetails) -> bool:
-    """Say whether a list is called too short only because its items, which are faults of their own, were not counted."""
+    """Return whether pydantic reports a list as too short only because it dropped invalid items."""
     return error["type"] == "too_short" and len(error["input"]) >= error["ctx"]["min_length"]
 
 
@@ -366,7 +351,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
-    """Return the parameters of a class in the storage version, or what is wrong with it."""
+    """Parse a ZoneClass in the storage version, or return the condition that rejects it."""
     if rejection := forbid_identity_ref(zone_class):
         return rejection
     parameters = parse_parameters(zone_class.spec.parameters)

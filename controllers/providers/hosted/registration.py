@@ -54,12 +54,11 @@ KINDS: Final = (ExtensionKind(HOSTED_ZONE, publishes_zone=True),)
 
 
 def enable_hosted(config: HostedConfig) -> EnabledProvider:
-    """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config), KINDS)
 
 
 def _attach(config: HostedConfig, context: ProviderContext) -> AttachedProvider:
-    """The prober outlives a leadership, and its clock with it: half a proof of a withdrawal is lost with the process only."""
+    """Create the prober once per process so that withdrawal progress persists across leadership terms."""
     informers = HostedInformers.create(context.client, config)
     prober = Prober(NetworkDnsClient(), DNS_PORT, context.wall_clock)
     return AttachedProvider(lambda: lead(context, informers, prober, config), informers.all)

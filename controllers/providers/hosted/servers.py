@@ -1,7 +1,4 @@
-"""Which name servers are live, and where they listen: the ready endpoints of the server Service.
-
-Owns how an endpoint becomes a server's name. Never decides what a server serves.
-"""
+"""Discovery of live name servers, which are the ready endpoints of the server Service."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ class ServerSlice:
     meta: ObjectMeta
     servers: tuple[str, ...]
     endpoints: tuple[tuple[str, Address], ...] = ()
-    """Names of the servers with every address that they answer UDP on."""
+    """Pairs of server name and UDP address."""
 
 
 def parse_server_slice(obj: Mapping[str, Any]) -> ServerSlice:
@@ -35,12 +32,12 @@ def parse_server_slice(obj: Mapping[str, Any]) -> ServerSlice:
 
 
 def live_servers(slices: Iterable[ServerSlice]) -> tuple[str, ...]:
-    """Return the names of all live servers, sorted, each once: a server has a slice for each address family."""
+    """Return the sorted names of live servers. Dual-stack servers appear in two slices but are listed once."""
     return tuple(sorted({name for each in slices for name in each.servers}))
 
 
 def live_endpoints(slices: Iterable[ServerSlice]) -> tuple[Server, ...]:
-    """Return every live server with its addresses, sorted by name; one without a known port has none."""
+    """Return the live servers, sorted by name. A server whose DNS port is unknown has no addresses."""
     slices = list(slices)
     by_name: dict[str, set[Address]] = {name: set() for name in live_servers(slices)}
     for each in slices:
@@ -50,7 +47,7 @@ def live_endpoints(slices: Iterable[ServerSlice]) -> tuple[Server, ...]:
 
 
 def _dns_port(ports: Iterable[Mapping[str, Any]]) -> int | None:
-    """Return the port for DNS over UDP, None when the slice has none or several without a telling name."""
+    """Return the UDP port for DNS, or None if it is missing or ambiguous."""
     udp = [each for each in ports if each.get("protocol") == "UDP" and isinstance(each.get("port"), int)]
     named = [each for each in udp if str(each.get("name") or "").startswith("dns")]
     candidates = named if len(udp) > 1 else udp
@@ -59,10 +56,10 @@ def _dns_port(ports: Iterable[Mapping[str, Any]]) -> int | None:
 
 def _ready_endpoints(endpoints: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, tuple[str, ...]]]:
     for endpoint in endpoints:
-        # The API says of a missing condition that it is to be read as true.
+        # The EndpointSlice API defines a missing `ready` condition as true.
         if (endpoint.get("conditions") or {}).get("ready") is False:
             continue
         target = endpoint.get("targetRef") or {}
-        # A server without a name cannot be matched with a report; its address says at least which one is waited for.
+        # An unnamed server cannot be matched to a status report, but its address identifies it in messages.
         hosts = tuple(str(each) for each in endpoint.get("addresses") or ())
         yield str(target.get("name") or endpoint.get("hostname") or hosts[0]), hosts

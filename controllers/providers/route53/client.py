@@ -1,8 +1,4 @@
-"""Route 53 as the controllers ask it: whole answers, our own values and errors, one account's pace.
-
-Owns pagination, the hand-over to worker threads and the spacing of requests. Never retries, and never gives a part of a listing: a page
-that fails is a Failure, and what the zone holds is then not known.
-"""
+"""Rate-limited async Route 53 client. It does not retry and never returns a partial listing."""
 
 from __future__ import annotations
 
@@ -43,7 +39,7 @@ if TYPE_CHECKING:
 RECORDS_PER_PAGE: Final = "300"
 ZONES_PER_PAGE: Final = "100"
 MAX_TAGS_PER_CALL: Final = 10
-INVALID_RESPONSE: Final = "Route 53 gave an answer that cannot be read; it is asked again."
+INVALID_RESPONSE: Final = "Route 53 returned a malformed response; retrying."
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -51,7 +47,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class HostedZone:
-    """A hosted zone; `name_servers` are empty for a private one, and where the answer does not tell them."""
+    """A Route 53 hosted zone. `name_servers` is empty for private zones and in list results."""
 
     id: str
     name: str
@@ -61,7 +57,7 @@ class HostedZone:
 
 
 def _translate_parse_errors(method: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
-    """Have an answer without what it should hold count as none: whatever was asked may have been done."""
+    """Treat a malformed response as a failure with an unknown outcome."""
 
     @functools.wraps(method)
     async def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
@@ -74,7 +70,7 @@ def _translate_parse_errors(method: Callable[P, Coroutine[Any, Any, T]]) -> Call
 
 
 class Route53Api:
-    """Route 53 through the eyes of one identity. Everything raises Failure."""
+    """The Route 53 API for one identity. Failed calls raise Route53Error."""
 
     def __init__(
         self, chain: CredentialChain, sessions: SessionCache, limiter: RateLimiter, executor: Executor
@@ -86,12 +82,11 @@ class Route53Api:
 
     @property
     def account_id(self) -> str:
-        """The AWS account."""
         return self._chain.spec.account_id
 
     @_translate_parse_errors
     async def list_zones_by_name(self, domain: str) -> list[HostedZone]:
-        """Return all hosted zones of that very name, public and private ones."""
+        """List the public and private hosted zones with exactly this name."""
         results: list[HostedZone] = []
         cursor: dict[str, str] = {"DNSName": f"{domain}."}
         guard = _PaginationGuard("hosted zones")
@@ -100,7 +95,7 @@ class Route53Api:
             response = await self._call("list_hosted_zones_by_name", MaxItems=ZONES_PER_PAGE, **cursor)
             zones = [_parse_zone(each) for each in response["HostedZones"]]
             results += [zone for zone in zones if zone.name == domain]
-            # The name that the next page begins with is there exactly when there is one.
+            # NextDNSName is present only if there is another page.
             next_name = response.get("NextDNSName")
             if next_name is None or parse_name(next_name) != domain:
                 return results
@@ -114,7 +109,7 @@ class Route53Api:
 
     @_translate_parse_errors
     async def create_zone(self, domain: str, reference: str, comment: str) -> tuple[HostedZone, str]:
-        """Create a public hosted zone; returns it and the ID of the change. Raises ReferenceUsed."""
+        """Create a public hosted zone and return it with the change ID. Raises CallerReferenceUsedError."""
         response = await self._call(
             "create_hosted_zone",
             Name=f"{domain}.",
@@ -126,22 +121,21 @@ class Route53Api:
 
     @_translate_parse_errors
     async def delete_zone(self, zone_id: str) -> str:
-        """Delete an empty hosted zone; returns the ID of the change. Raises NotThere, InTheWay."""
+        """Delete a hosted zone and return the change ID. Raises ResourceConflictError if it is not empty."""
         response = await self._call("delete_hosted_zone", Id=zone_id)
         return strip_id_prefix(response["ChangeInfo"]["Id"])
 
     @_translate_parse_errors
     async def is_pending(self, change_id: str) -> bool:
-        """Say whether a change is on its way still. Raises NotThere."""
+        """Return whether a change is not yet INSYNC. Raises NotFoundError for an unknown ID."""
         try:
             response = await self._call("get_change", Id=change_id)
         except InvalidInputError:
-            raise NotFoundError("No change of Route 53 has such an ID.") from None
+            raise NotFoundError("The Route 53 change ID is invalid.") from None
         return bool(response["ChangeInfo"]["Status"] != "INSYNC")
 
     @_translate_parse_errors
     async def list_records(self, zone_id: str) -> ObservedRecords:
-        """Return every record set of a hosted zone."""
         results: dict[RecordKey, tuple[Route53Record, ...]] = {}
         cursor: dict[str, str] = {}
         guard = _PaginationGuard("record sets")
@@ -162,7 +156,7 @@ class Route53Api:
 
     @_translate_parse_errors
     async def get_records(self, zone_id: str, key: RecordKey) -> tuple[Route53Record, ...]:
-        """Return the record sets of one name and type, none when there are none; more than one with a routing policy."""
+        """Return the record sets with one name and type. A routing policy allows more than one."""
         response = await self._call(
             "list_resource_record_sets",
             HostedZoneId=zone_id,
@@ -175,23 +169,22 @@ class Route53Api:
 
     @_translate_parse_errors
     async def submit_batch(self, zone_id: str, changes: Iterable[Change]) -> str:
-        """Submit one batch; returns the ID of the change. Raises BatchRejected when nothing of it was done."""
+        """Submit an atomic batch and return the change ID, or raise BatchRejectedError."""
         batch = {"Comment": "dns-api", "Changes": [each.dump() for each in changes]}
         try:
             response = await self._call("change_resource_record_sets", HostedZoneId=zone_id, ChangeBatch=batch)
         except InvalidInputError:
-            # What is wrong stands in one of the changes, which must not hold up the others.
+            # Report a batch rejection so that the caller isolates the invalid change.
             raise BatchRejectedError(BatchErrorKind.INVALID_VALUE) from None
         return strip_id_prefix(response["ChangeInfo"]["Id"])
 
     @_translate_parse_errors
     async def list_tags(self, zone_id: str) -> dict[str, str]:
-        """Return the tags of a hosted zone."""
         response = await self._call("list_tags_for_resource", ResourceType="hostedzone", ResourceId=zone_id)
         return {each["Key"]: each.get("Value", "") for each in response["ResourceTagSet"].get("Tags", ())}
 
     async def add_tags(self, zone_id: str, tags: Mapping[str, str]) -> None:
-        """Set tags of a hosted zone; others stay as they are."""
+        """Add or update tags, leaving other tags unchanged."""
         pairs = [{"Key": key, "Value": value} for key, value in sorted(tags.items())]
         for offset in range(0, len(pairs), MAX_TAGS_PER_CALL):
             await self._call(
@@ -202,7 +195,7 @@ class Route53Api:
             )
 
     async def _call(self, operation: str, **params: Any) -> Any:
-        """Send one request from a worker thread when it is its turn."""
+        """Wait for the rate limiter, then send the request from a worker thread."""
         await self._limiter.acquire()
         try:
             with provider_call("route53", operation):
@@ -217,27 +210,25 @@ class Route53Api:
         try:
             with translate_errors():
                 method = getattr(self._sessions.route53(self._chain), operation)
-                assert_leading()  # opening a session may have taken its time
+                assert_leading()  # leadership may have been lost while creating the session
                 return method(**params)
         except AccessDeniedError:
-            self._sessions.forget(self._chain.identity)  # its credential may have been replaced
+            self._sessions.forget(self._chain.identity)  # the credentials may have been rotated
             raise
 
 
 class _PaginationGuard:
-    """Ends a listing whose pages lead back to one that was read."""
+    """A detector of pagination loops."""
 
     def __init__(self, description: str) -> None:
         self._description = description
         self._visited: set[tuple[tuple[str, str], ...]] = set()
 
     def visit(self, cursor: Mapping[str, str]) -> None:
-        """Note that the page at `cursor` is read now. Raises Unavailable if it was before."""
+        """Record a cursor, or raise ServiceUnavailableError if it was already visited."""
         position = tuple(cursor.items())
         if position in self._visited:
-            raise ServiceUnavailableError(
-                f"Route 53 does not get on with its list of {self._description}; it is asked again."
-            )
+            raise ServiceUnavailableError(f"Route 53 repeated a page while listing {self._description}; retrying.")
         self._visited.add(position)
 
 
@@ -252,7 +243,6 @@ def _parse_zone(response: HostedZoneTypeDef, name_servers: Iterable[str] = ()) -
 
 
 def _next_page_cursor(response: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """The next page begins with a name, a type and, where a routing policy tells record sets apart, an identifier."""
     for cursor, member in (
         ("StartRecordName", "NextRecordName"),
         ("StartRecordType", "NextRecordType"),

@@ -1,22 +1,7 @@
-"""Domain names as Route 53 writes them, and as we compare them.
+"""Conversion to and from Route 53 names, record sets and change batches.
 
-Route 53 returns names with a last dot and with three-digit octal escapes for everything but letters, digits, hyphen and underscore
-("DNS domain name format" in its developer guide); what it is sent may be escaped or not, in any case. We compare names without the
-last dot, in lowercase, with the asterisk as it is and every other special octet escaped.
-
-Values of record sets: from a ledger's bodies to the texts that Route 53 takes, and from its texts to what they mean.
-
-Pure. Owns quoting and chunking of texts and the comparison of addresses, names, MX and CAA by meaning ("Supported DNS record types" in
-the developer guide). Never decides what to do about a difference.
-
-Record sets of Route 53 as values that can be compared, and as the objects of its API.
-
-Pure. Owns the equality that drift is judged by: an alias by its target without a TTL, everything else by TTL and values. Never decides
-who a record set belongs to.
-
-Changes, the batches that they are sent in, and how a refused batch is taken apart.
-
-Pure. Owns the limits of one ChangeResourceRecordSets call and the rule which changes have to stand or fall together. Never sends one.
+See "DNS domain name format" and "Supported DNS record types" in the Route 53 Developer Guide. The reprs of
+`RecordKey`, `Alias`, `Unreadable` and parsed values are hashed into persisted state and must not change.
 """
 
 from __future__ import annotations
@@ -43,7 +28,10 @@ BACKSLASH: Final = ord("\\")
 
 
 def parse_name(text: str) -> str:
-    """Return a name of Route 53 in the form that we compare; the root is empty. Raises ValueError on an escape that is none."""
+    """Normalize a name to lowercase with no trailing dot and octal escapes for special octets other than `*`.
+
+    The root is the empty string. Raises ValueError for an invalid escape.
+    """
     octets, out = text.encode(), []
     offset = 0
     while offset < len(octets):
@@ -59,12 +47,12 @@ def parse_name(text: str) -> str:
 
 
 def format_name(name: str) -> str:
-    """Return a name in the form that Route 53 returns: escaped where it escapes, with the last dot."""
+    """Format a name as Route 53 returns it, with `*` escaped and a trailing dot."""
     return f"{name.replace('*', chr(92) + '052')}." if name else "."
 
 
 def names_equal(one: str, other: str) -> bool:
-    """Say whether two spellings are one name. Raises ValueError like `read_name`."""
+    """Compare names after normalizing them with `parse_name`."""
     return parse_name(one) == parse_name(other)
 
 
@@ -75,17 +63,17 @@ def _format_name_octet(octet: int) -> str:
 
 
 def _parse_escape(octets: bytes, offset: int) -> tuple[int, int]:
-    """Return the octet of an escape that begins before `at`, and where it ends."""
+    """Parse the escape whose backslash precedes `offset`. Return the octet and the next offset."""
     digits = octets[offset : offset + 3]
     if len(digits) == 3 and all(48 <= digit <= 55 for digit in digits) and digits[0] <= 51:
         return int(digits, 8), offset + 3
     if offset < len(octets) and not 48 <= octets[offset] <= 57:
         return octets[offset], offset + 1
-    raise ValueError(f"an escape is three octal digits or one character, found \\{digits.decode(errors='replace')}")
+    raise ValueError(f"an escape must be three octal digits or one character, got \\{digits.decode(errors='replace')}")
 
 
 MAX_VALUE_CHARS: Final = 4000
-"""Of a value as it is sent ("ResourceRecord" in the API reference)."""
+"""Limit on an encoded value ("ResourceRecord" in the Route 53 API Reference)."""
 _STRING: Final = re.compile(r'"((?:[^"\\]|\\.)*)"\s*', re.DOTALL)
 _CAA: Final = re.compile(r'\s*([0-9]{1,3})\s+([A-Za-z0-9]+)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))\s*\Z', re.DOTALL)
 _OCTAL: Final = re.compile(r"[0-3][0-7]{2}")
@@ -94,7 +82,7 @@ _PRINTABLE: Final = re.compile(r"[ -~]*\Z")
 
 @dataclass(frozen=True, slots=True)
 class Unreadable:
-    """A value that is none for its type; it equals no value that we would write."""
+    """A value that is invalid for its record type. It never equals a desired value."""
 
     text: str
 
@@ -115,24 +103,24 @@ class Route53Codec:
 
 
 def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, ...]:
-    """Return the values of a body as Route 53 takes them. Raises ValueError, naming the field, when one has no such form."""
+    """Format records as ResourceRecord values. Raises ValueError with the path of an invalid field."""
     codec = CODECS.get(record_type)
     if codec is None:
         raise ValueError(f"type: the Route 53 provider does not support {record_type} records")
     values = tuple(starmap(codec.format, enumerate(record_values(record_type, bodies))))
     if not values:
-        raise ValueError(f"{record_type.field}: found nothing, allowed: at least one value")
+        raise ValueError(f"{record_type.field}: must have at least one value")
     max_length = max(map(len, values))
     if max_length > MAX_VALUE_CHARS:
         raise ValueError(
-            f"{record_type.field}: found a value that takes {max_length} characters in Route 53 with its quotes and escapes, "
-            f"allowed are {MAX_VALUE_CHARS}"
+            f"{record_type.field}: each value must be at most {MAX_VALUE_CHARS} characters "
+            f"including quotes and escapes, got {max_length}"
         )
     return values
 
 
 def parse_value(record_type: str, text: str) -> ParsedValue:
-    """Return what a value means; values of types that no claim can hold are compared as they are written."""
+    """Normalize a value for comparison. Values of unsupported types are returned unchanged."""
     codec = CODECS.get(record_type)
     if codec is None:
         return text
@@ -155,12 +143,12 @@ def value_to_member(record_type: str, value: ParsedValue) -> Member | None:
 
 
 def quote(text: str) -> str:
-    """Return a printable text as one quoted string."""
+    """Quote printable ASCII as a single character string."""
     return '"{}"'.format(text.replace("\\", "\\134").replace('"', '\\"'))
 
 
 def quote_octets(octets: bytes) -> str:
-    """Return the octets of a text as quoted strings of at most 255 octets; what is not printable is written as an octal escape."""
+    """Format octets as quoted strings of at most 255 octets, with octal escapes for unprintable ones."""
     return " ".join(f'"{"".join(map(_escape_octet, chunk))}"' for chunk in split_strings(octets))
 
 
@@ -183,7 +171,7 @@ def _format_txt(index: int, text: str) -> str:
 
 def _require_printable(path: str, text: str) -> None:
     if not _PRINTABLE.match(text):
-        raise ValueError(f"{path}: found characters outside of printable ASCII, allowed are 0x20 to 0x7e")
+        raise ValueError(f"{path}: must contain only printable ASCII (0x20 to 0x7e)")
 
 
 def _parse_txt(text: str) -> bytes:
@@ -192,7 +180,7 @@ def _parse_txt(text: str) -> bytes:
     while offset < len(source):
         match = _STRING.match(source, offset)
         if match is None:
-            raise ValueError("a text is a row of quoted strings")
+            raise ValueError("a TXT value must be a sequence of quoted strings")
         out += _unquote(match[1])
         offset = match.end()
     return bytes(out)
@@ -216,14 +204,14 @@ def _unquote(text: str) -> bytes:
 def _parse_mx(text: str) -> tuple[int, str]:
     preference, exchange = text.split()
     if not preference.isdecimal() or int(preference) > 65535:
-        raise ValueError("an MX begins with a preference")
+        raise ValueError("an MX value must start with a preference between 0 and 65535")
     return int(preference), parse_name(exchange)
 
 
 def _parse_caa(text: str) -> tuple[int, str, bytes]:
     match = _CAA.match(text)
     if match is None:
-        raise ValueError("a CAA is flags, tag and value")
+        raise ValueError("a CAA value must consist of flags, tag and value")
     value = _unquote(match[3]) if match[3] is not None else match[4].encode()
     return int(match[1]), match[2].lower(), value
 
@@ -244,11 +232,11 @@ _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecor
 HOSTED_ZONE_PREFIX: Final = "/hostedzone/"
 
 ApiRecordSet = Mapping[str, Any]
-"""A ResourceRecordSet as the API takes and gives it."""
+"""A ResourceRecordSet in the format of the AWS SDK."""
 
 
 class RecordKey(NamedTuple):
-    """Identity of a record set in its hosted zone: name without last dot, and type."""
+    """The normalized name and type of a record set."""
 
     name: str
     type: str
@@ -256,7 +244,7 @@ class RecordKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class RecordValues:
-    """The content of a record set with values; `count` tells one value from the same one twice."""
+    """The content of a non-alias record set. `count` includes duplicate values."""
 
     ttl_s: int
     values: frozenset[ParsedValue]
@@ -277,7 +265,7 @@ RecordContent = RecordValues | Alias
 
 @dataclass(frozen=True, slots=True)
 class Route53Record:
-    """One record set: what it means and how it is written. `content` is None for what we never write, such as a routing policy."""
+    """A record set in parsed and raw form. `content` is None for unsupported features such as routing policies."""
 
     key: RecordKey
     content: RecordContent | None
@@ -285,11 +273,11 @@ class Route53Record:
 
 
 ObservedRecords = Mapping[RecordKey, tuple[Route53Record, ...]]
-"""Every record set of a hosted zone; several of one key when a routing policy tells them apart."""
+"""All record sets in a hosted zone. A routing policy allows several per key."""
 
 
 def parse_record(raw: ApiRecordSet) -> Route53Record:
-    """Return a ResourceRecordSet of a listing. Raises ValueError when its name cannot be read."""
+    """Parse a ResourceRecordSet. Raises ValueError if its name is invalid."""
     key = RecordKey(parse_name(str(raw["Name"])), str(raw["Type"]))
     if not raw.keys() <= _SIMPLE_ROUTING_FIELDS:
         return Route53Record(key, None, raw)
@@ -302,7 +290,6 @@ def parse_record(raw: ApiRecordSet) -> Route53Record:
 
 
 def build_record(key: RecordKey, ttl_s: int, values: Sequence[str]) -> Route53Record:
-    """Return a record set with values, to be written."""
     raw = {
         "Name": f"{key.name}.",
         "Type": key.type,
@@ -315,13 +302,13 @@ def build_record(key: RecordKey, ttl_s: int, values: Sequence[str]) -> Route53Re
 def build_alias_record(
     key: RecordKey, dns_name: str, hosted_zone_id: str, *, evaluate_target_health: bool
 ) -> Route53Record:
-    """Return an alias record set, to be written. Raises ValueError when the target's name cannot be read."""
+    """Build an alias record set. Raises ValueError if the target name is invalid."""
     target = {"HostedZoneId": hosted_zone_id, "DNSName": dns_name, "EvaluateTargetHealth": evaluate_target_health}
     return parse_record({"Name": f"{key.name}.", "Type": key.type, "AliasTarget": target})
 
 
 def fingerprint(record: Route53Record) -> str:
-    """Return a short digest of what a record set is and means, the same for every spelling of it."""
+    """Hash the normalized key and content of a record set."""
     match record.content:
         case RecordValues(ttl_s, values):
             content = f"{ttl_s} {sorted(repr(value) for value in values)!r}"
@@ -333,7 +320,7 @@ def fingerprint(record: Route53Record) -> str:
 
 
 def strip_id_prefix(text: str) -> str:
-    """Return a hosted zone's or change's ID without the path that the API puts before it."""
+    """Remove the `/hostedzone/` or `/change/` prefix from an ID."""
     return text.rsplit("/", 1)[-1]
 
 
@@ -350,7 +337,7 @@ MAX_BATCH_CHARS: Final = 32_000
 
 
 class ChangeAction(StrEnum):
-    """What a change does; CREATE fails where a record set exists, which is why new ones are never UPSERTed."""
+    """A change action. New record sets use CREATE because UPSERT would overwrite an unowned one."""
 
     CREATE = "CREATE"
     UPSERT = "UPSERT"
@@ -359,7 +346,7 @@ class ChangeAction(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class BatchSize:
-    """What a change takes of a batch's limits: values, and characters of values. An UPSERT takes both twice."""
+    """Usage of the batch limits on values and characters. An UPSERT counts twice against both."""
 
     values: int = 0
     characters: int = 0
@@ -374,7 +361,7 @@ class BatchSize:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """One change, made for one item of the ledger."""
+    """A record set change. `item` is the RecordSet that requires it."""
 
     action: ChangeAction
     record: Route53Record
@@ -384,23 +371,19 @@ class Change:
     def size(self) -> BatchSize:
         weight = 2 if self.action is ChangeAction.UPSERT else 1
         values = [str(each["Value"]) for each in self.record.raw.get("ResourceRecords", ())]
-        # An alias has no values; what it counts as is not documented, so it counts as one.
+        # AWS does not document how an alias counts against the limit, so assume one value.
         return BatchSize(weight * max(1, len(values)), weight * sum(map(len, values)))
 
     def dump(self) -> dict[str, Any]:
-        """Return the change as the API takes it."""
         return {"Action": self.action.value, "ResourceRecordSet": dict(self.record.raw)}
 
 
 ChangeGroup = tuple[Change, ...]
-"""Changes that are only sent together: those of one owner name, when one of them makes room for another."""
+"""Changes to one name that belong in the same batch."""
 
 
 def group_changes(changes: Iterable[Change]) -> list[ChangeGroup]:
-    """Return the units of changes, deletions first within each.
-
-    A deletion and whatever is written at its name go together, so that a name whose type changes is never left without records.
-    """
+    """Group each deletion with the other changes to its name, deletions first, so that a type change is atomic."""
     by_name: dict[str, list[Change]] = {}
     for change in changes:
         by_name.setdefault(change.record.key.name, []).append(change)
@@ -415,7 +398,7 @@ def group_changes(changes: Iterable[Change]) -> list[ChangeGroup]:
 
 
 def take_batch(groups: Sequence[ChangeGroup]) -> tuple[list[ChangeGroup], list[ChangeGroup]]:
-    """Return the units of the next batch, and those that are left for later ones. A unit that never fits has to be left out."""
+    """Split groups into the next batch and the remainder. Each group must fit in a batch on its own."""
     batch: list[ChangeGroup] = []
     rest: list[ChangeGroup] = []
     size = BatchSize()
@@ -430,7 +413,6 @@ def take_batch(groups: Sequence[ChangeGroup]) -> tuple[list[ChangeGroup], list[C
 
 
 def batch_size(groups: Iterable[ChangeGroup]) -> BatchSize:
-    """Return what units take of a batch."""
     total = BatchSize()
     for group in groups:
         for change in group:
@@ -439,10 +421,9 @@ def batch_size(groups: Iterable[ChangeGroup]) -> BatchSize:
 
 
 def split_batch(groups: Sequence[ChangeGroup]) -> list[list[ChangeGroup]]:
-    """Return what a refused batch is tried as next, nothing when it cannot be taken apart any further.
+    """Split a rejected batch into smaller ones, or return an empty list if it is indivisible.
 
-    Once a unit is alone it is tried item by item: what was asked to be deleted does not wait for what cannot be written. The changes of
-    one item stay together.
+    A single group is split by RecordSet, so that an invalid write does not block a deletion.
     """
     if len(groups) > 1:
         middle = len(groups) // 2

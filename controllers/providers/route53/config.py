@@ -1,7 +1,4 @@
-"""Which classes and ledgers are ours, how fast Route 53 is asked, and how patient we are with it.
-
-Owns the runtime settings as one value; flags and environment variables are read elsewhere.
-"""
+"""Runtime configuration of the Route 53 provider."""
 
 from __future__ import annotations
 
@@ -14,17 +11,20 @@ GROUP: Final = "route53.dns.appthrust.io"
 PROVIDER_NAME: Final = GROUP
 
 REQUESTS_PER_S: Final = 5.0
-"""Route 53 allows an account five requests a second ("Quotas" in its developer guide)."""
+"""The per-account request limit (Route 53 Developer Guide, "Quotas")."""
 
 
 @dataclass(frozen=True, slots=True)
 class Intervals:
-    """Waiting times in seconds.
+    """Requeue and retry intervals.
 
-    Everything is looked at again after `observe_s` even if nothing happens, a change under way is asked about every `change_s`, what
-    Route 53 refused is tried again after `refusal_s`. Failures that pass by themselves are retried after `retry_s`, twice as long each
-    time, at most `retry_limit_s`. What was programmed is called unavailable after `outage_s` only. Working credentials are checked
-    again after `credential_s`.
+    Attributes:
+        resync_s: Resync period of an unchanged zone.
+        change_poll_s: Time between GetChange calls for a pending change.
+        rejection_retry_s: Delay before retrying a rejected change.
+        retry_s: Initial backoff after a transient failure. It doubles up to `max_retry_s`.
+        outage_s: How long a record stays Programmed while the API is unavailable.
+        credential_check_s: Time between checks of working credentials.
     """
 
     resync_s: float = 600.0
@@ -38,10 +38,9 @@ class Intervals:
 
 @dataclass(frozen=True, slots=True)
 class Route53Config:
-    """The runtime binding of the provider and its manners towards Route 53.
+    """Provider settings.
 
-    `allowed_accounts` are the AWS accounts that identities may name; empty allows all. `endpoint_url` takes the place of the services'
-    own addresses, Route 53 and STS alike; None leaves the choice to the SDK and its environment variables.
+    An empty `allowed_accounts` allows all AWS accounts. `endpoint_url` overrides the Route 53 and STS endpoints.
     """
 
     binding: ProviderBinding = field(default_factory=lambda: ProviderBinding.for_provider(PROVIDER_NAME))

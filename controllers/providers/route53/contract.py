@@ -1,22 +1,6 @@
-"""ZoneClass parameters of the Route 53 provider, what makes them wrong, and the tags of a zone that follow from them.
+"""The Route 53 Provider manifest, its payload types and validation, and endpoint conversion.
 
-Pure. The Provider's schema catches most faults at admission; `parse_parameters` is the controller's own word, which stands when admission
-was not there.
-
-What Zones and RecordSets say to the Route 53 provider alone: adoption and alias targets.
-
-Pure. Owns the types and their reading from the ledger. Admission has judged them by the Provider's schemas; what cannot be read here is
-told to the claim.
-
-Which hosted zone an Elastic Load Balancer's name belongs to: AWS publishes one per region and family of balancers.
-
-The table is that of the Elastic Load Balancing endpoints page of the AWS General Reference. Owns it; never asks AWS.
-
-What endpoints become in Route 53: addresses plain records, load balancers of AWS aliases. Pure; never asks AWS.
-
-The Provider object of the Route 53 provider: what its claims may say, for admission, tools and people.
-
-Made from the same types that the controllers parse with. Reconciled by nobody.
+The controllers validate payloads again because admission can be bypassed.
 """
 
 from __future__ import annotations
@@ -86,7 +70,7 @@ RESERVED_TAGS: Final = frozenset({MANAGED_BY, ZONE_NAMESPACE, ZONE_NAME, CLASS_N
 
 
 class SameNamePolicy(StrEnum):
-    """Whether a hosted zone may be created beside another one of its name."""
+    """The policy for creating a hosted zone when one with the same name exists."""
 
     ALLOW = "Allow"
     DENY = "Deny"
@@ -100,21 +84,21 @@ class Parameters(Model):
     zone_creation_policy: Annotated[
         CreationPolicy,
         Field(
-            description="Whether dns-api may create a public hosted zone for a Zone that adopts none: Create (the default) or Deny.",
+            description="Create (the default) creates a public hosted zone unless the Zone adopts one. Deny requires adoption.",
         ),
     ] = CreationPolicy.CREATE
     zone_deletion_policy: Annotated[
         DeletionPolicy,
         Field(
-            description="What becomes of the hosted zone when its Zone is deleted: Retain (the default) leaves it, Delete deletes it.",
+            description="Whether to Retain (the default) or Delete the hosted zone when its Zone is deleted.",
         ),
     ] = DeletionPolicy.RETAIN
     same_name_zone_policy: Annotated[
         SameNamePolicy,
         Field(
             description=(
-                "Whether dns-api may create a hosted zone when the account has a public one of that name already: "
-                "Deny (the default) or Allow."
+                "Whether to Deny (the default) or Allow creating a hosted zone "
+                "when the account already has a public one with the same name."
             ),
         ),
     ] = SameNamePolicy.DENY
@@ -123,7 +107,7 @@ class Parameters(Model):
         Field(
             default_factory=dict,
             max_length=MAX_TAGS,
-            description="Tags to put on created hosted zones, beside those that dns-api keeps for itself.",
+            description="Additional tags for the hosted zones that dns-api creates.",
             json_schema_extra={
                 "additionalProperties": {
                     "type": "string",
@@ -134,20 +118,19 @@ class Parameters(Model):
         ),
     ]
     ownership: Annotated[
-        OwnershipParameter, Field(description="Ownership in zones that several programs write to; none when left out.")
+        OwnershipParameter,
+        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
     ] = OwnershipParameter()
 
 
 def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
-    """Return the parameters of a class, or the verdict against them."""
+    """Parse the ZoneClass parameters, or return the condition that rejects them."""
     parsed = parse_parameters(zone_class.spec.parameters)
     if not isinstance(parsed, Parameters):
         return condition_false(Reason.INVALID_PARAMETERS, format_errors(parsed))
     reserved = sorted(RESERVED_TAGS & parsed.tags.keys())
     if reserved:
-        message = (
-            f"{PARAMETERS_PATH}.tags: found {', '.join(reserved)}, which dns-api keeps for itself; allowed: other keys."
-        )
+        message = f"{PARAMETERS_PATH}.tags: must not use keys reserved by dns-api, got {', '.join(reserved)}."
         return condition_false(Reason.DENIED_BY_POLICY, message)
     if error := parsed.ownership.validation_error:
         return condition_false(Reason.INVALID_PARAMETERS, f"{PARAMETERS_PATH}.ownership.{error}.")
@@ -155,7 +138,7 @@ def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
 
 
 def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[FieldError, ...]:
-    """Return the parameters, or every fault of the payload; a null counts as left out."""
+    """Parse the parameters or return all validation errors. Null values are treated as unset."""
     fields = {key: value for key, value in (payload or {}).items() if value is not None}
     try:
         parameters = Parameters.model_validate_json(orjson.dumps(fields), strict=True)
@@ -167,14 +150,14 @@ def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[Fi
 
 
 def desired_tags(parameters: Parameters, zone: UnitZone) -> dict[str, str]:
-    """Return the tags of a created hosted zone: whose it is, and what its class asks for."""
+    """Return the ZoneClass's tags plus the tags that identify the Zone and ZoneClass."""
     zone_class = zone.zone_class_ref
     class_tags = {CLASS_NAMESPACE: zone_class.namespace, CLASS_NAME: zone_class.name}
     return {**parameters.tags, **owner_tags(zone), **class_tags}
 
 
 def owner_tags(zone: UnitZone) -> dict[str, str]:
-    """Return the tags that say which Zone a hosted zone belongs to."""
+    """Return the tags that identify the owning Zone."""
     return {MANAGED_BY: MANAGER, ZONE_NAMESPACE: zone.ref.namespace, ZONE_NAME: zone.ref.name}
 
 
@@ -183,7 +166,7 @@ def _schema_error(field: str, found: object) -> FieldError:
         "zoneCreationPolicy": "Create or Deny",
         "zoneDeletionPolicy": "Delete or Retain",
         "sameNameZonePolicy": "Allow or Deny",
-        "tags": f"at most {MAX_TAGS} tags, each with a text as its value",
+        "tags": f"a map of at most {MAX_TAGS} tags with string values",
         "ownership": "mode Disabled, or mode Snapshot with an ownerID of printable text without commas",
     }
     name = field.partition(".")[0]
@@ -214,25 +197,25 @@ MAX_DNS_NAME_CHARS: Final = 1024
 
 
 class Payload(Model):
-    """A payload: a field that it does not know is an error, since it would be without effect."""
+    """Base model that rejects unknown fields."""
 
     model_config = ConfigDict(extra="forbid")
 
 
 class ZoneAdoption(Payload):
-    """An existing hosted zone to take over."""
+    """An existing hosted zone to adopt."""
 
     hosted_zone_id: Annotated[
         str,
         Field(
             pattern=HOSTED_ZONE_ID_PATTERN,
-            description="ID of the existing public hosted zone to take over, such as Z10219583PPQMV0U1KGN2: no path, no ARN.",
+            description="ID of the public hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.",
         ),
     ]
 
 
 class ZoneData(Model):
-    """Public facts about a hosted zone."""
+    """Observed state of the hosted zone."""
 
     hosted_zone_id: Annotated[
         str, Field(alias="hostedZoneID", description="ID of the Route 53 hosted zone that is managed for this Zone.")
@@ -240,14 +223,14 @@ class ZoneData(Model):
 
 
 class AliasTarget(Payload):
-    """What an alias record points to."""
+    """The target of an alias record."""
 
     dns_name: Annotated[
         str,
         Field(
             pattern=DNS_NAME_PATTERN,
             max_length=MAX_DNS_NAME_CHARS,
-            description="DNS name of the alias target; write it with its last dot.",
+            description="DNS name of the alias target, with a trailing dot.",
         ),
     ]
     hosted_zone_id: Annotated[
@@ -256,8 +239,8 @@ class AliasTarget(Payload):
             alias="hostedZoneID",
             pattern=HOSTED_ZONE_ID_PATTERN,
             description=(
-                "Hosted zone ID of the resource that the alias points to, such as the CanonicalHostedZoneId of an Elastic "
-                "Load Balancer; not the one of the Zone, unless the target is a record in it."
+                "Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load balancer. "
+                "Use this Zone's hosted zone ID only if the target is a record in it."
             ),
         ),
     ]
@@ -272,24 +255,22 @@ class Options(Payload):
     alias: Annotated[
         AliasTarget | None,
         Field(
-            description="Target of a Route 53 alias in an A or AAAA RecordSet, which then has neither TTL nor addresses."
+            description="Makes an A or AAAA RecordSet a Route 53 alias. The RecordSet must not set a TTL or addresses."
         ),
     ] = None
 
 
 class RecordAdoption(Payload):
-    """Whether an existing record set may be taken over."""
+    """Adoption of an existing record set."""
 
     enabled: Annotated[
         bool,
-        Field(
-            description="Whether dns-api may take over an existing record set that has this name, type, TTL and these values."
-        ),
+        Field(description="Whether to adopt an existing record set with the same name, type, TTL and values."),
     ] = False
 
 
 def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
-    """Return the ID of the hosted zone to take over, None when there is none. Raises ValueError, naming the field."""
+    """Return the ID of the hosted zone to adopt, if any. Raises ValueError with the path of an invalid field."""
     if not payload:
         return None
     try:
@@ -299,7 +280,7 @@ def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
 
 
 def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
-    """Return the alias target of a record set's options, None when it has none. Raises ValueError, naming the field."""
+    """Return `options.alias`, if set. Raises ValueError with the path of an invalid field."""
     if not payload:
         return None
     try:
@@ -309,7 +290,7 @@ def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
 
 
 def is_adoption_enabled(payload: Mapping[str, Any] | None) -> bool:
-    """Say whether a record set may be taken over; in doubt it may not."""
+    """Return whether adoption is enabled. A malformed payload disables it."""
     return bool(payload) and dict(payload or {}) == {"enabled": True}
 
 
@@ -320,7 +301,8 @@ def _format_first_error(error: ValidationError, payload: str) -> str:
 
 
 ELB_HOSTED_ZONES: Final = {
-    # region: application and classic load balancers, network load balancers
+    # From "Elastic Load Balancing endpoints and quotas" in the AWS General Reference.
+    # region: (Application and Classic Load Balancers, Network Load Balancers)
     "us-east-1": ("Z35SXDOTRQ7X7K", "Z26RNL4JYFTOTI"),
     "us-east-2": ("Z3AADJGX6KTTL2", "ZLMOA37VPKANP"),
     "us-west-1": ("Z368ELLRRE2KJ0", "Z24FKFUX50B4VW"),
@@ -364,17 +346,17 @@ ELB_HOSTED_ZONES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class LoadBalancer:
-    """Where a load balancer is, as its name tells; `zone_id` is None in a region whose hosted zones are not known here."""
+    """The region and canonical hosted zone of a load balancer. `zone_id` is None for an unknown region."""
 
     region: str
     zone_id: str | None
 
 
 def parse_load_balancer(hostname: str) -> LoadBalancer | None:
-    """Return the load balancer that a name is one of, None for any other name.
+    """Parse an Elastic Load Balancing host name, or return None for any other name.
 
-    Application and classic balancers are called `<name>.<region>.elb.amazonaws.com`, network balancers
-    `<name>.elb.<region>.amazonaws.com`; in China both end in `.com.cn`. Whole labels count.
+    Application and Classic Load Balancers use `<name>.<region>.elb.amazonaws.com`; Network Load Balancers use
+    `<name>.elb.<region>.amazonaws.com`. In China, both end in `.com.cn`.
     """
     match hostname.split("."):
         case [*names, region, "elb", "amazonaws", "com"] if names and not _is_china_region(region):
@@ -399,7 +381,7 @@ def _is_china_region(region: str) -> bool:
 
 
 def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
-    """Return A and AAAA records of the addresses, or A and AAAA aliases of the one load balancer."""
+    """Convert IP targets to A and AAAA records, or a load balancer host name to A and AAAA aliases."""
     split = split_targets(request)
     if isinstance(split, Unconvertible):
         return split
@@ -407,17 +389,17 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
     if addresses:
         return address_fragments(request.name, addresses, DEFAULT_TTL_S)
     if len(names) > 1:
-        return Unconvertible("SeveralHostnames", f"An alias has one target, found {len(names)} names.")
+        return Unconvertible("SeveralHostnames", f"An alias must have exactly one target, got {len(names)} host names.")
     balancer = parse_load_balancer(names[0])
     if balancer is None:
         return Unconvertible(
-            "UnknownAliasTarget", f"{names[0]} is not the name of an Elastic Load Balancer, so there is no alias to it."
+            "UnknownAliasTarget", f"Cannot create an alias to {names[0]} because it is not an Elastic Load Balancer."
         )
     if balancer.zone_id is None:
         return Unconvertible(
             "UnknownRegion",
-            f"{names[0]} is an Elastic Load Balancer in the region {balancer.region}, whose hosted zone ID is not known here, "
-            "so there is no alias to it.",
+            f"Cannot create an alias to {names[0]} because the Elastic Load Balancer hosted zone ID "
+            f"for region {balancer.region} is unknown.",
         )
     options = _alias_options(names[0], balancer.zone_id)
     return tuple(Fragment(type=each, name=request.name, options=options) for each in (RecordType.A, RecordType.AAAA))
@@ -437,12 +419,12 @@ _NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in RecordType))
 RECORD_SET_RULES: Final = (
     ValidationRule(
         rule=f"!({_HAS_ALIAS}) || self.spec.type == 'A' || self.spec.type == 'AAAA'",
-        message="spec.options.alias is for RecordSets of type A and AAAA only.",
+        message="spec.options.alias requires type A or AAAA.",
     ),
     *(
         ValidationRule(
             rule=f"!({_HAS_ALIAS}) || !has(self.spec.{field})",
-            message=f"spec.{field} must be left out beside spec.options.alias: an alias takes TTL and values from its target.",
+            message=f"spec.{field} must not be set with spec.options.alias, which uses its target's TTL and values.",
         )
         for field in _NON_ALIAS_FIELDS
     ),
@@ -450,7 +432,6 @@ RECORD_SET_RULES: Final = (
 
 
 def provider_manifest() -> dict[str, Any]:
-    """Return the Provider, ready to be applied."""
     version = ProviderVersion(
         name=VERSION,
         served=True,
@@ -464,18 +445,16 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(
-                adoption=payload_schema(ZoneAdoption, "Existing hosted zone to take over."),
-                status_provider_data=payload_schema(ZoneData, "Public facts about the hosted zone."),
+                adoption=payload_schema(ZoneAdoption, "An existing hosted zone to adopt."),
+                status_provider_data=payload_schema(ZoneData, "Observed state of the hosted zone."),
             )
         ),
         record_set=RecordSetContract(
             supported_types=tuple(map(RecordType, CODECS)),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Route 53 settings of the record set."),
-                adoption=payload_schema(RecordAdoption, "Whether an existing record set may be taken over."),
-                status_provider_data=empty_payload_schema(
-                    "Nothing: a record set is identified by its Zone, name and type."
-                ),
+                adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
+                status_provider_data=empty_payload_schema("Always empty. Route 53 record sets have no IDs."),
             ),
             validation_rules=RECORD_SET_RULES,
             disable_validations=tuple(
@@ -488,7 +467,7 @@ def provider_manifest() -> dict[str, Any]:
             ),
         ),
         zone_unit=ZoneUnitContract(
-            # A record set that leaves and the CNAME that comes in its place, or the other way round, go in one batch.
+            # A terminating RecordSet may overlap with a CNAME, or vice versa, because one batch replaces it.
             disable_validations=(ValidationToggle(name="forbid-cname-coexistence", when="self.deletionRequested"),)
         ),
     )

@@ -1,18 +1,6 @@
-"""Error tree of everything that talks to AWS, and the only place where the SDK's errors become ours.
+"""Route 53 and STS errors, translated from those of the AWS SDK.
 
-    Failure
-    ├── CredentialUnavailable   there is no base credential
-    ├── RoleRefused             a role of the chain cannot be assumed
-    ├── AccessDenied            the credential may not do this
-    ├── NotThere                the hosted zone or change does not exist
-    ├── InTheWay                something that exists stands against it
-    ├── ReferenceUsed           the caller reference has made a hosted zone before
-    ├── Rejected                the request is wrong
-    │   ├── Malformed           the request is none by the API's own schema
-    │   └── BatchRejected       a batch is wrong as a whole, because of one of its changes at least
-    └── Unavailable             an outage, throttling, no connection: a later attempt may pass
-
-Messages are our own words: those of the services hold account IDs, ARNs and values. Never retries anything.
+AWS error text is never passed on because it can contain account IDs, ARNs and record values.
 """
 
 from __future__ import annotations
@@ -41,7 +29,7 @@ from kube.timestamp import parse_retry_after
 
 
 class Route53Error(Exception):
-    """A request failed; `reason` is the one that conditions tell it with, `message` is fit for a user."""
+    """A failed AWS request. `reason` and `message` are safe to use in a condition."""
 
     reason = Reason.RECONCILE_ERROR
 
@@ -51,62 +39,62 @@ class Route53Error(Exception):
 
 
 class CredentialUnavailableError(Route53Error):
-    """The runtime has no credential."""
+    """The default credential chain found no credentials."""
 
     reason = Reason.PROVIDER_IDENTITY_NOT_READY
 
 
 class AssumeRoleError(Route53Error):
-    """AssumeRole was refused."""
+    """STS denied an AssumeRole request."""
 
     reason = Reason.PROVIDER_IDENTITY_NOT_READY
 
 
 class AccessDeniedError(Route53Error):
-    """The credential is invalid, or may not do this."""
+    """The credentials are invalid or lack the required permission."""
 
     reason = Reason.PROVIDER_ACCESS_DENIED
 
 
 class NotFoundError(Route53Error):
-    """What the request names does not exist."""
+    """The hosted zone or change does not exist."""
 
     reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND
 
 
 class ResourceConflictError(Route53Error):
-    """The state of the account stands against the request."""
+    """The request conflicts with existing resources in the account."""
 
     reason = Reason.PROVIDER_CONFLICT
 
 
 class CallerReferenceUsedError(ResourceConflictError):
-    """The caller reference belongs to a hosted zone that was created before."""
+    """The CallerReference was already used to create a hosted zone."""
 
 
 class RejectedError(Route53Error):
-    """The request is wrong in itself."""
+    """AWS rejected the request as invalid."""
 
     reason = Reason.PROVIDER_INVALID_REQUEST
 
 
 class InvalidInputError(RejectedError):
-    """The request is none by the API's own schema, because of one of its parts perhaps."""
+    """The request does not match the API schema."""
 
 
 class BatchErrorKind(Enum):
-    """What is wrong with a batch, as far as its refusal tells."""
+    """The cause of a rejected batch."""
 
-    ALREADY_EXISTS = auto()  # a record set is there that was not
-    STALE = auto()  # a record set is not there any more, or not as it was
-    TYPE_CONFLICT = auto()  # record sets of one name do not go together
-    CNAME_AT_APEX = auto()  # a CNAME at the apex
-    QUOTA_EXCEEDED = auto()  # a quota, such as that of record sets in a hosted zone
-    INVALID_VALUE = auto()  # a value or a name
+    ALREADY_EXISTS = auto()  # the record set to create exists
+    STALE = auto()  # the record set to delete is missing or has changed
+    TYPE_CONFLICT = auto()  # another type at the same name conflicts
+    CNAME_AT_APEX = auto()
+    QUOTA_EXCEEDED = auto()  # such as record sets per hosted zone
+    INVALID_VALUE = auto()
 
 
 class BatchRejectedError(RejectedError):
-    """A batch was refused, and nothing of it was done; `fault` is the one that its refusal names first."""
+    """Route 53 rejected a batch and applied none of its changes."""
 
     def __init__(self, kind: BatchErrorKind) -> None:
         super().__init__(_BATCH_MESSAGES[kind])
@@ -116,7 +104,7 @@ class BatchRejectedError(RejectedError):
 
 
 class ServiceUnavailableError(Route53Error):
-    """The same request may pass later. `outcome_unknown` when it may have been done all the same."""
+    """A transient failure. With `outcome_unknown`, the request may have taken effect."""
 
     reason = Reason.PROVIDER_UNAVAILABLE
 
@@ -133,17 +121,17 @@ class ServiceUnavailableError(Route53Error):
 INVALID_BATCH_CODE: Final = "InvalidChangeBatch"
 INVALID_BATCH_TAG: Final = b"<InvalidChangeBatch"
 MAX_ROOT_TAG_OFFSET: Final = 200
-"""Octets of an answer that its root element begins in."""
-SERVICE_FAILED: Final = "AWS did not answer properly; it is asked again."
-_REJECTED: Final = "Route 53 rejects the request as it is written."
+"""Number of leading response bytes to search for the XML root element."""
+SERVICE_FAILED: Final = "The AWS request failed with a server or connection error; retrying."
+_REJECTED: Final = "Route 53 rejected the request as invalid."
 
 _BATCH_MESSAGES: Final = {
-    BatchErrorKind.ALREADY_EXISTS: "A record set of this name and type has come to be in the hosted zone that dns-api did not make.",
-    BatchErrorKind.STALE: "The record set has changed in the hosted zone meanwhile; it is looked at again.",
-    BatchErrorKind.TYPE_CONFLICT: "Route 53 refuses the record set beside others of the same name.",
-    BatchErrorKind.CNAME_AT_APEX: "Route 53 takes no CNAME at the apex of a hosted zone.",
-    BatchErrorKind.QUOTA_EXCEEDED: "A quota of Route 53 is used up, such as that of record sets in a hosted zone.",
-    BatchErrorKind.INVALID_VALUE: "Route 53 rejects the record set as it is written.",
+    BatchErrorKind.ALREADY_EXISTS: "A record set with this name and type was created outside dns-api.",
+    BatchErrorKind.STALE: "The record set was modified concurrently in Route 53; retrying.",
+    BatchErrorKind.TYPE_CONFLICT: "The record set conflicts with another Route 53 record set with the same name.",
+    BatchErrorKind.CNAME_AT_APEX: "Route 53 does not allow a CNAME at the zone apex.",
+    BatchErrorKind.QUOTA_EXCEEDED: "A Route 53 quota, such as record sets per hosted zone, was exceeded.",
+    BatchErrorKind.INVALID_VALUE: "Route 53 rejected the record set as invalid.",
 }
 _BATCH_ERROR_PATTERNS: Final = (
     ("but it already exists", BatchErrorKind.ALREADY_EXISTS),
@@ -155,7 +143,7 @@ _BATCH_ERROR_PATTERNS: Final = (
 )
 _QUOTA_EXCEEDED: Final = re.compile(r"\brecord(s| sets) limit of \d+ exceeded")
 _QUOTED: Final = re.compile(r"'.*'", re.DOTALL)
-"""What people have written stands within the first and the last quotation mark."""
+"""Matches the user input that AWS quotes in an error message."""
 _ACCESS_DENIED_CODES: Final = frozenset(
     {
         "AccessDenied",
@@ -188,24 +176,24 @@ _THROTTLE_CODES: Final = frozenset(
     }
 )
 _CONFLICT_MESSAGES: Final = {
-    "HostedZoneNotEmpty": "The hosted zone holds record sets beside its own NS and SOA; it is not deleted as long as they are there.",
+    "HostedZoneNotEmpty": "The hosted zone cannot be deleted while it has record sets other than the apex NS and SOA.",
     "ConflictingDomainExists": "Route 53 has a domain that conflicts with this one.",
     "DelegationSetNotAvailable": "Route 53 cannot create another hosted zone of this name.",
-    "TooManyHostedZones": "The account has as many hosted zones as its quota allows.",
+    "TooManyHostedZones": "The AWS account has reached its hosted zone quota.",
 }
 
 
 def classify_error(error: Exception) -> Route53Error | None:
-    """Return what an error of the SDK means, None for one that is none of its own."""
+    """Translate an SDK exception, or return None for any other exception."""
     match error:
         case ClientError():
             return _classify_response(error.response)
         case NoCredentialsError() | PartialCredentialsError() | CredentialRetrievalError():
-            return CredentialUnavailableError("The runtime environment gives no AWS credential.")
+            return CredentialUnavailableError("No AWS credentials were found in the controller's environment.")
         case ParamValidationError():
-            return InvalidInputError("The AWS SDK refuses the request before it is sent.")
+            return InvalidInputError("The request failed the AWS SDK's parameter validation.")
         case EndpointConnectionError() | ConnectTimeoutError():
-            return ServiceUnavailableError("AWS cannot be reached; it is tried again.")
+            return ServiceUnavailableError("Cannot connect to AWS; retrying.")
         case HTTPClientError() | ResponseParserError():
             return ServiceUnavailableError(SERVICE_FAILED, outcome_unknown=True)
         case BotoCoreError():
@@ -219,29 +207,29 @@ def _classify_response(response: Any) -> Route53Error:
     status = int(metadata.get("HTTPStatusCode", 0))
     wait_s = parse_retry_after(metadata.get("HTTPHeaders", {}).get("retry-after"))
     if code == "PriorRequestNotComplete":
-        message = "Route 53 still works on an earlier request for the hosted zone."
+        message = "Route 53 is still processing an earlier request for the hosted zone."
         return ServiceUnavailableError(message, retry_after_s=wait_s, busy=True)
     if code in _THROTTLE_CODES or status == 429:
-        return ServiceUnavailableError("AWS limits how often it is asked; it is asked again.", retry_after_s=wait_s)
+        return ServiceUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
     if code == INVALID_BATCH_CODE:
         return BatchRejectedError(_classify_batch_error(str(response["Error"].get("Message", ""))))
     if code == "InvalidInput":
         return InvalidInputError(_REJECTED)
     if code in {"NoSuchHostedZone", "NoSuchChange"}:
-        return NotFoundError("Route 53 does not have it.")
+        return NotFoundError("The hosted zone or change was not found in Route 53.")
     if code == "HostedZoneAlreadyExists":
         return CallerReferenceUsedError("The caller reference was used before.")
     if code in _CONFLICT_MESSAGES:
         return ResourceConflictError(_CONFLICT_MESSAGES[code])
     if code in _ACCESS_DENIED_CODES or status in {401, 403}:
-        return AccessDeniedError("AWS denies the request to the identity of the ZoneClass.")
+        return AccessDeniedError("AWS denied the request. Check the IAM permissions of the Route53Identity.")
     if status >= 500 or not 400 <= status < 500:
         return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)
     return RejectedError(_REJECTED)
 
 
 def _classify_batch_error(text: str) -> BatchErrorKind:
-    """Return what a refusal tells; that a hosted zone is full, which speaks for all of it, by AWS's own words alone."""
+    """Classify an InvalidChangeBatch message. A quota error affects the whole zone, so user input must not match it."""
     matched = next((kind for pattern, kind in _BATCH_ERROR_PATTERNS if pattern in text), None)
     if matched is None and _QUOTA_EXCEEDED.search(_QUOTED.sub("", text)):
         return BatchErrorKind.QUOTA_EXCEEDED
@@ -251,9 +239,9 @@ def _classify_batch_error(text: str) -> BatchErrorKind:
 def parse_invalid_change_batch(
     response_dict: Mapping[str, Any], customized_response_dict: dict[str, Any], **_: Any
 ) -> None:
-    """Have the refusal of a batch that has messages and no code be an error; the SDK calls this before it reads an answer.
+    """Parse an InvalidChangeBatch response in a botocore before-parse hook.
 
-    That is the form of InvalidChangeBatch in the API reference; the SDK would find neither a code nor a word in it.
+    The documented response has messages but no error code, and botocore extracts nothing from it.
     """
     body = response_dict["body"]
     if response_dict["status_code"] < 400 or INVALID_BATCH_TAG not in body[:MAX_ROOT_TAG_OFFSET]:
@@ -261,5 +249,5 @@ def parse_invalid_change_batch(
     try:
         messages = [text for each in ElementTree.fromstring(body).iter() if (text := (each.text or "").strip())]
     except ElementTree.ParseError:
-        return  # which the SDK says, too
+        return  # botocore reports the parse error
     customized_response_dict["Error"] = {"Code": INVALID_BATCH_CODE, "Message": f"[{', '.join(messages)}]"}

@@ -1,11 +1,6 @@
-"""A hosted zone as a place where ownership is kept: TXT values read, added and deleted one at a time.
+"""Storage of ownership TXT records in a Route 53 hosted zone.
 
-Owns what makes a write conditional: Route 53 deletes only what is named exactly, so that deleting the old record set and creating the new
-one in one batch does nothing when somebody was faster. Never decides what is written, never retries.
-
-The way to a hosted zone's ownership for a person at a terminal: with the credential that the AWS SDK finds, and no cluster.
-
-Owns the making and the closing. What is read and written goes the way of the controllers.
+Each write is a DELETE and a CREATE in one batch. A DELETE must match exactly, so this acts as compare-and-swap.
 """
 
 from __future__ import annotations
@@ -47,15 +42,15 @@ from zonemodel.name import Fqdn
 TXT: Final = "TXT"
 TTL_S: Final = 300
 MAX_TXT_VALUE_BYTES: Final = 3800
-"""Route 53 takes 4,000 characters a value, with the quotes and spaces between its strings."""
+"""Leaves space for quoting within Route 53's limit of 4,000 characters per value."""
 OWNERSHIP_KEY: Final = ObjectKey("", "ownership")
 
 
 class Route53Backend:
-    """`Backend` of the ownership package over one hosted zone."""
+    """The Route 53 implementation of the ownership `Backend` protocol."""
 
     def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn, observed: ObservedRecords | None = None) -> None:
-        """`observed` is a listing that was made just now, if there is one: it serves as the first."""
+        """Create a backend. A fresh listing in `observed` saves the first list request."""
         self._client = client
         self._zone_id = zone_id
         self._initial_listing = observed
@@ -71,16 +66,15 @@ class Route53Backend:
         return True
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of manifests, whoever's they are, from a listing of its own each time."""
+        """List the zone again and return the TXT records of all ownership manifests."""
         self._listed, self._initial_listing = self._initial_listing, None
         return await self._list(lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of markers."""
         return await self._list(lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        """Return the TXT values of a name, out of the last listing where nothing was written since."""
+        """Return the TXT values at a name, using the last listing unless a write invalidated it."""
         if self._listed is not None:
             return [
                 octets for record in self._listed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
@@ -89,17 +83,16 @@ class Route53Backend:
         return [octets for octets, _ in _parse_values(record)] if record is not None else []
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        """Add a value beside those that were seen."""
+        """Add a TXT value. Raises ConflictError if the name has values that are not in `seen`."""
         record = await self._get_txt_record(name)
         existing = [octets for octets, _ in _parse_values(record)] if record is not None else []
         if value in existing:
             return
         if not set(existing) <= set(seen):
-            raise ConflictError(f"{name} has TXT values that were not there before")
+            raise ConflictError(f"TXT values were added concurrently at {name}")
         await self._replace(name, record, [*_raw_values(record), quote_octets(value)])
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        """Delete a value and leave those beside it."""
         record = await self._get_txt_record(name)
         if record is None or value not in {octets for octets, _ in _parse_values(record)}:
             return
@@ -116,7 +109,7 @@ class Route53Backend:
             await self._client.submit_batch(self._zone_id, changes)
         except BatchRejectedError as rejection:
             if rejection.kind in {BatchErrorKind.STALE, BatchErrorKind.ALREADY_EXISTS}:
-                raise ConflictError(f"{name} has other TXT values meanwhile") from rejection
+                raise ConflictError(f"the TXT record set at {name} was modified concurrently") from rejection
             raise RejectedError(f"{name}: {rejection.message}") from rejection
         except ServiceUnavailableError as failure:
             if failure.outcome_unknown:
@@ -129,7 +122,7 @@ class Route53Backend:
         with translate_read_errors():
             records = await self._client.get_records(self._zone_id, RecordKey(name, TXT))
         if len(records) > 1 or any("SetIdentifier" in record.raw for record in records):
-            raise RejectedError(f"{name} has TXT record sets with a routing policy, which ownership cannot share")
+            raise RejectedError(f"cannot store ownership records at {name}: its TXT record sets have a routing policy")
         return records[0] if records else None
 
     async def _list(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
@@ -140,7 +133,7 @@ class Route53Backend:
 
 
 def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
-    """Return the TXT values at some names of a listing."""
+    """Return the TXT values at names that satisfy `predicate`."""
     return [
         TxtRecord(Fqdn(key.name), octets)
         for key, records in observed.items()
@@ -151,7 +144,7 @@ def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) ->
 
 
 class ListingBackend:
-    """A listing as a `Backend` that can only be read: what it tells holds for the moment of the listing."""
+    """A read-only ownership `Backend` over an existing listing."""
 
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
     enumerates: Final = True
@@ -161,31 +154,26 @@ class ListingBackend:
         self.zone = zone
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of manifests."""
         return extract_txt(self._observed, lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        """Return every TXT value at every name of markers."""
         return extract_txt(self._observed, lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        """Return the TXT values of a name."""
         return [
             octets for record in self._observed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
         ]
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        """Raises RefusedError."""
-        raise RejectedError(f"{name}: a listing cannot be written")
+        raise RejectedError(f"cannot write {name}: the backend is read-only")
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        """Raises RefusedError."""
-        raise RejectedError(f"{name}: a listing cannot be written")
+        raise RejectedError(f"cannot write {name}: the backend is read-only")
 
 
 @contextmanager
 def translate_read_errors() -> Iterator[None]:
-    """Have a read that failed be one: nothing is known, nothing was written."""
+    """Translate Route 53 errors from a read into ownership backend errors."""
     try:
         yield
     except ServiceUnavailableError as failure:
@@ -195,24 +183,24 @@ def translate_read_errors() -> Iterator[None]:
 
 
 def _raw_values(record: Route53Record | None) -> list[str]:
-    """Return the values as Route 53 writes them: others' stay spelled as they are."""
+    """Return the values verbatim, so that rewriting the record set preserves other writers' formatting."""
     return [str(each["Value"]) for each in record.raw.get("ResourceRecords", ())] if record is not None else []
 
 
 def _parse_values(record: Route53Record) -> Iterator[tuple[bytes, str]]:
-    """Yield each value in octets and as it is written."""
+    """Yield the decoded octets and raw text of each value."""
     for text in _raw_values(record):
         parsed = parse_value(TXT, text)
         yield (parsed, text) if isinstance(parsed, bytes) else (text.encode(), text)
 
 
 DEFAULT_REGION: Final = "us-east-1"
-"""Where requests to Route 53, which knows no regions, are signed for unless the environment names one."""
+"""Signing region for the global Route 53 service, unless the environment sets one."""
 
 
 @asynccontextmanager
 async def open_route53_backend(zone_id: str) -> AsyncIterator[Route53Backend]:
-    """Have a hosted zone as a backend. Raises UnavailableError and RefusedError when it cannot be looked at."""
+    """Open a backend for the CLI with the default AWS credentials. Raises UnavailableError or RejectedError."""
     region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or DEFAULT_REGION
     sessions = SessionCache(None, lambda: datetime.now(UTC))
     limiter = RateLimiter(RateLimitPolicy(REQUESTS_PER_S))

@@ -1,4 +1,4 @@
-"""The provider as a part of the product."""
+"""Registration of the Route 53 provider."""
 
 from __future__ import annotations
 
@@ -30,12 +30,11 @@ _ACCOUNTS: Final = re.compile(r"[0-9]{12}(,[0-9]{12})*")
 
 
 def enable_route53(config: Route53Config) -> EnabledProvider:
-    """Return the provider with a configuration."""
     return EnabledProvider(partial(_attach, config), KINDS)
 
 
 def _attach(config: Route53Config, context: ProviderContext) -> AttachedProvider:
-    from controllers.providers.route53.provider import lead  # the AWS SDK need not be installed before this
+    from controllers.providers.route53.provider import lead  # the AWS SDK is an optional dependency
 
     identities = Informer(context.client, ROUTE53_IDENTITIES, parse_identity)
     return AttachedProvider(lambda: lead(context, identities, config), (identities,))
@@ -45,9 +44,7 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
     flags = options.flags
     accounts = str(flags.get("allowed_accounts", "")).replace(" ", "")
     if accounts and not _ACCOUNTS.fullmatch(accounts):
-        raise FlagError(
-            "allowed_accounts", "found a text that is no list; allowed: AWS account IDs of 12 digits, with commas"
-        )
+        raise FlagError("allowed_accounts", "must be a comma-separated list of 12-digit AWS account IDs")
     numbers = {
         name: float(flags.get(name, default))
         for name, default in (
@@ -59,7 +56,7 @@ def _configure(options: ProviderOptions) -> EnabledProvider:
     }
     for name, value in numbers.items():
         if not 0 < value < float("inf"):
-            raise FlagError(name, f"found {value:g}, allowed: a number over 0")
+            raise FlagError(name, f"must be a number greater than 0, got {value:g}")
     intervals = Intervals(
         resync_s=numbers["reobserve_seconds"],
         change_poll_s=numbers["change_check_seconds"],
@@ -88,22 +85,26 @@ ROUTE53: Final = ProviderRegistration(
     zone_adoption_key="hostedZoneId",
     record_adoption={"enabled": True},
     flags=(
-        ProviderFlag("allowed_accounts", "", "AWS account IDs, with commas, that identities may name; all when empty."),
-        ProviderFlag("requests_per_second", REQUESTS_PER_S, "Requests a second to Route 53, for each AWS account."),
+        ProviderFlag(
+            "allowed_accounts", "", "Comma-separated AWS account IDs that identities may use. Empty allows all."
+        ),
+        ProviderFlag(
+            "requests_per_second", REQUESTS_PER_S, "Maximum Route 53 requests per second for each AWS account."
+        ),
         ProviderFlag(
             "reobserve_seconds",
             DEFAULT_INTERVALS.resync_s,
-            "Seconds between two looks at a hosted zone in a stable state.",
+            "Seconds between drift checks of an unchanged hosted zone.",
         ),
         ProviderFlag(
             "change_check_seconds",
             DEFAULT_INTERVALS.change_poll_s,
-            "Seconds between two questions about a change under way.",
+            "Seconds between status polls of a pending Route 53 change.",
         ),
         ProviderFlag(
             "retry_seconds",
             DEFAULT_INTERVALS.retry_s,
-            "Seconds before the first retry of what failed for the time being.",
+            "Seconds before the first retry after a transient failure.",
         ),
     ),
     libraries=("boto3",),

@@ -1,8 +1,4 @@
-"""Credentials of identities: the runtime's own, then one role after the other, and whose they are in the end.
-
-Everything here blocks and runs in worker threads. Owns sessions and their renewal before they end. A credential leaves this module
-only inside of an SDK client.
-"""
+"""Creation and renewal of AWS sessions. These calls block and must run in worker threads."""
 
 from __future__ import annotations
 
@@ -43,7 +39,7 @@ _log = structlog.get_logger(__name__)
 
 CONNECT_TIMEOUT_S: Final = 5
 READ_TIMEOUT_S: Final = 30
-UNKNOWN_SDK_ERROR: Final = "The AWS SDK failed in a way that is not known; the log of the controller tells its kind."
+UNKNOWN_SDK_ERROR: Final = "Unexpected AWS SDK error. See the controller log for its type."
 RENEW_BEFORE: Final = timedelta(minutes=5)
 MAX_SESSION_NAME_CHARS: Final = 64
 BEFORE_PARSE_CHANGE_EVENT: Final = "before-parse.route-53.ChangeResourceRecordSets"
@@ -51,7 +47,7 @@ SDK_ERRORS: Final = (BotoCoreError, ClientError, ResponseParserError)
 
 _LOADER: Final = create_loader()
 
-# Retries are ours: the SDK's own would repeat a submission whose outcome is not known.
+# Disable SDK retries, which would resend a change whose outcome is unknown.
 SDK_CONFIG: Final = Config(
     connect_timeout=CONNECT_TIMEOUT_S,
     read_timeout=READ_TIMEOUT_S,
@@ -63,7 +59,7 @@ SDK_CONFIG: Final = Config(
 
 @dataclass(frozen=True, slots=True)
 class CredentialChain:
-    """What a session is made from; equal chains share one."""
+    """The identity from which a session is created."""
 
     identity: ObjectKey
     spec: IdentitySpec
@@ -71,7 +67,7 @@ class CredentialChain:
 
 @dataclass(slots=True)
 class _CachedSession:
-    """The end of a chain; `ends` is None when the SDK renews its credential by itself."""
+    """A session with all roles assumed. `expires` is None if the SDK refreshes the credentials."""
 
     session: boto3.Session
     expires: datetime | None
@@ -79,7 +75,7 @@ class _CachedSession:
 
 
 class SessionCache:
-    """Opens chains and keeps them open."""
+    """A thread-safe cache of AWS sessions by identity."""
 
     def __init__(self, endpoint_url: str | None, now: Callable[[], datetime]) -> None:
         self._endpoint_url = endpoint_url
@@ -89,7 +85,7 @@ class SessionCache:
         self._lock = threading.Lock()
 
     def route53(self, chain: CredentialChain) -> Route53Client:
-        """Return a client with a credential that is not about to end. Raises Failure."""
+        """Return a client, renewing credentials that are about to expire. Raises Route53Error."""
         with self._lock_for(chain.identity):
             entry = self._get_session(chain)
             if entry.route53 is None:
@@ -98,14 +94,13 @@ class SessionCache:
             return entry.route53
 
     def get_caller_account(self, chain: CredentialChain) -> str:
-        """Open the chain anew, and return the account that STS says its credential belongs to. Raises Failure."""
+        """Create a new session and return its account ID from GetCallerIdentity. Raises Route53Error."""
         with self._lock_for(chain.identity), translate_errors():
             self._sessions.pop(chain.identity, None)
             entry = self._get_session(chain)
             return self._sts(entry.session).get_caller_identity()["Account"]
 
     def forget(self, identity: ObjectKey) -> None:
-        """Drop what is open for an identity: it is gone, or has to be opened anew."""
         with self._lock:
             self._sessions.pop(identity, None)
 
@@ -134,7 +129,7 @@ class SessionCache:
                 failure = classify_error(error)
                 if isinstance(failure, ServiceUnavailableError):
                     raise failure from None
-                raise AssumeRoleError(f"Step {index + 1} of spec.assumeRoleChain was refused.") from None
+                raise AssumeRoleError(f"Failed to assume the role in spec.assumeRoleChain[{index}].") from None
             expires = min(expires, role_expires) if expires is not None else role_expires
         return _CachedSession(session, expires)
 
@@ -163,7 +158,7 @@ class SessionCache:
 
 
 def session_name(identity: ObjectKey, index: int, role: Role) -> str:
-    """Return the name of a role's session: the identity's own choice, else one that is the same each time."""
+    """Return the configured session name, or derive a stable one from the identity."""
     if role.session_name is not None:
         return role.session_name
     name = f"dns-api.{identity.namespace}.{identity.name}"
@@ -173,12 +168,12 @@ def session_name(identity: ObjectKey, index: int, role: Role) -> str:
 
 @functools.cache
 def _partitions() -> EndpointResolver:
-    # From the SDK's own data, without a session: that would look for profiles, which have nothing to do with it.
+    # Load the endpoint data directly, because creating a session would also read AWS profiles.
     return EndpointResolver(_LOADER.load_data("endpoints"))
 
 
 def is_region(name: str) -> bool:
-    """Say whether the SDK knows a partition that the region belongs to."""
+    """Return whether the region belongs to a partition that the SDK knows."""
     try:
         _partitions().get_partition_for_region(name)
     except UnknownRegionError:
@@ -188,18 +183,15 @@ def is_region(name: str) -> bool:
 
 @contextmanager
 def translate_errors() -> Iterator[None]:
-    """Have whatever goes wrong in the SDK be a Failure; this is where a worker thread ends.
-
-    Raised `from None`: a traceback with the SDK's error in it would hold its text.
-    """
+    """Translate all exceptions into Route53Error, suppressing the cause to keep AWS error text out of tracebacks."""
     try:
         yield
     except Route53Error:
         raise
     except SDK_ERRORS as error:
         raise classify_error(error) or Route53Error(UNKNOWN_SDK_ERROR) from None
-    except Exception as error:  # noqa: BLE001 - the edge of a worker thread
-        _log.error("the aws sdk failed in an unknown way", kind=f"{type(error).__module__}.{type(error).__name__}")
+    except Exception as error:  # noqa: BLE001 - worker thread boundary
+        _log.error("Unexpected AWS SDK error", kind=f"{type(error).__module__}.{type(error).__name__}")
         raise Route53Error(UNKNOWN_SDK_ERROR) from None
 
 
@@ -212,7 +204,7 @@ def _new_session(**options: Any) -> boto3.Session:
 
 
 def _base_session(region: str) -> boto3.Session:
-    """Return a session with the runtime's own credential, which is there."""
+    """Create a session from the default credential chain, or raise CredentialUnavailableError."""
     try:
         session = _new_session(region_name=region)
         credentials = session.get_credentials()
@@ -224,5 +216,5 @@ def _base_session(region: str) -> boto3.Session:
         if isinstance(failure, ServiceUnavailableError):
             raise failure from None
     except (OSError, ValueError):
-        pass  # a token file or a credential process that the environment names and does not have, or that makes no sense
-    raise CredentialUnavailableError("The runtime environment gives no AWS credential.")
+        pass  # the configured token file or credential process is missing or invalid
+    raise CredentialUnavailableError("No AWS credentials were found in the controller's environment.")

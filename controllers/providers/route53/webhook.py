@@ -1,12 +1,4 @@
-"""Whether an identity can be accepted as it is written, before anything is asked of AWS.
-
-Pure. One set of faults serves admission, which names all of them, and the controller, whose condition names them by the reason of the
-first. Messages tell shapes, never the values of ARNs and IDs.
-
-Admission of Route53Identity: every fault of its spec at once, and that a status speaks in the words of its kind.
-
-Pure. Whether the account exists, and the roles let themselves be assumed, is found out by the controller.
-"""
+"""Route53Identity validation, shared by admission and the controller. Spec errors omit ARNs and IDs."""
 
 from __future__ import annotations
 
@@ -40,7 +32,7 @@ ACCOUNT_DESCRIPTION: Final = "an AWS account ID of 12 digits"
 
 @dataclass(frozen=True, slots=True)
 class IdentityFieldError:
-    """One thing that is wrong: the field, what is there, what is allowed, and the reason it is told with."""
+    """A field validation error and its condition reason."""
 
     field: str
     found: str
@@ -48,11 +40,11 @@ class IdentityFieldError:
     reason: IdentityReason
 
     def __str__(self) -> str:
-        return f"{self.field}: found {self.found}, allowed: {self.allowed}"
+        return f"{self.field}: expected {self.allowed}, got {self.found}"
 
 
 def validate_syntax(spec: IdentitySpec) -> Iterator[IdentityFieldError]:
-    """Yield what is wrong whatever AWS and the platform say."""
+    """Yield the errors that do not depend on the AWS SDK or the controller's configuration."""
     source, chain = IdentityReason.INVALID_CREDENTIAL_SOURCE, IdentityReason.INVALID_ASSUME_ROLE_CHAIN
     if not REGION.fullmatch(spec.region):
         allowed = "the name of an AWS region, such as eu-central-1"
@@ -60,7 +52,7 @@ def validate_syntax(spec: IdentitySpec) -> Iterator[IdentityFieldError]:
     if not ACCOUNT_ID.fullmatch(spec.account_id):
         yield IdentityFieldError("spec.accountID", _format_length(spec.account_id), ACCOUNT_DESCRIPTION, source)
     if spec.credentials.runtime is None:
-        yield IdentityFieldError("spec.credentials", "no source that is known", "runtime: {}", source)
+        yield IdentityFieldError("spec.credentials", "no supported source", "runtime: {}", source)
     if len(spec.assume_role_chain) > MAX_ROLE_CHAIN:
         found, allowed = f"{len(spec.assume_role_chain)} roles", f"at most {MAX_ROLE_CHAIN}"
         yield IdentityFieldError("spec.assumeRoleChain", found, allowed, chain)
@@ -71,29 +63,25 @@ def validate_syntax(spec: IdentitySpec) -> Iterator[IdentityFieldError]:
 def validate_identity(
     spec: IdentitySpec, allowed_accounts: frozenset[str], is_region: Callable[[str], bool]
 ) -> Iterator[IdentityFieldError]:
-    """Yield what is wrong without asking AWS.
-
-    `allowed_accounts` are the platform's, empty for all; `is_region` says whether the SDK knows the partition of a region.
-    """
+    """Yield all errors that can be found without calling AWS. An empty `allowed_accounts` allows every account."""
     errors = list(validate_syntax(spec))
     yield from errors
     if not any(error.reason is IdentityReason.INVALID_REGION for error in errors) and not is_region(spec.region):
-        allowed = "a region that the AWS SDK knows"
+        allowed = "a region known to the AWS SDK"
         yield IdentityFieldError("spec.region", _format_value(spec.region), allowed, IdentityReason.INVALID_REGION)
     if allowed_accounts and ACCOUNT_ID.fullmatch(spec.account_id) and spec.account_id not in allowed_accounts:
-        allowed = "one of those that the platform allows to the controller"
-        yield IdentityFieldError("spec.accountID", "an AWS account", allowed, IdentityReason.DENIED_BY_POLICY)
+        allowed = "an account listed in --route53-allowed-accounts"
+        yield IdentityFieldError("spec.accountID", "another account", allowed, IdentityReason.DENIED_BY_POLICY)
     if allowed_accounts:
         for index, role in enumerate(spec.assume_role_chain):
             account = role.role_arn.split(":")[4:5]
             if account and ACCOUNT_ID.fullmatch(account[0]) and account[0] not in allowed_accounts:
                 field = f"spec.assumeRoleChain[{index}].roleARN"
-                allowed = "roles of accounts that the platform allows to the controller"
+                allowed = "a role in an account listed in --route53-allowed-accounts"
                 yield IdentityFieldError(field, "another account's role", allowed, IdentityReason.DENIED_BY_POLICY)
 
 
 def format_identity_errors(errors: list[IdentityFieldError]) -> str:
-    """Return faults as the message of a condition."""
     return "; ".join(map(str, errors))[:MAX_MESSAGE_CHARS]
 
 
@@ -103,10 +91,10 @@ def _validate_role(path: str, role: Role) -> Iterator[IdentityFieldError]:
         allowed = "the ARN of an IAM role, arn:<partition>:iam::<account>:role/<name>"
         yield IdentityFieldError(f"{path}.roleARN", _format_length(role.role_arn), allowed, reason)
     if role.external_id is not None and not EXTERNAL_ID.fullmatch(role.external_id):
-        allowed = "2 to 1224 letters, digits and characters of _+=,.@:/-"
+        allowed = "2 to 1224 letters, digits or any of _+=,.@:/-"
         yield IdentityFieldError(f"{path}.externalID", _format_length(role.external_id), allowed, reason)
     if role.session_name is not None and not SESSION_NAME.fullmatch(role.session_name):
-        allowed = "2 to 64 letters, digits and characters of _+=,.@-"
+        allowed = "2 to 64 letters, digits or any of _+=,.@-"
         yield IdentityFieldError(f"{path}.sessionName", _format_length(role.session_name), allowed, reason)
 
 
@@ -115,7 +103,7 @@ def _format_value(value: str) -> str:
 
 
 def _format_length(value: str) -> str:
-    return f"a text of {len(value)} characters" if value else "nothing"
+    return f"a string of {len(value)} characters" if value else "nothing"
 
 
 MAX_CHECK_MESSAGE_CHARS: Final = 2048
@@ -123,7 +111,6 @@ CREDENTIAL_SOURCES: Final = ("runtime",)
 
 
 def validate_spec(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
-    """Return everything that is wrong with the spec of an identity; `old` makes no difference."""
     spec = Field("", new).child("spec")
     try:
         parsed = IdentitySpec.model_validate(spec.value or {})
@@ -136,7 +123,6 @@ def validate_spec(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list
 
 
 def validate_status(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[FieldError]:
-    """Return everything that is wrong with the status of an identity; `old` makes no difference."""
     root = Field("", new)
     status, generation = root.child("status"), root.at("metadata.generation").integer or 0
     errors: list[FieldError] = []
@@ -177,5 +163,5 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
 
 def _schema_error(field: str, message: str) -> FieldError:
     return FieldError(
-        f"spec.{field}", describe_value(message), "the type that the definition says", FieldErrorType.TYPE_INVALID
+        f"spec.{field}", describe_value(message), "the type defined in the CRD schema", FieldErrorType.TYPE_INVALID
     )

@@ -1,13 +1,4 @@
-"""Which classes and ledgers a provider's controllers look after.
-
-Owns the names as one value; flags and environment variables are read elsewhere.
-
-Identities of providers: what the status of every kind of them has, and how it is read.
-
-Owns no kind: each provider has its own, with its own reasons.
-
-Policies of ZoneClasses whose providers make and delete the zones of others' services.
-"""
+"""Types shared by providers: controller bindings, identity status and zone policies."""
 
 from __future__ import annotations
 
@@ -28,7 +19,7 @@ VERSION: Final = "v1alpha1"
 
 @dataclass(frozen=True, slots=True)
 class ProviderBinding:
-    """Classes with this controller name are ours; of them, those of this Provider and storage version can be followed."""
+    """The ZoneClass `controllerName` that a controller handles, and the Provider version that it supports."""
 
     controller_name: str
     provider_name: str
@@ -36,7 +27,7 @@ class ProviderBinding:
 
     @classmethod
     def for_provider(cls, provider_name: str) -> ProviderBinding:
-        """Return the binding that a provider has unless it is told otherwise."""
+        """Return a provider's default binding."""
         return cls(f"{provider_name}/controller", provider_name)
 
     @property
@@ -48,9 +39,11 @@ READY: Final = "Ready"
 
 
 class IdentityStatus(Model):
-    """What the controller found out of the credential."""
+    """Observed state of a provider identity."""
 
-    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that was judged.")] = None
+    observed_generation: Annotated[
+        int | None, Field(ge=0, description="Generation most recently observed by the controller.")
+    ] = None
     conditions: Conditions = ()
     last_credential_check_time: Annotated[
         str | None,
@@ -59,7 +52,7 @@ class IdentityStatus(Model):
     next_credential_check_time: Annotated[
         str | None,
         Field(
-            description="When it will be checked again, about; absent when nothing is scheduled.",
+            description="Approximate time of the next credential check. Absent if none is scheduled.",
             json_schema_extra={"format": "date-time"},
         ),
     ] = None
@@ -75,7 +68,7 @@ def identity_key(zone_class: ZoneClass) -> ObjectKey | None:
 
 
 def current_condition(identity: ApiObject[SpecT, IdentityStatusT], condition_type: str) -> Condition | None:
-    """Return a condition that speaks of the identity as it is now, None while there is none."""
+    """Return the condition if it is for the identity's current generation."""
     condition = find_condition(identity.status.conditions, condition_type)
     return condition if condition is not None and condition.observed_generation == identity.meta.generation else None
 
@@ -88,7 +81,7 @@ class CreationPolicy(StrEnum):
 
 
 class DeletionPolicy(StrEnum):
-    """What becomes of the zone at the provider when its Zone is deleted."""
+    """Whether the provider's zone is deleted or retained when its Zone is deleted."""
 
     DELETE = "Delete"
     RETAIN = "Retain"

@@ -18,26 +18,26 @@ from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.timestamp import format_time
 
-ZONE_INDEX: Final = "ledger/zone"
-"""Parts of a ledger by the key of their Zone."""
-CLASS_INDEX: Final = "ledger/class"
-"""Parts 0 by the key of their ZoneClass."""
-DOMAIN_INDEX: Final = "ledger/domain"
-"""Parts 0 by domain name."""
+ZONE_INDEX: Final = "zoneunit/zone"
+"""All ZoneUnit parts by the key of their Zone."""
+CLASS_INDEX: Final = "zoneunit/class"
+"""Main ZoneUnits (part 0) by the key of their ZoneClass."""
+DOMAIN_INDEX: Final = "zoneunit/domain"
+"""Main ZoneUnits (part 0) by domain name."""
 IDENTITY_INDEX: Final = "zoneclass/identity"
 """ZoneClasses by the key of their identity."""
 
 
 @dataclass(frozen=True, slots=True)
 class SharedInformers:
-    """The caches that all providers share with core; the manager runs them."""
+    """Informers that the providers share with the core controllers."""
 
     providers: Informer[Provider]
     zone_classes: Informer[ZoneClass]
     zone_units: Informer[ZoneUnit]
 
     def register_indexes(self) -> None:
-        """Add the indexes that gathering and event mapping need; call once, before the informers run."""
+        """Add the shared indexes. Call once, before the informers start."""
         self.zone_classes.add_index(IDENTITY_INDEX, lambda each: (key,) if (key := identity_key(each)) else ())
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(
@@ -63,9 +63,8 @@ class ControllerContext:
     """Monotonic clock, in seconds."""
 
     def provider(self) -> Provider | None:
-        """Return the Provider of the binding, None while it does not exist."""
+        """Return the bound Provider, or None if it does not exist."""
         return self.informers.providers.get(ObjectKey("", self.binding.provider_name))
 
     def now_rfc3339(self) -> str:
-        """Return the time of day for conditions (RFC 3339)."""
         return format_time(self.wall_clock())

@@ -1,11 +1,7 @@
-"""Ownership as ZoneClasses ask for it, and what RecordSets are told of it: the words that providers share.
+"""ZoneClass parameters and conditions for record ownership, and exclusive ownership of provider-side zones.
 
-Owns the parameter and the verdicts. Never asks a zone: the provider reads and writes it, in its own order.
-
-Exclusive ownership of provider-side zones.
-
-Core decides which namespaces may use a domain, but provider IDs are opaque to it. This check covers the Zones that core lets share a
-domain, such as two in one namespace.
+Core decides which namespaces may use a domain, but it does not know provider zone IDs. `ZoneOwners` covers Zones
+that may share a domain, such as two in one namespace.
 """
 
 from __future__ import annotations
@@ -28,40 +24,40 @@ from zonemodel.model import Model
 
 MAX_OWNER_CHARS: Final = 100
 OWNER_PATTERN: Final = "^[ -+\\--~]+$"
-"""Printable ASCII without commas, which markers are separated by."""
+"""Printable ASCII except the comma, which is the separator in ownership markers."""
 
 
 _HAS_OWNERSHIP: Final = "has(self.spec.parameters) && has(self.spec.parameters.ownership)"
 OWNERSHIP_RULE: Final = ValidationRule(
     rule=f"!({_HAS_OWNERSHIP} && has(self.spec.parameters.ownership.mode) && self.spec.parameters.ownership.mode == 'Snapshot')"
     " || has(self.spec.parameters.ownership.ownerID)",
-    message="spec.parameters.ownership.ownerID: a name, with mode: Snapshot",
+    message="spec.parameters.ownership.ownerID: is required when mode is Snapshot",
 )
-"""What a ZoneClass has to keep to where `ownership` is one of its parameters."""
+"""The admission rule for providers that have an `ownership` parameter."""
 
 
 RESERVED_NAME: Final = condition_false(
     Reason.PROVIDER_INVALID_REQUEST,
-    "Records of this name tell who owns what in the zone; no RecordSet writes or adopts them.",
+    "This name is reserved for ownership records. Use a different name for the RecordSet.",
 )
 
 
 class OwnershipMode(StrEnum):
-    """Whether the zone itself tells who owns its records."""
+    """Whether record ownership is tracked in the zone."""
 
     DISABLED = "Disabled"
     SNAPSHOT = "Snapshot"
 
 
 class OwnershipParameter(Model):
-    """Ownership in zones that several programs write to."""
+    """Record ownership tracking for zones with several writers."""
 
     model_config = ConfigDict(extra="forbid")
 
     mode: Annotated[
         OwnershipMode,
         Field(
-            description="Snapshot: the zone has TXT records that tell who owns which records. Disabled: it has none.",
+            description="Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off.",
             json_schema_extra={"default": "Disabled"},
         ),
     ] = OwnershipMode.DISABLED
@@ -69,25 +65,25 @@ class OwnershipParameter(Model):
         str | None,
         Field(
             alias="ownerID",
-            description="Name that records are claimed under, the same for nobody else; needed with mode: Snapshot.",
+            description="Owner name, unique among the zone's writers. Required when mode is Snapshot.",
             json_schema_extra={"pattern": OWNER_PATTERN, "maxLength": MAX_OWNER_CHARS},
         ),
     ] = None
 
     @property
     def owner(self) -> OwnerID | None:
-        """Who claims, None where ownership is off."""
+        """The owner ID, or None if tracking is disabled."""
         if self.mode is not OwnershipMode.SNAPSHOT or not self.owner_id:
             return None
         return OwnerID(self.owner_id)
 
     @property
     def validation_error(self) -> str:
-        """What keeps ownership from being on as it is asked for, beginning with the field; empty when nothing does."""
+        """An error message that starts with the field name, or an empty string if valid."""
         if self.mode is not OwnershipMode.SNAPSHOT:
             return ""
         if not self.owner_id:
-            return "ownerID: found nothing, allowed with mode: Snapshot is a name"
+            return "ownerID: is required when mode is Snapshot"
         try:
             parse_owner_id(self.owner_id)
         except FormatError as error:
@@ -101,8 +97,8 @@ def decision_condition(decision: Decision) -> ConditionResult | None:
 
 
 def ownership_error_condition(error: OwnershipError) -> ConditionResult:
-    """Return what is told of a record set whose claims could not be read or written; nothing of it was changed."""
-    message = f"Its ownership is not on record in the zone: {error}."
+    """Return the Programmed condition for a failure to read or write ownership records."""
+    message = f"Failed to read or update the zone's ownership records: {error}."
     match error:
         case RejectedError():
             return condition_false(Reason.PROVIDER_ACCESS_DENIED, message)

@@ -50,10 +50,9 @@ from kube.objects import ObjectKey, ObjectReference, ResourceRef
 
 @dataclass(slots=True)
 class Debouncer:
-    """Work that comes after a pause is done at once; in a burst it takes no more than one `share`-th of the time.
+    """A delay proportional to the cost of the last run, capped at `max_delay_s`.
 
-    Thus loading n records one by one costs far less than n times the work on the whole zone, and a single edit waits for nobody.
-    No pause is longer than `longest_s`.
+    A single edit runs immediately, whereas a burst uses at most 1/`period_factor` of the time.
     """
 
     period_factor: float
@@ -61,11 +60,9 @@ class Debouncer:
     ready_at: float = 0.0
 
     def wait_s(self, now: float) -> float:
-        """Return how long the work has to wait, 0 when it may be done now."""
         return max(0.0, self.ready_at - now)
 
     def record_run(self, started: float, ended: float) -> None:
-        """Note that the work was done between two moments."""
         self.ready_at = ended + min((ended - started) * (self.period_factor - 1), self.max_delay_s)
 
 
@@ -97,17 +94,17 @@ RelatedObjectFunc = Callable[[ObjectKey], ObjectReference]
 
 @dataclass(slots=True)
 class _ReportState:
-    """What is remembered of one zone. Losing it costs work and patience, never correctness."""
+    """Per-zone timers, which are safe to lose."""
 
     delayed_since: dict[StatusDelay, float] = field(default_factory=dict)
     debouncer: Debouncer = field(default_factory=lambda: Debouncer(DEBOUNCE_FACTOR, MAX_DEBOUNCE_S))
 
 
 class StatusReporter:
-    """Speaks for one provider; zones go by the key of their Zone.
+    """A builder of status and finalizer patches for one provider's ZoneUnits.
 
-    `limits_s` says how long results that are no more than "not yet" are held back. `related` names the object to look at for more
-    about a zone, if there is one.
+    `delays_s` sets how long transient conditions are suppressed. `related` maps a Zone to its Events' related
+    object.
     """
 
     def __init__(
@@ -125,30 +122,25 @@ class StatusReporter:
         self._states: dict[ObjectKey, _ReportState] = {}
 
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
-        """Return a part's status with our own writes in it that the cache has not shown yet."""
+        """Return a part's status, including writes that the informer has not seen yet."""
         return self._statuses.latest(part.key, part.meta, part.status) or part.status
 
     def wait_s(self, zone: ObjectKey) -> float:
-        """Return how long the next report has to wait, 0 when it may be made now: large ledgers are not written all the time."""
+        """Return the debounce delay before the zone's next status write."""
         return self._get_state(zone).debouncer.wait_s(self._context.now())
 
     def requeue_after(self, zone: ObjectKey, resync_s: float, *waits_s: float | None) -> Requeue:
-        """Return when a zone has to be looked at again: for what is held back, for the provider's own waits, at the latest for resync.
-
-        Of `waits_s` those that are None or 0 do not count. It is what `reconcile` returns after a report.
-        """
+        """Requeue at the earliest of `resync_s`, the nonzero `waits_s` and the end of any status delay."""
         return Requeue(min((resync_s, *(wait_s for wait_s in waits_s if wait_s), *self._remaining_delays_s(zone))))
 
     def record_progress(self, zone: ObjectKey) -> None:
-        """Note that the outside gets on with a zone's changes: how long an outage may last is counted from here again."""
+        """Restart the outage timer because the zone's rollout has advanced."""
         self._get_state(zone).delayed_since.pop(StatusDelay.OUTAGE, None)
 
     def forget_zone(self, zone: ObjectKey) -> None:
-        """Drop what is remembered of a zone that is gone or not ours."""
         self._states.pop(zone, None)
 
     def forget_unit(self, part: ObjectKey) -> None:
-        """Drop what was written to a part that has gone."""
         self._statuses.forget(part)
         self._finalizers.forget(part)
 
@@ -241,7 +233,7 @@ class StatusReporter:
     ) -> PatchSequence:
         if not (operations := build_status_patch(old, new)):
             return
-        provider = self._context.provider()  # another one that comes during the request is a reason to try again
+        provider = self._context.provider()  # read before the request, so that a concurrent update permits a retry
 
         def cache_key() -> object:
             return status_cache_key(part.meta, provider.meta if provider is not None else None, old, new)
@@ -269,7 +261,7 @@ class StatusReporter:
                 self._emit_event(part, condition)
 
     def _latest_version(self, part: ZoneUnit) -> str:
-        """Return the newest version of a part that its cached or written status is of."""
+        """Return the part's latest known resourceVersion, including this reporter's writes."""
         return self._finalizers.version(part.key, self._statuses.version(part.key, part.meta.resource_version))
 
     def _emit_event(self, part: ZoneUnit, condition: Condition) -> None:
@@ -295,7 +287,7 @@ def _remove_finalizer(part: ZoneUnit) -> PatchSequence:
 
 
 def is_drained(part: ZoneUnit) -> bool:
-    """Say whether a further part is being deleted, empty, and waits for nobody but us."""
+    """Return whether a part other than part 0 is empty and terminating but still has the provider's finalizer."""
     return (
         part.spec.part != 0
         and part.deleting
@@ -305,7 +297,7 @@ def is_drained(part: ZoneUnit) -> bool:
 
 
 def _oversize_status(part: ZoneUnit, old: ZoneUnitStatus, message: str, now: str) -> ZoneUnitStatus:
-    """Return what can be said of a part whose results do not fit in the object with its spec."""
-    condition = condition_false(Reason.RECONCILE_ERROR, f"The results of this part do not fit in it: {message}")
+    """Build a fallback status for when the full one exceeds the object size limit."""
+    condition = condition_false(Reason.RECONCILE_ERROR, f"The ZoneUnit status is too large to store: {message}")
     desired = build_condition(ConditionType.PROGRAMMED, condition, part.meta.generation)
     return old.model_copy(update={"conditions": merge_conditions(old.conditions, [desired], now)})

@@ -1,22 +1,9 @@
-"""One verdict over all targets of a ledger.
+"""Computation of ZoneUnit statuses and their JSON patches.
 
-Pure. Owns the rule that a ledger is as bad as its worst target.
+Core treats a terminating RecordSet as deleted when the part's `status.observedGeneration` is current and the
+RecordSet has no entry. The generation must therefore never advance without an entry while records may remain.
 
-Results for a ledger: the status of each part, from what the provider found out about the zone and about each record set.
-
-Pure. Owns the contract with the composer:
-
-- An item's entry counts for the item's `observedGeneration`; conditions of the zone carry the Zone's generation.
-- An item whose deletion was asked for is deleted when its part's `status.observedGeneration` is the part's generation and
-  `status.recordSets` has no entry for it. As long as the records may still be there, that generation is not reported without an
-  entry. An entry that is missing otherwise, or is of another generation, says nothing.
-- Results that say no more than "not yet" are held back for a moment: see `Hold`. What they bring beyond that is not.
-- Public data and private state stay as they stand until a result says otherwise, so that what is known of a record outlives an outage.
-
-A part's status as a patch of what has changed in it.
-
-Pure. Entries are patched where they stand, each after a test that it still stands there, so that the composer's writes to the same
-object never get in the way and a stale view never hits the wrong entry.
+Patches test each entry's key before changing it by index, so a stale cache cannot modify the wrong entry.
 """
 
 from __future__ import annotations
@@ -53,7 +40,7 @@ from kube.objects import ObjectKey
 
 @dataclass(slots=True)
 class ConditionAggregator:
-    """Counts over all targets of the ledger, for its aggregate condition."""
+    """An aggregate of the Programmed conditions of a zone and its RecordSets."""
 
     targets: int = 0
     false_count: int = 0
@@ -61,7 +48,7 @@ class ConditionAggregator:
     first_failure: tuple[ObjectKey | None, ConditionResult] | None = None
 
     def add(self, target: ObjectKey | None, condition: ConditionResult) -> None:
-        """Count one target: a RecordSet, or the zone itself for None."""
+        """Add the condition of a RecordSet, or of the zone if `target` is None."""
         self.targets += 1
         if condition.status is ConditionStatus.TRUE:
             return
@@ -80,25 +67,27 @@ class ConditionAggregator:
         name = f"RecordSet {target}" if target is not None else "the zone"
         count = f"{self.false_count or self.unknown_count} of {self.targets} targets"
         return ConditionResult(
-            status, condition.reason, f"{count}, first {name}: {condition.message or condition.reason}"
+            status,
+            condition.reason,
+            f"{count} are not programmed, including {name}: {condition.message or condition.reason}",
         )
 
 
 ProviderFields = Mapping[str, Any]
-"""JSON object of a provider's own; None wherever it is asked for leaves what stands there, an empty one removes it."""
+"""Provider-specific JSON. In a result, None keeps the stored value and an empty mapping removes it."""
 
 TRANSIENT_REASONS: Final = frozenset({Reason.PROVIDER_CHANGE_PENDING, Reason.PROVIDER_UNAVAILABLE})
 
 
 class StatusDelay(Enum):
-    """Why a result is held back."""
+    """A reason to briefly suppress a transient condition."""
 
-    PENDING = auto()  # the change is on its way
-    OUTAGE = auto()  # what was programmed before may be so again in a moment
+    PENDING = auto()  # a new change is being applied
+    OUTAGE = auto()  # a Programmed resource may recover shortly
 
 
 class ZoneUnitItem(Protocol):
-    """One item of the ledger as a provider holds it."""
+    """A provider's representation of an item in `ZoneUnit.spec.recordSets`."""
 
     @property
     def source(self) -> UnitRecordSet: ...
@@ -109,22 +98,22 @@ class ZoneUnitItem(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class BasicItem:
-    """An item with nothing beside it."""
+    """A ZoneUnit item without provider-specific data."""
 
     source: UnitRecordSet
     key: ObjectKey
 
 
 def basic_items(parts: Iterable[ZoneUnit]) -> tuple[tuple[BasicItem, ...], ...]:
-    """Return each part's items in its order."""
+    """Return the items, grouped by ZoneUnit part."""
     return tuple(tuple(BasicItem(each, each.key) for each in part.spec.record_sets) for part in parts)
 
 
 @dataclass(frozen=True, slots=True)
 class ItemResult:
-    """What is so with an item; `gone` when its deletion is complete.
+    """The reconcile result of a RecordSet. `deleted` means that its deletion is complete.
 
-    `data` is public and goes to the RecordSet's status.provider.data, `state` stays in the ledger.
+    `data` is copied to the RecordSet's `status.provider.data`. `state` is private to the ZoneUnit.
     """
 
     programmed: ConditionResult
@@ -136,12 +125,11 @@ class ItemResult:
 
 @dataclass(frozen=True, slots=True)
 class ZoneResult:
-    """What is so with the zone.
+    """The reconcile result of a zone. Fields that are None keep their stored values.
 
-    `data` is public and goes to the Zone's status.provider.data. `state` (about the zone) and `ledger_state` (about the ledger as a
-    whole, such as a change under way) stay in part 0. `name_servers` are left as they stand when None. Facts are written at once, even
-    beside a result that is held back, unless they `can_wait` since they are found out again at any time. `withdrawals` are the results
-    for all withdrawals, left as they stand when None, and never held back.
+    `data` is copied to the Zone's `status.provider.data`. `state` and `unit_state` are private to part 0. Changed
+    provider data bypasses status delays unless it is `deferrable`, meaning that it can be recomputed. Withdrawals
+    are never delayed.
     """
 
     accepted: ConditionResult
@@ -156,7 +144,7 @@ class ZoneResult:
 
 @dataclass(slots=True)
 class StatusUpdate:
-    """The statuses to have now, by part, and what is held back."""
+    """The new statuses by part number, and the delays in effect."""
 
     statuses: dict[int, ZoneUnitStatus] = field(default_factory=dict)
     delays: set[StatusDelay] = field(default_factory=set)
@@ -171,7 +159,7 @@ def compute_statuses(
     expired: frozenset[StatusDelay],
     now: str,
 ) -> StatusUpdate:
-    """Return the next status of each part; `release` names the holds that have lasted long enough."""
+    """Compute each part's next status. Delays in `expired` no longer suppress conditions."""
     update = StatusUpdate()
     total = ConditionAggregator()
     total.add(None, zone.programmed)
@@ -179,7 +167,7 @@ def compute_statuses(
         for item, result in zip(part_items, part_results, strict=True):
             if not result.deleted:
                 total.add(item.key, result.programmed)
-    # Part 0 comes last: its aggregate has to know of everything that is held back.
+    # Build part 0 last, because its aggregate condition depends on the delays of all parts.
     for unit, status, part_items, part_results in reversed(list(zip(parts, current, items, results, strict=True))):
         part = _PartStatusBuilder(unit, status, expired, now)
         part.set_items(part_items, part_results)
@@ -192,8 +180,6 @@ def compute_statuses(
 
 
 class _PartStatusBuilder:
-    """The next status of one part in the making."""
-
     def __init__(self, unit: ZoneUnit, status: ZoneUnitStatus, expired: frozenset[StatusDelay], now: str) -> None:
         self._unit = unit
         self._old = status
@@ -208,7 +194,7 @@ class _PartStatusBuilder:
         self.delays: set[StatusDelay] = set()
 
     def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult]) -> None:
-        """Enter the items' results; entries keep their places, so that a patch stays small."""
+        """Apply RecordSet results, preserving entry order to keep the patch small."""
         existing = {entry.key: entry for entry in self._old.record_sets}
         next_entries: dict[ObjectKey, UnitRecordSetStatus] = {}
         for item, result in zip(items, results, strict=True):
@@ -228,7 +214,6 @@ class _PartStatusBuilder:
             self._entries = tuple(entries)
 
     def set_zone(self, zone: ZoneResult) -> None:
-        """Enter the zone's result."""
         old = self._old.zone or UnitZoneStatus()
         if zone.withdrawals is not None and zone.withdrawals != self._withdrawals:
             self._withdrawals = zone.withdrawals
@@ -251,14 +236,14 @@ class _PartStatusBuilder:
         )
 
     def set_aggregate(self, result: ConditionResult, *, delayed: bool) -> None:
-        """Enter the aggregate over the whole ledger, unless it would only say what is held back."""
+        """Set the aggregate condition, unless it would expose a delayed transient condition."""
         if delayed and result.reason in TRANSIENT_REASONS:
             return
         desired = build_condition(ConditionType.PROGRAMMED, result, self._unit.meta.generation)
         self._conditions = merge_conditions(self._conditions, [desired], self._now)
 
     def build(self) -> ZoneUnitStatus:
-        """Return the status. The generation moves when something else does, or when nothing is held back."""
+        """Build the status. `observedGeneration` advances if anything changed or nothing is delayed."""
         old = self._old
         changed = (
             self._entries is not old.record_sets
@@ -285,7 +270,7 @@ class _PartStatusBuilder:
     def _next_entry(
         self, entry: UnitRecordSetStatus | None, item: ZoneUnitItem, result: ItemResult
     ) -> UnitRecordSetStatus | None:
-        """Return the entry to have now: the new one, or the old one (none, perhaps) while the new one is held back."""
+        """Return the updated entry, or the existing one (possibly None) while the update is delayed."""
         current = entry is not None and entry.observed_generation == item.source.observed_generation
         existing = entry.provider if entry is not None else None
         if _merge_provider_data(existing, result.data, result.state) is not existing:
@@ -309,7 +294,7 @@ class _PartStatusBuilder:
 
 
 def build_condition(kind: ConditionType, result: ConditionResult, generation: int) -> Condition:
-    """Return a verdict as a condition; its transition time is set when it is merged."""
+    """Build a condition without a transition time, which `merge_conditions` sets."""
     return Condition(
         type=kind,
         status=result.status,
@@ -320,7 +305,7 @@ def build_condition(kind: ConditionType, result: ConditionResult, generation: in
 
 
 def invalid_item_result(error: str) -> ItemResult:
-    """Return the result of an item that cannot be served as it is written."""
+    """Return the result for an invalid RecordSet. `error` starts with a field path relative to spec."""
     return ItemResult(
         condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{error}."),
         condition_false(Reason.INVALID_PROVIDER_PAYLOAD, f"spec.{error}."),
@@ -345,7 +330,7 @@ def _build_entry(
 
 
 def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemResult) -> bool:
-    """Say whether an entry holds a result already. Without making conditions: it is asked for every item each time."""
+    """Return whether an entry is up to date. This runs for every item, so it avoids building conditions."""
     generation = item.source.observed_generation
     if entry.observed_generation != generation or len(entry.conditions) != 2:
         return False
@@ -371,7 +356,7 @@ def _condition_matches(actual: Condition, result: ConditionResult, generation: i
 def _merge_provider_data(
     old: PrivateProviderData | None, data: ProviderFields | None, state: ProviderFields | None
 ) -> PrivateProviderData | None:
-    """Return a provider's facts with the new ones in place; the very same object when nothing is new."""
+    """Apply new provider data and state, returning `old` itself if nothing changed."""
     if data is None and state is None:
         return old
     previous = old or PrivateProviderData()
@@ -396,7 +381,7 @@ EMPTY_STATUS: Final = ZoneUnitStatus()
 
 
 def build_status_patch(old: ZoneUnitStatus, new: ZoneUnitStatus) -> list[PatchOperation]:
-    """Return the operations on the status subresource that turn `old` into `new`, none when they are equal."""
+    """Return the JSON Patch operations that turn `old` into `new`."""
     if old == new:
         return []
     if old == EMPTY_STATUS:
@@ -428,7 +413,7 @@ def _diff_entries(
         elif updated is not entry and updated != entry:
             yield from tests(f"{path}/{index}", entry)
             yield {"op": "replace", "path": f"{path}/{index}", "value": updated.dump()}
-    for index in reversed(removed):  # from the back, so that positions stay what they are
+    for index in reversed(removed):  # in reverse, so that earlier indexes stay valid
         yield from tests(f"{path}/{index}", old[index])
         yield {"op": "remove", "path": f"{path}/{index}"}
     for entry in desired.values():

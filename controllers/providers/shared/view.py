@@ -1,22 +1,11 @@
-"""One zone's ledger and what it is bound to, read from the caches at one moment.
-
-Owns gathering; a provider adds what it alone looks at. Decides nothing.
-
-What is to be done with a ledger as a whole, as far as that is the same for every provider.
-
-Pure. Owns the questions whose ledger it is, whether it is all there, and what its Zone is told of its class.
-
-Items of a ledger in a provider's own form, kept from one look at a zone to the next.
-
-Owns what is converted again and what is not. Never knows what a provider makes of an item.
-"""
+"""The provider-independent inputs of a ZoneUnit reconcile, and their evaluation."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Generic, TypeVar
 
 from controllers.api.condition import Reason, condition_false, condition_unknown
 from controllers.api.provider import Provider
@@ -25,6 +14,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING, ConvertedClass
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ZONE_INDEX, ControllerContext
+from controllers.providers.shared.status import ZoneUnitItem
 from controllers.providers.shared.zoneclass_rules import (
     P,
     ZoneClassEvaluation,
@@ -38,23 +28,23 @@ from zonemodel.name import Fqdn
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZoneUnitView:
-    """One zone by the key of its Zone: its ledger's parts by number, its class, and the Provider of our binding."""
+    """A Zone's ZoneUnit parts in order, with its ZoneClass and the bound Provider."""
 
     key: ObjectKey
     parts: tuple[ZoneUnit, ...]
     zone_class: ZoneClass | None
     provider: Provider | None
     stored_class: ConvertedClass | None = None
-    """The class in the storage version, when it is ours."""
+    """The ZoneClass in the storage version, if this controller manages it."""
 
     @property
     def main(self) -> ZoneUnit | None:
-        """Part 0, or None while it is not there."""
+        """Part 0, if it exists."""
         return self.parts[0] if self.parts and self.parts[0].spec.part == 0 else None
 
 
 def gather_zone_unit(context: ControllerContext, key: ObjectKey) -> ZoneUnitView:
-    """Return the view of one zone; `parts` is empty when there is no ledger."""
+    """Read a zone's inputs from the informer caches. `parts` is empty if it has no ZoneUnit."""
     units = context.informers.zone_units.by_index(ZONE_INDEX, key)
     parts = tuple(sorted(units, key=lambda unit: unit.spec.part))
     zone_class = get_zone_class(context, parts[0]) if parts else None
@@ -68,42 +58,41 @@ def gather_zone_unit(context: ControllerContext, key: ObjectKey) -> ZoneUnitView
 
 
 def get_zone_class(context: ControllerContext, part: ZoneUnit) -> ZoneClass | None:
-    """Return the class of a ledger, None while it does not exist."""
     return context.informers.zone_classes.get(part.spec.zone.zone_class_ref.key)
 
 
 def get_stored_class(context: ControllerContext, zone_class: ZoneClass | None) -> ConvertedClass | None:
-    """Return a class of ours in the storage version, or what stands against that; None for any other class."""
+    """Return the ZoneClass's conversion to the storage version, or None if this controller does not manage it."""
     if zone_class is None or not is_managed_class(zone_class, context.binding):
         return None
     return context.stored_classes.get(zone_class, context.provider())
 
 
 PROPAGATED_REASONS: Final = frozenset({Reason.INVALID_PROVIDER, Reason.PROVIDER_STORAGE_VERSION_NOT_RESOLVED})
-"""Verdicts on a class that its Zones carry as they are."""
+"""ZoneClass condition reasons that are copied to its Zones."""
 IDENTITY_REASONS: Final = frozenset({Reason.INVALID_IDENTITY_REF, Reason.IDENTITY_NOT_RESOLVED})
-"""The same for a provider whose classes have an identity."""
+"""Additional reasons to copy for providers that have identities."""
 
 
 class ZoneUnitPhase(Enum):
-    """Where a ledger stands in its life."""
+    """The action that a ZoneUnit's lifecycle state requires."""
 
-    IGNORE = auto()  # it is not ours
-    WAIT = auto()  # parts of the ledger, or the parameters of its class, are not there yet, so its content is not known
-    FINALIZE = auto()  # it is being deleted
+    IGNORE = auto()  # managed by another controller
+    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet
+    FINALIZE = auto()  # being deleted
     SYNC = auto()
 
 
 def determine_phase(view: ZoneUnitView, binding: ProviderBinding) -> ZoneUnitPhase:
-    """Return where a zone's ledger stands; it is whole and has a part 0 exactly when it is to be maintained."""
+    """Return the zone's phase. SYNC guarantees that all parts, including part 0, are present."""
     if not view.parts or not is_managed_unit(view.parts[0], view.zone_class, binding):
         return ZoneUnitPhase.IGNORE
     main = view.main
     if (main or view.parts[0]).deleting and view.parts[0].spec.provider.name != binding.provider_name:
-        # A class that was made again for us does not make us know what another provider has left outside.
+        # The ZoneClass was recreated for this provider, which cannot clean up another provider's resources.
         return ZoneUnitPhase.IGNORE
     if main is None:
-        # Without part 0 nothing is known of the zone, unless what is left of it is going away.
+        # Wait for part 0, unless all remaining parts are terminating.
         return ZoneUnitPhase.FINALIZE if all(part.deleting for part in view.parts) else ZoneUnitPhase.WAIT
     if main.deleting:
         return ZoneUnitPhase.FINALIZE
@@ -113,7 +102,7 @@ def determine_phase(view: ZoneUnitView, binding: ProviderBinding) -> ZoneUnitPha
 
 
 def is_managed_unit(unit: ZoneUnit, zone_class: ZoneClass | None, binding: ProviderBinding) -> bool:
-    """Say whose a ledger is: by its class; without one the provider that the ledger is written for has to do."""
+    """Return whether this controller manages the ZoneUnit, by its ZoneClass or else by `spec.provider`."""
     if zone_class is None:
         return unit.spec.provider.name == binding.provider_name
     return is_managed_class(zone_class, binding)
@@ -126,9 +115,9 @@ def evaluate_unit_class(
     rule: ZoneClassRule[P],
     propagated_reasons: frozenset[Reason] = PROPAGATED_REASONS,
 ) -> ZoneClassEvaluation[P]:
-    """Return what the Zone is told of its class (Accepted), and what the provider's rule made of the class.
+    """Return the Zone's Accepted condition and the ZoneClass parameters.
 
-    Verdicts on the class with a reason that is not `passed_on` are told as ZoneClassNotAccepted.
+    Reasons not in `propagated_reasons` are reported as ZoneClassNotAccepted.
     """
     name, zone_class = main.spec.zone.zone_class_ref.key, view.zone_class
     if zone_class is None:
@@ -137,7 +126,7 @@ def evaluate_unit_class(
         )
     ref = main.spec.provider
     if ref != binding.provider:
-        message = f"The ledger is written for {ref.name}/{ref.version}, {binding.controller_name} runs "
+        message = f"The ZoneUnit uses provider {ref.name}/{ref.version}, but {binding.controller_name} supports "
         supported = f"{binding.provider_name}/{binding.provider_version}."
         return ZoneClassEvaluation(condition_false(Reason.INVALID_PROVIDER, f"{message}{supported}"))
     evaluation = evaluate_zone_class(view.stored_class or zone_class, view.provider, binding, rule)
@@ -149,28 +138,18 @@ def evaluate_unit_class(
     )
 
 
-class CachedItem(Protocol):
-    """A provider's form of an item."""
-
-    @property
-    def source(self) -> UnitRecordSet: ...
-
-    @property
-    def key(self) -> ObjectKey: ...
-
-
-ItemT = TypeVar("ItemT", bound=CachedItem)
+ItemT = TypeVar("ItemT", bound=ZoneUnitItem)
 
 
 class ItemCache(Generic[ItemT]):
-    """The items of one zone's parts; `convert` is called for those that have changed, in parts whose spec has changed."""
+    """A cache of one zone's ZoneUnit items that calls `convert` only for changed ones."""
 
     def __init__(self, convert: Callable[[UnitRecordSet, Fqdn], ItemT]) -> None:
         self._convert = convert
         self._parts: dict[str, tuple[int, tuple[ItemT, ...]]] = {}
 
     def get_items(self, parts: Iterable[ZoneUnit]) -> tuple[tuple[ItemT, ...], ...]:
-        """Return each part's items in its order; the same objects as last time where nothing changed."""
+        """Return the converted items by part, reusing the objects for unchanged items."""
         converted: dict[str, tuple[int, tuple[ItemT, ...]]] = {}
         for part in parts:
             generation, items = self._parts.get(part.meta.uid, (-1, ()))

@@ -1,14 +1,8 @@
-"""Results of withdrawals: from what was seen in one look at all servers to what the ledger says.
+"""Verification of RecordWithdrawals from DNS probes.
 
-Pure. Owns the proof. An address is withdrawn when every server has answered and none gave it, in two looks at least one TTL apart: until
-then somebody may still hold the answer of before. That time is measured with a clock that nobody puts, so both looks are of one process;
-a proof that is complete outlives it, half of one does not. What is only not known proves nothing and loses nothing either. Notes for the
-next look stand in the private state of the result itself, and begin anew when the claim, its class or the servers are others.
-
-What one round says about a withdrawal: whether any server gives the address for the name, by whatever way.
-
-Pure. Aliases are followed inside the zone, one server at a time, and a wildcard counts by what it makes of a name that nobody has used.
-An alias out of the zone ends the search: what stands there is not this zone's doing.
+An address is withdrawn once every server has answered without it in two probes at least one TTL apart, so that
+cached answers have expired. The interval uses a monotonic clock, so a restart resets an incomplete verification.
+A change to the claim, ZoneClass or servers also resets it; a failed probe does not.
 """
 
 from __future__ import annotations
@@ -55,52 +49,52 @@ MAX_TTL_S: Final = 3600
 MAX_EVIDENCE_AGE_S: Final = 600
 MAX_SERVERS_IN_MESSAGE: Final = 5
 MAX_STORED_SERVERS: Final = 16
-"""So many servers are noted by name; more of them by a digest, so that a ledger has room for the notes of all its withdrawals."""
+"""Larger server sets are stored as a digest to limit the size of the ZoneUnit status."""
 LONG_CHAIN_RCODE: Final = "CHAIN"
 REFERRAL_RCODE: Final = "REFERRAL"
 _PSEUDO_RCODE_DESCRIPTIONS: Final = {
-    LONG_CHAIN_RCODE: "the chain of aliases is too long",
-    REFERRAL_RCODE: "the name is delegated to servers of another zone",
-    "LAME": "the server does not have the zone",
+    LONG_CHAIN_RCODE: "the CNAME chain is too long",
+    REFERRAL_RCODE: "the name is delegated to another zone",
+    "LAME": "the server is not authoritative for the zone",
     "NOADDRESS": "the server has no address",
-    "UNRESOLVED": "no resolver tells all addresses of the server",
-    "NOTASKED": "nobody has asked the server",
-    "TOOMANY": "there is more than is asked for or read",
-    "BEHIND": "the server has not got the newest snapshot",
+    "UNRESOLVED": "the server's addresses could not all be resolved",
+    "NOTASKED": "the server was not queried",
+    "TOOMANY": "a probe size limit was exceeded",
+    "BEHIND": "the server has not loaded the latest snapshot",
 }
-"""What stands where a server gave no RCODE, and is not plain by itself."""
+"""Explanations of the failure codes that are reported in place of an RCODE."""
 
 _C, _R = WithdrawalCondition, WithdrawalReason
 _T, _F, _U = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN
 
 
 class ServerEvidence(Model):
-    """What one server said."""
+    """The response of one name server."""
 
-    server: Annotated[str, Field(description="The server that was asked.")]
-    rcode: Annotated[str, Field(description="RCODE of its answer, or why there was none.")]
+    server: Annotated[str, Field(description="Name server that was queried.")]
+    rcode: Annotated[str, Field(description="RCODE of the response, or a code for why the query failed.")]
     observed_time: Annotated[
-        str, Field(description="When it was asked (RFC 3339).", json_schema_extra={"format": "date-time"})
+        str, Field(description="Time of the query (RFC 3339).", json_schema_extra={"format": "date-time"})
     ]
 
 
 class Evidence(Model):
-    """What a withdrawal's result rests on."""
+    """The DNS observations that support a withdrawal's status."""
 
     servers: Annotated[
         tuple[ServerEvidence, ...],
         Field(
             max_length=MAX_SERVERS,
-            description="What each server said, of the first ones when there are many.",
+            description="Response of each name server. The list is truncated if there are many.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
-    serial: Annotated[int | None, Field(ge=0, description="Serial of the zone that the servers had.")] = None
+    serial: Annotated[int | None, Field(ge=0, description="SOA serial of the zone when it was queried.")] = None
 
 
 @dataclass(frozen=True, slots=True)
 class ServerObservation:
-    """One server's word on a name: its RCODE, whether it gave the address, and with which TTL; `answered` when it spoke at all."""
+    """One server's response for a withdrawn name. `answered` is false if it was inconclusive."""
 
     server: str
     rcode: str
@@ -111,9 +105,9 @@ class ServerObservation:
 
 @dataclass(frozen=True, slots=True)
 class WithdrawalObservation:
-    """One look at all servers, for one withdrawal; without a server nothing is known.
+    """One probe of all servers for a withdrawal.
 
-    `began_s` and `ended_s` are of the clock with that name, which is never put.
+    `started_s` and `ended_s` are readings of the monotonic clock whose ID is `clock`.
     """
 
     servers: Sequence[ServerObservation]
@@ -135,9 +129,10 @@ class WithdrawalObservation:
 
 @dataclass(frozen=True, slots=True)
 class _ObservationState:
-    """What is kept from one look to the next: since when all of `servers` are clean, and the TTL that was seen last.
+    """Persisted verification progress.
 
-    `clean_since` is for people; `since_ms` is the same moment on the clock with that name. With `proven` the second look has been had.
+    `clean_since` is when all `servers` first answered without the address, and `since_ms` is the same instant on
+    the monotonic `clock`. `ttl_s` is the last TTL seen for the address.
     """
 
     clean_since: datetime | None = None
@@ -162,10 +157,7 @@ def build_withdrawal_status(
     observation: WithdrawalObservation | None,
     now: datetime,
 ) -> UnitWithdrawalStatus:
-    """Return the result for one withdrawal; `before` is what stands in the ledger, `sighting` the newest look, None before the first.
-
-    Given the same look again, it returns an equal result.
-    """
+    """Update a withdrawal's status with the latest observation, if any. Repeating an observation has no effect."""
     same = previous is not None and _matches_claim(previous, item, zone_class)
     state = _parse_state(previous) if same and previous is not None else _ObservationState()
     state, withdrawn = _evaluate_withdrawn(item, state, observation)
@@ -195,9 +187,9 @@ def build_withdrawal_statuses(
     observations: Mapping[str, WithdrawalObservation],
     now: datetime,
 ) -> tuple[UnitWithdrawalStatus, ...]:
-    """Return the results for all withdrawals of a ledger; `sightings` go by the UID of the claim.
+    """Return the statuses of a zone's withdrawals. `observations` is keyed by claim UID.
 
-    Without a class nothing can be told that would be bound to it.
+    Each status is bound to a ZoneClass generation, so there are none without a ZoneClass.
     """
     if zone_class is None:
         return ()
@@ -216,17 +208,24 @@ def _matches_claim(result: UnitWithdrawalStatus, item: UnitWithdrawal, zone_clas
 def _evaluate_withdrawn(
     item: UnitWithdrawal, state: _ObservationState, observation: WithdrawalObservation | None
 ) -> tuple[_ObservationState, WithdrawalResult]:
-    """Return what is to be noted, and Withdrawn."""
+    """Return the new verification state and the Withdrawn condition."""
     if not item.allowed:
-        return _ObservationState(), (_U, _R.RECONCILING, "Nothing is observed, since the claim is not accepted.")
+        return _ObservationState(), (
+            _U,
+            _R.RECONCILING,
+            "Name servers are not queried because the claim is not accepted.",
+        )
     if observation is None:
-        return state, (_U, _R.RECONCILING, "The servers are being asked.")
+        return state, (_U, _R.RECONCILING, "Querying the zone's name servers.")
     if publishing := observation.publishing:
         ttl_s = max(server.ttl_s or 0 for server in publishing)
-        message = f"{len(publishing)} of {len(observation.servers)} servers give {item.address} for {item.name}: {_format_servers(publishing)}."
+        message = (
+            f"{len(publishing)} of {len(observation.servers)} servers still serve {item.address} "
+            f"for {item.name}: {_format_servers(publishing)}."
+        )
         return _ObservationState(ttl_s=ttl_s), (_F, _R.STILL_PUBLISHED, message)
     if not observation.servers:
-        return state, (_U, _R.DNS_PROBE_FAILED, "No server of the zone is known.")
+        return state, (_U, _R.DNS_PROBE_FAILED, "No name servers were found for the zone.")
     if unanswered := observation.unanswered:
         return state, (_U, _R.DNS_PROBE_FAILED, _format_unanswered(unanswered, len(observation.servers)))
     return _evaluate_absence(state, observation)
@@ -242,26 +241,26 @@ def _evaluate_absence(
         state = _ObservationState(ended, ceil(observation.ended_s * 1000), observation.clock, servers, state.ttl_s)
     count = len(observation.servers)
     if state.verified or observation.started_s * 1000 >= state.since_ms + state.wait_s * 1000:
-        message = f"None of {count} servers gives the address, in two looks {state.wait_s} s apart or more."
+        message = f"None of {count} servers returned the address in two probes at least {state.wait_s} s apart."
         return replace(state, verified=True), (_T, _R.VERIFIED, message)
-    assert state.clean_since is not None, "noted above"
+    assert state.clean_since is not None, "clean_since was set above"
     after = format_time(state.clean_since + timedelta(seconds=state.wait_s))
     return state, (
         _U,
         _R.RECONCILING,
-        f"None of {count} servers gives the address; it is proven by a look after {after}.",
+        f"None of {count} servers returned the address; waiting for a second probe after {after}.",
     )
 
 
 def _compact_servers(servers: frozenset[str]) -> frozenset[str]:
-    """Return the servers as they are noted: a few by name, which may become fewer, many by a digest of them all."""
+    """Return the server names, or one digest if there are too many to store."""
     if len(servers) <= MAX_STORED_SERVERS:
         return servers
     return frozenset({f"sha256:{hashlib.sha256(' '.join(sorted(servers)).encode()).hexdigest()}"})
 
 
 def _format_unanswered(unanswered: Sequence[ServerObservation], count: int) -> str:
-    """Return the sentence about servers that gave no answer, and what those words mean that are no RCODEs."""
+    """List the servers that did not answer and explain any non-standard failure codes."""
     listing = ", ".join(f"{server.server} {server.rcode}" for server in unanswered[:MAX_SERVERS_IN_MESSAGE])
     pseudo_rcodes = {server.rcode for server in unanswered[:MAX_SERVERS_IN_MESSAGE]} & _PSEUDO_RCODE_DESCRIPTIONS.keys()
     legend = "; ".join(f"{each}: {_PSEUDO_RCODE_DESCRIPTIONS[each]}" for each in sorted(pseudo_rcodes))
@@ -308,7 +307,7 @@ def _format_servers(servers: Sequence[ServerObservation]) -> str:
 
 
 def _build_evidence(observation: WithdrawalObservation | None, stored: dict[str, Any] | None) -> dict[str, Any] | None:
-    """Return the evidence of a look; that of an earlier one which says the same stays, until it has become old."""
+    """Build the evidence, keeping recent equivalent evidence to avoid a status write."""
     if observation is None:
         return stored
     observed = sorted(observation.servers, key=lambda server: (server.answered, server.server))[:MAX_SERVERS]
@@ -367,12 +366,11 @@ LONG_CHAIN: Final = Answer(AnswerKind.FAILED, LONG_CHAIN_RCODE)
 
 
 def probe_key_for(item: UnitWithdrawal) -> ProbeRecord:
-    """Return what is to be found out for a withdrawal."""
     return ProbeRecord(item.name, RecordType(item.type.value).code, proof=True)
 
 
 def build_observation(item: UnitWithdrawal, probe_round: ProbeRound) -> WithdrawalObservation | None:
-    """Return what the round says about a withdrawal, None when it was not asked about."""
+    """Extract a withdrawal's observation, or return None if the probe round did not cover its name."""
     questions = build_questions(probe_key_for(item), Fqdn(probe_round.zone), probe_round.label)
     servers = []
     for server, address in _routable_addresses(probe_round):
@@ -394,7 +392,7 @@ def build_observation(item: UnitWithdrawal, probe_round: ProbeRound) -> Withdraw
 
 
 def _unqueried_servers(probe_round: ProbeRound) -> Iterator[ServerObservation]:
-    """Yield what stands for servers that may well give the address: nobody has asked them."""
+    """Yield unanswered observations for servers that were not queried and may still serve the address."""
     for server in probe_round.servers:
         if server.unqueried is not None:
             name, answer = server.unqueried
@@ -404,14 +402,14 @@ def _unqueried_servers(probe_round: ProbeRound) -> Iterator[ServerObservation]:
 
 
 def _apex_answer(probe_round: ProbeRound, address: Address) -> Answer | None:
-    """Return what an address says of the name servers at the apex, None where it does not matter who else there is."""
+    """Return the server's apex NS answer, or None if the probe does not check for additional name servers."""
     if probe_round.names is None:
         return None
     return probe_round.answers.get(address, {}).get(Question(probe_round.zone, dns.rdatatype.NS), NOT_QUERIED)
 
 
 def _routable_addresses(probe_round: ProbeRound) -> Iterable[tuple[str, Address]]:
-    """Yield every address that there is a way to; of a server without one, its first."""
+    """Yield each server's routable addresses, or its first address if none is routable."""
     for server in probe_round.servers:
         multihomed = len(server.addresses) > 1
         apex = Question(probe_round.zone, dns.rdatatype.SOA)
@@ -427,7 +425,7 @@ def _is_unroutable(probe_round: ProbeRound, address: Address, apex: Question) ->
 
 
 def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: Address) -> list[Answer]:
-    """Return a server's answers from the name along its aliases; a missing link is an answer that never came."""
+    """Return one server's answers along the in-zone CNAME chain, with NOT_QUERIED for a missing link."""
     answers = probe_round.answers.get(address, {})
     chain = [answers[question]]
     for _ in range(MAX_CNAME_HOPS):
@@ -437,7 +435,7 @@ def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: A
         question = target
         chain.append(answers.get(question) or NOT_QUERIED)
     if cname_question(chain[-1], question, probe_round.zone) is not None:
-        # What is at the end of a chain that goes on and on is not known, and it may go in a circle.
+        # The chain is too long or loops, so its final target is unknown.
         chain.append(LONG_CHAIN)
     return chain
 
@@ -458,11 +456,10 @@ def _observe_server(server: str, address: str, chains: list[list[Answer]], apex:
 
 
 def _is_conclusive(answer: Answer) -> bool:
-    """A name that is delegated away is answered by others: from here it is not known what it points at."""
+    """Return whether the answer is final. A referral does not show what the name resolves to."""
     return answer.outcome.is_answer and answer.outcome is not AnswerKind.REFERRAL
 
 
 def _min_serial(probe_round: ProbeRound) -> int | None:
-    """Return the serial that the servers have, the smallest when they differ."""
     answers = probe_round.apex(dns.rdatatype.SOA)
     return min((int(value.split()[2]) for _, answer in answers for value in answer.values), default=None)

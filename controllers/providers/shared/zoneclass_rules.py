@@ -32,26 +32,25 @@ from zonemodel.field import FieldError
 P = TypeVar("P")
 
 ZoneClassRule = Callable[[ZoneClass], P | ConditionResult]
-"""A provider's own rule: the meaning of a class in the storage version, or the verdict that stands against it."""
+"""Parses a ZoneClass in the storage version, or returns the condition that rejects it."""
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneClassEvaluation(Generic[P]):
-    """The verdict on a class; `parameters` are what the provider's rule made of it, there exactly when it is accepted."""
+    """The Accepted condition of a ZoneClass and, if it is accepted, its parsed parameters."""
 
     condition: ConditionResult
     parameters: P | None = None
 
 
 def is_managed_class(zone_class: ZoneClass, binding: ProviderBinding) -> bool:
-    """Say whether the class is bound to this controller; all others are somebody else's to speak of."""
     return zone_class.spec.controller_name == binding.controller_name
 
 
 def evaluate_zone_class(
     zone_class: ConvertedClass, provider: Provider | None, binding: ProviderBinding, rule: ZoneClassRule[P]
 ) -> ZoneClassEvaluation[P]:
-    """Judge a class of ours in the storage version; `provider` is the Provider of our binding, None when it does not exist."""
+    """Run the common checks, then the provider's rule. `provider` is None if the Provider does not exist."""
     if isinstance(zone_class, ConditionResult):
         return ZoneClassEvaluation(zone_class)
     for check in (_check_provider_ref, _check_storage_version):
@@ -81,17 +80,16 @@ def zone_class_patches(context: ControllerContext, key: ObjectKey, rule: ZoneCla
 
 
 def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
-    """Return the objection to a class that names an identity, for a provider that has none; None when there is none."""
+    """Return a False condition if `spec.identityRef` is set. For providers that have no identities."""
     if zone_class.spec.identity_ref is None:
         return None
     return condition_false(
         Reason.INVALID_IDENTITY_REF,
-        f'spec.identityRef: found "{zone_class.spec.identity_ref.name}", allowed: nothing, since the provider has no identity.',
+        f'spec.identityRef: must not be set for this provider, got "{zone_class.spec.identity_ref.name}".',
     )
 
 
 def invalid_parameters(errors: Iterable[FieldError]) -> ConditionResult:
-    """Return the verdict on parameters with faults; all of them are told."""
     return condition_false(Reason.INVALID_PARAMETERS, format_errors(errors))
 
 
@@ -101,8 +99,8 @@ def _check_provider_ref(zone_class: ZoneClass, provider: Provider | None, bindin
         return ACCEPTED
     return condition_false(
         Reason.INVALID_PROVIDER,
-        f"spec.provider: found {ref.name}/{ref.version}, allowed: {binding.provider_name}/{binding.provider_version}, "
-        f"which is what {binding.controller_name} runs.",
+        f"spec.provider: must be {binding.provider_name}/{binding.provider_version} for {binding.controller_name}, "
+        f"got {ref.name}/{ref.version}.",
     )
 
 
@@ -122,6 +120,7 @@ def _check_storage_version(
     if storage.name != binding.provider_version:
         return condition_false(
             Reason.INVALID_PROVIDER,
-            f"Provider {binding.provider_name} stores {storage.name}, this controller runs {binding.provider_version}.",
+            f"Provider {binding.provider_name} has storage version {storage.name}, "
+            f"but this controller requires {binding.provider_version}.",
         )
     return ACCEPTED

@@ -1,1 +1,1 @@
-"""Cloudflare accounts and tokens that zones are kept with."""
+"""The CloudflareIdentity resource and its controller."""

@@ -1,11 +1,6 @@
-"""What a token turns out to be: two questions to the API, and the verdict on an identity that their answers are.
+"""The CloudflareIdentity controller, which verifies API tokens and registers their accounts.
 
-Owns the order of the questions and the words of the verdict. Never keeps a token.
-
-The CloudflareIdentity controller: reads the token, has it checked, and says what came of it.
-
-Owns `CloudflareIdentity.status` and which accounts can be operated on. The token goes from the Secret into a client and nowhere else. An
-outage of the API takes no working identity away: what is known of a token stays known until the API says otherwise.
+A Ready identity stays Ready during a Cloudflare outage.
 """
 
 from __future__ import annotations
@@ -58,7 +53,7 @@ ACTIVE: Final = "active"
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """Whether the identity is ready, and what was found out on the way; `retry_after_s` is what the API asked to wait."""
+    """The result of a token check. `retry_after_s` is the delay that the API requested."""
 
     reason: IdentityReason
     message: str = ""
@@ -73,24 +68,24 @@ class CheckResult:
 
     @property
     def transient(self) -> bool:
-        """Whether the API could not be asked, so that nothing new is known."""
+        """Whether the check was inconclusive because the API was unavailable."""
         return self.reason is IdentityReason.PROVIDER_UNAVAILABLE
 
 
 async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
-    """Ask the API about the token and the accounts that it sees. Raises nothing of the API's."""
+    """Verify the token and find its account. API errors are returned in the result."""
     try:
         token = await client.verify_token()
         token_status = _build_token_status(token)
         if token.status != ACTIVE or (token.expires is not None and token.expires <= now):
             state = token.status if token.status != ACTIVE else "expired"
             return CheckResult(
-                IdentityReason.ACCESS_TOKEN_INACTIVE, f"Cloudflare says that the token is {state}.", token_status
+                IdentityReason.ACCESS_TOKEN_INACTIVE, f"Cloudflare reports that the token is {state}.", token_status
             )
         if token.not_before is not None and token.not_before > now:
             return CheckResult(
                 IdentityReason.ACCESS_TOKEN_INACTIVE,
-                "The token does not work yet.",
+                "The token is not valid yet.",
                 token_status,
                 expires=token.not_before,
             )
@@ -104,10 +99,10 @@ async def check_token(client: CloudflareClient, now: datetime) -> CheckResult:
     except CloudflareError as error:
         return CheckResult(IdentityReason.RECONCILE_ERROR, error.message)
     if not accounts:
-        message = "The token sees no account; it needs the permission to read one."
+        message = "The token cannot access any account. Grant it permission to read one."
         return CheckResult(IdentityReason.CLOUDFLARE_ACCOUNT_NOT_FOUND, message, token_status)
     if len(accounts) > 1:
-        message = f"The token sees {len(accounts)} accounts; it has to be limited to one."
+        message = f"The token can access {len(accounts)} accounts. Restrict it to one."
         return CheckResult(IdentityReason.CLOUDFLARE_ACCOUNT_AMBIGUOUS, message, token_status)
     found = accounts[0]
     account = AccountStatus(id=found.id, name=found.name, type=found.type)
@@ -127,8 +122,6 @@ MIN_REQUEUE_S: Final = 1.0
 
 
 class IdentityReconciler:
-    """Reconciles one identity by key."""
-
     def __init__(
         self,
         client: Client,
@@ -157,7 +150,7 @@ class IdentityReconciler:
         return (key,)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Bring one identity's status, and whether its account can be operated on, to what the API says."""
+        """Check the identity's token, then update its status and the account registry."""
         identity = self._identities.get(key)
         if identity is None or identity.deleting:
             self._forget(key)
@@ -185,7 +178,7 @@ class IdentityReconciler:
         return self._checks.requeue(check)
 
     async def _check_if_due(self, identity: CloudflareIdentity, token: ApiToken) -> CredentialCheck[CheckResult]:
-        """Return the check of the present token, made anew when it is due."""
+        """Return the cached token check, or run a new one if it is due."""
         key = identity.key
         inputs = (identity.meta.uid, identity.meta.generation, token.version)
         previous = self._checks.last(key, inputs)
@@ -228,7 +221,6 @@ class IdentityReconciler:
     def _build_status(
         self, identity: CloudflareIdentity, desired: list[Condition], check: CredentialCheck[CheckResult] | None
     ) -> CloudflareIdentityStatus:
-        """Return the status to have."""
         old, generation = identity.status, identity.meta.generation
         conditions = [condition.model_copy(update={"observed_generation": generation}) for condition in desired]
         types = {condition.type for condition in conditions}

@@ -1,7 +1,4 @@
-"""`CloudflareIdentity`: an API token in a Secret, and the one account that it is for.
-
-Owns the kind, its reasons and what zones may conclude from its status. The token stands in no field of it.
-"""
+"""The CloudflareIdentity resource, which references an API token in a Secret."""
 
 from __future__ import annotations
 
@@ -30,7 +27,7 @@ CLOUDFLARE_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "cloudflareidentit
 
 
 class IdentityReason(StrEnum):
-    """Why an identity is accepted or ready, or is not."""
+    """Reasons for the Accepted and Ready conditions."""
 
     ACCEPTED = "Accepted"
     INVALID_SECRET_REF = "InvalidSecretRef"
@@ -54,34 +51,32 @@ IDENTITY_CONDITIONS: Final = {
     (READY, ConditionStatus.TRUE): frozenset({_R.READY}),
     (READY, ConditionStatus.FALSE): frozenset(_R) - {_R.ACCEPTED, _R.INVALID_SECRET_REF, _R.DENIED_BY_POLICY, _R.READY},
 }
-"""Every reason by (type, status)."""
+"""Valid reasons for each condition type and status."""
 
 
 class SecretKeyRef(Model):
-    """One entry of a Secret in the identity's namespace."""
+    """A reference to a key of a Secret in the identity's namespace."""
 
     name: Annotated[str, Field(description="Name of the Secret, in the namespace of the identity.")] = ""
-    key: Annotated[str, Field(description="Key in the Secret's data; its value is the token and nothing else.")] = ""
+    key: Annotated[str, Field(description="Key in the Secret whose value is the API token.")] = ""
 
 
 class AccessToken(Model):
-    """Where the API token is."""
+    """The source of the API token."""
 
-    secret_ref: Annotated[SecretKeyRef, Field(description="The entry of a Secret that holds the token.")] = (
-        SecretKeyRef()
-    )
+    secret_ref: Annotated[SecretKeyRef, Field(description="Secret key that contains the token.")] = SecretKeyRef()
 
 
 class IdentitySpec(Model):
-    """What an identity says."""
+    """Desired state of a CloudflareIdentity."""
 
-    access_token: Annotated[AccessToken, Field(description="The API token that Cloudflare is called with.")] = (
+    access_token: Annotated[AccessToken, Field(description="API token used to authenticate to Cloudflare.")] = (
         AccessToken()
     )
 
 
 class AccountStatus(Model):
-    """The account that the token is for."""
+    """The account that the token can access."""
 
     id: Annotated[str, Field(description="Identifier of the account.")]
     name: Annotated[str, Field(description="Name of the account.")]
@@ -89,23 +84,23 @@ class AccountStatus(Model):
 
 
 class TokenStatus(Model):
-    """What Cloudflare says of the token."""
+    """Token metadata reported by Cloudflare."""
 
     id: Annotated[str, Field(description="Identifier of the token, not the token itself.")]
-    status: Annotated[str, Field(description="State of the token; active is the one that works.")]
+    status: Annotated[str, Field(description="Token status. Only an active token can be used.")]
     expires_on: Annotated[
         str | None, Field(description="When the token expires.", json_schema_extra={"format": "date-time"})
     ] = None
     not_before: Annotated[
-        str | None, Field(description="When the token begins to work.", json_schema_extra={"format": "date-time"})
+        str | None, Field(description="When the token becomes valid.", json_schema_extra={"format": "date-time"})
     ] = None
 
 
 class CloudflareIdentityStatus(IdentityStatus):
-    """What the controller found out."""
+    """Observed state of a CloudflareIdentity."""
 
-    account: Annotated[AccountStatus | None, Field(description="Account that the token is for.")] = None
-    access_token: Annotated[TokenStatus | None, Field(description="What Cloudflare says of the token.")] = None
+    account: Annotated[AccountStatus | None, Field(description="Account that the token can access.")] = None
+    access_token: Annotated[TokenStatus | None, Field(description="Token metadata reported by Cloudflare.")] = None
 
 
 CloudflareIdentity = ApiObject[IdentitySpec, CloudflareIdentityStatus]
@@ -113,7 +108,7 @@ parse_identity = make_parser(IdentitySpec, CloudflareIdentityStatus)
 
 IDENTITY_KIND: Final = KindDefinition(
     CLOUDFLARE_IDENTITIES,
-    "API token of the Cloudflare provider's operations, and the account that it is for.",
+    "CloudflareIdentity provides the API token for one Cloudflare account.",
     IdentitySpec,
     CloudflareIdentityStatus,
     (
@@ -128,18 +123,18 @@ IDENTITY_KIND: Final = KindDefinition(
 
 
 def evaluate_acceptance(key: ObjectKey, identity: CloudflareIdentity | None) -> ConditionResult:
-    """Return what a class that refers to an identity can be told, without telling more of the identity than its name."""
+    """Return the Accepted condition for a ZoneClass that uses this identity, revealing only the identity's name."""
     if identity is None:
         return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} does not exist.")
     accepted = current_condition(identity, ConditionType.ACCEPTED)
     if accepted is None:
-        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} has not been judged yet.")
+        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} has not been reconciled yet.")
     if accepted.status is not ConditionStatus.TRUE:
         return condition_false(Reason.INVALID_IDENTITY_REF, f"CloudflareIdentity {key} is not accepted.")
     return FINE
 
 
 def is_ready(identity: CloudflareIdentity) -> bool:
-    """Say whether the identity's token works, as far as its status tells of its present generation."""
+    """Return whether the identity is Ready at its current generation."""
     ready = current_condition(identity, READY)
     return ready is not None and ready.status is ConditionStatus.TRUE

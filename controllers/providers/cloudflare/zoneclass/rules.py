@@ -1,7 +1,4 @@
-"""Whether a ZoneClass of ours can be followed: its identity is accepted and its parameters have a meaning.
-
-Owns the provider's own rule. Whether the identity's token works is no question of the class.
-"""
+"""Validation of Cloudflare ZoneClasses. The identity must be Accepted but need not be Ready."""
 
 from __future__ import annotations
 
@@ -20,17 +17,15 @@ IdentityGetter = Callable[[ObjectKey], CloudflareIdentity | None]
 
 @dataclass(frozen=True, slots=True)
 class ZoneClassResolver:
-    """The rule, with what it looks identities up in; call it with a class in the storage version."""
+    """A resolver for the identity and parameters of a ZoneClass in the storage version."""
 
     get_identity: IdentityGetter
 
     def __call__(self, zone_class: ZoneClass) -> Parameters | ConditionResult:
-        """Return the parameters, or what stands against the class."""
+        """Return the parsed parameters, or the condition that explains why the class is not accepted."""
         key = identity_key(zone_class)
         if key is None:
-            message = (
-                "spec.identityRef: found nothing, allowed: the name of a CloudflareIdentity in the class's namespace."
-            )
+            message = "spec.identityRef must name a CloudflareIdentity in the namespace of the ZoneClass."
             return condition_false(Reason.INVALID_IDENTITY_REF, message)
         accepted = evaluate_acceptance(key, self.get_identity(key))
         if not accepted.accepted:

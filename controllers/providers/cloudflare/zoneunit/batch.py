@@ -1,12 +1,8 @@
-"""Which changes go into which request.
+"""Batching and submission of record changes.
 
-Pure. A request never holds a part of one item's change; those of one name stay together, so that a CNAME can make room for addresses.
-
-Sends planned changes to the API, request by request, and tells for each plan what became of it.
-
-Owns what a refusal means for the requests around it: one that holds several items is sent again in parts until the refused one is
-alone, so that nobody else waits for it. Before records are created an intent is noted; a request whose outcome is unknown ends the
-submission, and the next look finds out.
+A RecordSet's change is never split, and changes to one name stay together so that replacing a CNAME is atomic. A
+rejected batch is bisected to isolate the invalid change. Intents are persisted before records are created, and
+submission stops at the first request with an unknown outcome.
 """
 
 from __future__ import annotations
@@ -34,7 +30,7 @@ from kube.objects import ObjectKey
 
 @dataclass(frozen=True, slots=True)
 class BatchRequest:
-    """Changes that are made together or not at all."""
+    """Plans that are applied in one atomic request."""
 
     plans: tuple[ItemPlan, ...]
 
@@ -44,14 +40,13 @@ class BatchRequest:
 
     @property
     def size(self) -> int:
-        """How many records it touches."""
         return sum(plan.change.size for plan in self.plans)
 
 
 def build_batches(
     plans: Iterable[ItemPlan], limit: int, *, isolated: Iterable[ItemPlan] = ()
 ) -> Iterator[BatchRequest]:
-    """Yield requests for plans that have a change of at most `limit` records each; those of `alone` come last, one by one."""
+    """Pack plans into batches of at most `limit` records. Each `isolated` plan gets its own batch at the end."""
     pending: list[ItemPlan] = []
     size = 0
     for group in group_by_name(plans):
@@ -68,7 +63,7 @@ def build_batches(
 
 
 def split_batch(request: BatchRequest) -> tuple[BatchRequest, ...]:
-    """Return a refused request in smaller ones, none when it is of one item alone; names stay together as long as possible."""
+    """Split a rejected batch, by name where possible. A batch with a single plan yields no parts."""
     groups = [tuple(group) for group in group_by_name(request.plans)]
     if len(groups) > 1:
         middle = len(groups) // 2
@@ -83,7 +78,7 @@ def _merge_groups(groups: Iterable[Sequence[ItemPlan]]) -> BatchRequest:
 
 
 def _split_to_fit(group: Sequence[ItemPlan], limit: int) -> Iterator[list[ItemPlan]]:
-    """Yield a name's plans together when they fit in one request, else each by itself, deletions first."""
+    """Yield the plans together if they fit in one batch, otherwise one by one with deletions first."""
     if sum(plan.change.size for plan in group) <= limit:
         yield list(group)
     else:
@@ -91,7 +86,7 @@ def _split_to_fit(group: Sequence[ItemPlan], limit: int) -> Iterator[list[ItemPl
 
 
 def group_by_name(plans: Iterable[ItemPlan]) -> Iterator[list[ItemPlan]]:
-    """Yield the plans of each name, deletions first."""
+    """Group plans by record name, with deletions first in each group."""
     ordered = sorted(plans, key=lambda plan: (plan.item.name, *_sort_key(plan)))
     yield from (list(group) for _, group in groupby(ordered, key=lambda plan: plan.item.name))
 
@@ -101,12 +96,12 @@ def _sort_key(plan: ItemPlan) -> tuple[bool, str, str]:
 
 
 SUBMITTED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "The change is made; it is confirmed at the next look."
+    Reason.PROVIDER_CHANGE_PENDING, "Cloudflare accepted the change; waiting to verify it."
 )
 RECORD_MISSING: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "A record was gone when it was to be changed; it is looked for again."
+    Reason.PROVIDER_CHANGE_PENDING, "A record was deleted at Cloudflare before it could be changed; retrying."
 )
-DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, "The change waits for others that come first.")
+DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for earlier changes to be applied.")
 
 QUOTA_CODE: Final = 81045
 
@@ -115,7 +110,7 @@ SaveIntents = Callable[[Intents], Awaitable[None]]
 
 @dataclass(frozen=True, slots=True)
 class ChangeResult:
-    """What became of one plan; `ids` are the item's records after it, None where that is not known."""
+    """The outcome of one plan. `ids` holds the resulting record IDs, or None if they are unknown."""
 
     condition: ConditionResult
     applied: bool = False
@@ -125,7 +120,7 @@ class ChangeResult:
 
 @dataclass(slots=True)
 class BatchSubmitter:
-    """Runs requests for one zone. `at` is when the zone was observed, by the clock of the API; `intents` are kept up to date."""
+    """A sender of batches for one zone. `listed_at` is the server time at which its records were listed."""
 
     client: CloudflareClient
     zone_id: str
@@ -135,12 +130,12 @@ class BatchSubmitter:
     outcomes: dict[ObjectKey, ChangeResult] = field(default_factory=dict)
     failure: CloudflareError | None = None
     quota_result: ChangeResult | None = None
-    """Set once the zone has been found to hold as many records as its plan allows."""
+    """Set once Cloudflare reports that the zone's record quota is exceeded."""
     min_rejected_growth: int = 0
-    """How many more records a full zone has no room for."""
+    """The smallest number of additional records known to exceed the quota."""
 
     async def run(self, requests: Iterable[BatchRequest]) -> None:
-        """Send requests until one fails in a way that concerns all. Raises KubeError from `note`."""
+        """Send batches, deferring the rest after a zone-wide failure. `save_intents` may raise KubeError."""
         pending = list(requests)
         while pending:
             request = pending.pop(0)
@@ -150,7 +145,7 @@ class BatchSubmitter:
                 pending = [*await self._send(within_quota), *pending]
 
     def _drop_over_quota(self, request: BatchRequest) -> BatchRequest:
-        """Return a request without what the zone is known to have no room for, which is settled: what is smaller may have."""
+        """Fail the plans that are known to exceed the quota and return the others."""
         if self.quota_result is None:
             return request
         over_quota = {
@@ -166,7 +161,7 @@ class BatchSubmitter:
         return BatchRequest(tuple(each for each in request.plans if each.item.key not in over_quota))
 
     async def _send(self, request: BatchRequest) -> tuple[BatchRequest, ...]:
-        """Send one request; returns what to send in its place."""
+        """Send a batch and return the smaller batches to retry if it is rejected."""
         previous = self.intents
         new_intents = self._add_intents(request)
         if new_intents is not previous:
@@ -205,7 +200,7 @@ class BatchSubmitter:
         return intents
 
     def _record_success(self, request: BatchRequest, posted: Iterable[CloudflareRecord]) -> None:
-        """Note the records of a successful request. Raises BadAnswerError when it is not told which they are."""
+        """Store the new record IDs. Raises InvalidResponseError if they do not match the request."""
         new: dict[tuple[str, str], list[str]] = {}
         for record in posted:
             new.setdefault((record.name, record.type), []).append(record.id)
@@ -213,7 +208,7 @@ class BatchSubmitter:
         for plan in request.plans:
             created = new.get((plan.item.name, plan.item.source.type.value), []) if plan.to_create else []
             if len(created) != len(plan.to_create) or set(created) & set(plan.owned_ids):
-                raise InvalidResponseError("Cloudflare API did not name the records of a batch")
+                raise InvalidResponseError("Cloudflare API did not return the records that the batch created")
             record_ids[plan.item.key] = tuple(sorted([*plan.remaining_ids, *plan.unlisted_ids, *created]))
         for plan in request.plans:
             self.outcomes[plan.item.key] = ChangeResult(SUBMITTED, applied=True, ids=record_ids[plan.item.key])
@@ -224,13 +219,13 @@ class BatchSubmitter:
         if isinstance(error, ThrottledError):
             condition = condition_false(
                 Reason.PROVIDER_CHANGE_DEFERRED,
-                "The account's requests are spread over time; it is this one's turn later.",
+                "The change is delayed by the Cloudflare account's rate limit.",
             )
         elif error.outcome_known:
             condition = condition_false(error.reason, f"{error.message}.")
         else:
             condition = condition_unknown(
-                Reason.PROVIDER_UNAVAILABLE, f"It is not known whether the change was made: {error.message}."
+                Reason.PROVIDER_UNAVAILABLE, f"The outcome of the change is unknown: {error.message}."
             )
         self._set_outcome(request, ChangeResult(condition))
 

@@ -1,13 +1,7 @@
-"""The end of a zone: what its deleting ledger still asks for, then the zone itself where the class says so.
+"""The Cloudflare provider's ZoneUnit controller.
 
-Owns the order: records whose deletion was asked for, then the zone, which is deleted with no item left in the ledger only. What is
-deleted is named by an identifier from the ledger's status or its adoption; a zone that was created without its identifier being told is
-first recognised by its note and put on record.
-
-The ZoneUnit controller: gathers one zone, brings it and its records to what the ledger says, and writes what became of it.
-
-Owns the order of things within one look at a zone and the waiting times between two looks. Before anything is created the provider's
-finalizer stands on every part. Whatever cannot be known is told as unknown and changes nothing.
+Finalizers are added before anything is created. Finalization deletes the requested records first, then the zone
+if the deletion policy requires it and no RecordSets remain.
 """
 
 from __future__ import annotations
@@ -86,16 +80,16 @@ from kube.ratelimit import Backoff
 
 ZONE_DELETING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone is being deleted at Cloudflare.")
 IDENTITY_NOT_READY: Final = condition_false(
-    Reason.PROVIDER_IDENTITY_NOT_READY, "What is left at Cloudflare cannot be deleted without a working identity."
+    Reason.PROVIDER_IDENTITY_NOT_READY, "Cloudflare resources cannot be deleted until the CloudflareIdentity is ready."
 )
 RECORD_SETS_REMAIN: Final = condition_false(
-    Reason.PROVIDER_CONFLICT, "The zone is not deleted at Cloudflare while its ledger holds RecordSets."
+    Reason.PROVIDER_CONFLICT, "The Cloudflare zone cannot be deleted while it has RecordSets. Delete them first."
 )
 
 
 @dataclass(slots=True)
 class FinalizeResult:
-    """What came of the look; `done` when nothing is left to do."""
+    """The result of a finalization attempt. `done` means that the finalizer can be removed."""
 
     programmed: ConditionResult = ZONE_DELETING
     done: bool = False
@@ -107,7 +101,7 @@ class FinalizeResult:
 
 
 def last_deletion_policy(status: ZoneUnitStatus) -> DeletionPolicy:
-    """Return the policy that the class had when it could last be followed; a zone is kept when there is none."""
+    """Return the deletion policy saved when the ZoneClass was last accepted, or Retain."""
     provider = status.zone.provider if status.zone is not None else None
     policy = (provider.state or {}).get("zoneDeletionPolicy") if provider is not None else None
     return DeletionPolicy.DELETE if policy == DeletionPolicy.DELETE else DeletionPolicy.RETAIN
@@ -115,7 +109,7 @@ def last_deletion_policy(status: ZoneUnitStatus) -> DeletionPolicy:
 
 @dataclass(slots=True)
 class ZoneFinalizer:
-    """One look at a deleting ledger."""
+    """One attempt to clean up the Cloudflare resources of a terminating ZoneUnit."""
 
     view: CloudflareView
     main: ZoneUnit
@@ -127,12 +121,12 @@ class ZoneFinalizer:
     now: float
     owners: ZoneOwners
     parameters: Parameters | None = None
-    """Those of the class, where it can be followed."""
+    """The ZoneClass parameters, or None if the class is not accepted."""
 
     async def run(
         self, items: Sequence[DesiredRecordSet], statuses: Sequence[ZoneUnitStatus], status: ZoneUnitStatus
     ) -> FinalizeResult:
-        """Do what is left to do. Raises KubeError from `note`; what the API says is in the step."""
+        """Run the remaining cleanup. Cloudflare errors are returned in the result; KubeError is raised."""
         result = FinalizeResult(intents=parse_intents(status.provider.state if status.provider is not None else None))
         try:
             zone_id = managed_zone_id(status)
@@ -160,7 +154,7 @@ class ZoneFinalizer:
         return result
 
     def _is_in_other_account(self, status: ZoneUnitStatus) -> bool:
-        """Say whether the token is for another account than the zone was seen in: not found there would say nothing."""
+        """Return whether the token belongs to another account, where a 404 would not prove that the zone is gone."""
         account = self.view.account
         return account is not None and recorded_account_id(status) not in (None, account.id)
 
@@ -171,7 +165,7 @@ class ZoneFinalizer:
         statuses: Sequence[ZoneUnitStatus],
         result: FinalizeResult,
     ) -> bool:
-        """Delete the records of items whose deletion was asked for; say whether none is left."""
+        """Delete the records of terminating RecordSets and return whether all are gone."""
         record_ids = {entry.key: recorded_ids(entry) for status in statuses for entry in status.record_sets}
         pending_deletion = [
             item
@@ -226,7 +220,7 @@ class ZoneFinalizer:
         if remote_zone is not None:
             mismatch = check_zone_match(remote_zone, self.main.spec.zone.domain_name, account.id)
             if not managed and (mismatch is not None or remote_zone.status == MOVED):
-                result.done = True  # its adoption was refused, so it has never been ours
+                result.done = True  # adoption failed, so the zone was never managed
                 return
             if mismatch is not None:
                 result.programmed = condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, mismatch)
@@ -242,7 +236,7 @@ class ZoneFinalizer:
         result.done = True
 
     async def _recover_created_zone(self, account: Account, result: FinalizeResult) -> None:
-        """Put a zone on record that a noted request has created; it is deleted at the next look."""
+        """Save the ID of a zone whose create response was lost, so that the next reconcile deletes it."""
         listing = await account.client.list_zones_by_name(self.main.spec.zone.domain_name, account.id)
         matching = [
             each
@@ -274,13 +268,13 @@ class ZoneFinalizer:
 
 
 CLASS_NOT_ACCEPTED: Final = condition_unknown(
-    Reason.RECONCILING, "Nothing is changed at Cloudflare until the ZoneClass can be followed."
+    Reason.RECONCILING, "Changes to Cloudflare are paused until the ZoneClass is accepted."
 )
 MIN_REQUEUE_S: Final = 0.05
 
 
 class ZoneUnitReconciler:
-    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+    """Reconciler for all ZoneUnit parts of a zone, keyed by the Zone."""
 
     def __init__(
         self,
@@ -304,12 +298,12 @@ class ZoneUnitReconciler:
         self._backoff = Backoff(intervals.retry_s, intervals.retry_s, intervals.max_retry_s)
 
     def forget_unit(self, part: ObjectKey) -> None:
-        """Note that a part of a ledger has gone."""
+        """Drop the cached state of a deleted ZoneUnit."""
         self._reporter.forget_unit(part)
         self._owners.forget(part)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Look at one zone, unless the last look was a moment ago and nothing has changed since."""
+        """Reconcile a zone if its inputs changed or its requeue time has passed."""
         view = gather(self._context, self._informers, self._accounts, key)
         phase = determine_phase(view, self._config.binding)
         if phase is ZoneUnitPhase.IGNORE:
@@ -350,7 +344,7 @@ class ZoneUnitReconciler:
             await self._report_blocked(view, items, ZoneResult(ACCEPTED, not_ready))
             return self._config.intervals.resync_s
         if view.account is None:
-            return self._config.intervals.resync_s  # its token is about to be checked, which is told of
+            return self._config.intervals.resync_s  # the pending token check will enqueue the zone
         await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         return await self._sync_zone_and_records(view, main, cache, items, evaluation.parameters, view.account)
 
@@ -363,7 +357,7 @@ class ZoneUnitReconciler:
         parameters: Parameters,
         account: Account,
     ) -> float:
-        """Look at the zone, then at its records; returns when to look again."""
+        """Sync the zone, then its records, and return the requeue delay in seconds."""
         status = self._reporter.get_status(main)
         zone_id = managed_zone_id(status)
         intents = parse_intents(status.provider.state if status.provider is not None else None)
@@ -374,7 +368,7 @@ class ZoneUnitReconciler:
         recorded_account = recorded_account_id(status)
         zone = await ensure_zone(account, main.spec.zone, zone_id, parameters, intents, save_intents, recorded_account)
         if isinstance(zone.failure, RateLimitedError):
-            return zone.failure.retry_after_s  # nothing was asked, so nothing is told
+            return zone.failure.retry_after_s  # no request was sent, so the status stays unchanged
         if zone.remote_zone is not None and not self._owners.acquire(main, zone.remote_zone.id):
             zone = ZoneSyncResult(OWNED_BY_ANOTHER_ZONE, zone.intents, missing=True)
         if zone.adopted and zone.remote_zone is not None:
@@ -386,7 +380,7 @@ class ZoneUnitReconciler:
             await self._report_blocked(view, items, zone_result, no_records=no_records, zone_missing=zone.missing)
             return self._requeue_s(view, cache, zone.failure, self._config.intervals.rejection_retry_s)
         if zone.created or zone.adopted:
-            # The identifier has to be on record before anything is done in the zone.
+            # Persist the zone ID before writing any records.
             await self._report_blocked(view, items, zone_result)
         syncer = RecordSetSyncer(
             account.client,
@@ -406,7 +400,7 @@ class ZoneUnitReconciler:
         return self._requeue_s(view, cache, result.failure, result.requeue_s)
 
     async def _finalize(self, view: CloudflareView, cache: ZoneCache) -> float | None:
-        """Bring a deleting ledger to its end; returns when to look again, None when it is let go."""
+        """Finalize the ZoneUnit. Return the requeue delay, or None once the finalizer is removed."""
         main = view.main
         if main is None:
             await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
@@ -456,7 +450,7 @@ class ZoneUnitReconciler:
         no_records: bool = False,
         zone_missing: bool = False,
     ) -> None:
-        """Report a zone whose records cannot be looked at; with `nothing_made` there are none of ours, so deletions are complete."""
+        """Write status when records cannot be synced. With `no_records`, requested deletions count as complete."""
         condition = _blocked_item_condition(zone.programmed)
         entries = {entry.key: entry for status in self._statuses(view) for entry in status.record_sets}
         results = [
@@ -478,7 +472,7 @@ class ZoneUnitReconciler:
     def _requeue_s(
         self, view: CloudflareView, cache: ZoneCache, failure: CloudflareError | None, requeue_s: float | None
     ) -> float:
-        """Return when to look again: after a failure later and later, else when something is expected, at last anyway."""
+        """Return a backoff delay after a failure, otherwise `requeue_s` capped at the resync period."""
         intervals = self._config.intervals
         if failure is not None:
             cache.failures += 1
@@ -510,10 +504,10 @@ def _build_zone_result(zone: ZoneSyncResult, parameters: Parameters, recorded_ac
 
 
 def _blocked_item_condition(zone: ConditionResult) -> ConditionResult:
-    """Return what an item is told when the zone itself is what keeps it from being looked at."""
+    """Return the Programmed condition of a RecordSet that is waiting for its zone."""
     if zone.accepted:
-        return condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone is there; its records come next.")
-    return ConditionResult(zone.status, zone.reason, "The zone cannot be worked on, see the Zone's conditions.")
+        return condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone exists; its records have not been synced yet.")
+    return ConditionResult(zone.status, zone.reason, "The zone is not ready. See the Zone's conditions.")
 
 
 def _identity_name(view: CloudflareView) -> ObjectKey | None:

@@ -1,7 +1,4 @@
-"""Events of the provider: what it did to records and zones.
-
-Owns their words. They hold names and identifiers of zones and records, nothing of the account or the API's answers.
-"""
+"""Kubernetes Events for Cloudflare changes. They never include account details or API responses."""
 
 from __future__ import annotations
 
@@ -24,13 +21,12 @@ RETAINED: Final = "ExternalResourceRetained"
 
 
 class ProviderEvents:
-    """Tells of changes at Cloudflare: records on their RecordSet, zones on their ledger."""
+    """An emitter of record Events on RecordSets and zone Events on ZoneUnits."""
 
     def __init__(self, recorder: EventRecorder) -> None:
         self._recorder = recorder
 
     def record_changes(self, zone: ObjectKey, plan: ItemPlan) -> None:
-        """Tell what a successful request did for one RecordSet."""
         for reason, count in _count_changes(plan.change).items():
             verb = {RECORD_CREATED: "created", RECORD_UPDATED: "updated", RECORD_DELETED: "deleted"}[reason]
             source = plan.item.source
@@ -40,22 +36,18 @@ class ProviderEvents:
             )
 
     def records_adopted(self, zone: ObjectKey, plan: ItemPlan) -> None:
-        """Tell that a RecordSet took over existing records."""
         source = plan.item.source
-        message = f"{len(plan.owned_ids)} {source.type} records of {plan.item.name} are managed from now on."
+        message = f"Adopted {len(plan.owned_ids)} {source.type} record(s) at {plan.item.name}."
         self._emit_record_set_event(zone, source.key, ADOPTED, message)
 
     def zone_adopted(self, main: ZoneUnit, zone_id: str) -> None:
-        """Tell that a Zone took over an existing zone."""
-        self._emit_zone_event(main, ADOPTED, f"Zone {zone_id} at Cloudflare is managed from now on.")
+        self._emit_zone_event(main, ADOPTED, f"Adopted Cloudflare zone {zone_id}.")
 
     def zone_deleted(self, main: ZoneUnit, zone_id: str) -> None:
-        """Tell that the zone at Cloudflare has gone with its Zone."""
-        self._emit_zone_event(main, ZONE_DELETED, f"Zone {zone_id} at Cloudflare is deleted.")
+        self._emit_zone_event(main, ZONE_DELETED, f"Deleted Cloudflare zone {zone_id}.")
 
     def zone_retained(self, main: ZoneUnit, zone_id: str) -> None:
-        """Tell that the zone at Cloudflare stays without its Zone."""
-        self._emit_zone_event(main, RETAINED, f"Zone {zone_id} stays at Cloudflare and is no longer managed.")
+        self._emit_zone_event(main, RETAINED, f"Retained Cloudflare zone {zone_id}; it is no longer managed.")
 
     def _emit_record_set_event(self, zone: ObjectKey, claim: ObjectKey, reason: str, message: str) -> None:
         regarding = ObjectReference(RECORD_SETS.api_version, RECORD_SETS.kind, claim.namespace, claim.name)

@@ -33,14 +33,14 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 Replan = Callable[[ItemPlan, tuple[str, ...]], ItemPlan]
-"""Returns the plan of an item that has further records, given by their identifiers."""
+"""Recomputes a plan with additional owned record IDs."""
 
 DesiredKeys = set[tuple[str, RecordType]]
 
 
 @dataclass(slots=True)
 class OwnershipRegistry:
-    """One look at one zone as one owner."""
+    """One owner's view of a zone's ownership records during one reconcile."""
 
     backend: Backend
     owner: OwnerID
@@ -48,7 +48,7 @@ class OwnershipRegistry:
     _view: ZoneOwnership | None = None
 
     async def evaluate(self, plans: Sequence[ItemPlan], observed: ObservedRecords, replan: Replan) -> list[ItemPlan]:
-        """Return the plans with our lost records taken back, those of others named, and deletions frozen where need be."""
+        """Update plans to recover owned records, report other owners and block unsafe deletions."""
         try:
             self._view = await read_ownership(self.backend, self.owner)
         except OwnershipError as error:
@@ -61,7 +61,7 @@ class OwnershipRegistry:
         return [self._block_reserved(plan) for plan in evaluated]
 
     async def publish(self, plans: Sequence[ItemPlan]) -> list[ItemPlan]:
-        """Have the claims of these plans stand in the zone; returns those that may go on as they are, and the others held."""
+        """Publish ownership entries and return the plans, blocking any whose entries could not be written."""
         view = self._view
         if view is None:
             return list(plans)
@@ -86,7 +86,7 @@ class OwnershipRegistry:
         return results
 
     async def check_zone_deletion(self) -> ConditionResult | None:
-        """Return why the zone has to stay for the sake of others, None when it need not."""
+        """Return a condition if ownership records block deleting the zone, otherwise None."""
         try:
             view = await read_ownership(self.backend, self.owner)
         except OwnershipError as error:
@@ -94,7 +94,7 @@ class OwnershipRegistry:
         return decision_condition(check_zone_deletion(view))
 
     def _block_reserved(self, plan: ItemPlan) -> ItemPlan:
-        """Return the plan, without what it writes or adopts where the zone tells who owns what."""
+        """Block a plan that writes or adopts a name reserved for ownership records."""
         writes = (plan.change or plan.adopted) and not plan.item.source.deletion_requested
         return (
             block_plan(plan, RESERVED_NAME) if writes and is_ownership_name(plan.item.name, self.backend.zone) else plan
@@ -120,7 +120,7 @@ class OwnershipRegistry:
 def create_registry(
     client: CloudflareClient, remote_zone: CloudflareZone, parameters: Parameters | None
 ) -> OwnershipRegistry | None:
-    """Return what asks a zone who owns its records, None where the class does not want it to tell."""
+    """Create a registry, or return None if the ZoneClass disables ownership tracking."""
     owner = parameters.ownership.owner if parameters is not None else None
     if owner is None:
         return None
@@ -143,12 +143,11 @@ def _diff_entries(plan: ItemPlan, policy: RecordSetPolicy) -> EntryDiff:
 
 
 def _desired_keys(plans: Iterable[ItemPlan]) -> DesiredKeys:
-    """Return the record sets that some item is to have."""
     return {(each.item.name, each.item.source.type) for each in plans if not each.item.source.deletion_requested}
 
 
 def _records_to_delete(plan: ItemPlan, observed: ObservedRecords) -> list[CloudflareRecord]:
-    """Return the records that a plan deletes, or has say something else."""
+    """Return the records that a plan deletes or overwrites with another value."""
     desired = {each.value for each in plan.item.desired.records} if plan.item.desired is not None else set()
     patched = observed.with_ids(each for each, _ in plan.change.patches)
     replaced = [each for each in patched if desired.isdisjoint(each.values)]
@@ -162,7 +161,7 @@ def _match_members(records: Iterable[CloudflareRecord], candidates: Iterable[Mem
 
 
 def _block_on_error(plan: ItemPlan, error: OwnershipError) -> ItemPlan:
-    """Return a plan that would change something, or end, with nothing done."""
+    """Block a plan if it would change records or complete a deletion."""
     if not plan.change and not plan.deleted:
         return plan
     return _block(plan, ownership_error_condition(error))

@@ -1,9 +1,7 @@
-"""A zone's records as they were found, in the two orders in which they are looked for. Pure.
+"""Planning of record changes from desired and observed state.
 
-What is to be done to the records of each item, decided from what it wants, what is known of it and what is there.
-
-Pure. A record is ours when its identifier stands in the item's status, when the item adopts it and it says what the item says, or when
-it is what we were noted to create. No other record is ever changed or deleted: one that stands in the way is a conflict.
+A record is owned if its ID is in the status, it is adopted, or it matches a saved creation intent. Other records
+are never modified; they cause a conflict instead.
 """
 
 from __future__ import annotations
@@ -26,7 +24,7 @@ from zonemodel.records import RecordType
 
 
 class ObservedRecords:
-    """All records of a zone as of `at`, by the clock of the API."""
+    """A zone's records indexed by ID and name. `listed_at` is Cloudflare's server time."""
 
     def __init__(self, records: Sequence[CloudflareRecord], listed_at: datetime) -> None:
         self.listed_at = listed_at
@@ -36,17 +34,15 @@ class ObservedRecords:
             self._by_name[record.name].append(record)
 
     def with_ids(self, ids: Iterable[str]) -> list[CloudflareRecord]:
-        """Return the records that have one of the identifiers."""
         return [self._by_id[record] for record in ids if record in self._by_id]
 
     def at_name(self, name: str) -> Sequence[CloudflareRecord]:
-        """Return the records of a name, of any type."""
         return self._by_name.get(name, ())
 
 
-NOT_ALLOWED: Final = "The Zone no longer allows it; the records at Cloudflare stay as they are."
+NOT_ALLOWED: Final = "The Zone no longer allows this RecordSet. Its Cloudflare records are left unchanged."
 DUPLICATE: Final = "Another RecordSet of the zone has the same name and type."
-OUTCOME_UNKNOWN: Final = "A request whose outcome is not known may still create records; they are waited for."
+OUTCOME_UNKNOWN: Final = "Waiting because an earlier request with an unknown outcome may still create records."
 ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
 ALL_TYPES: Final = frozenset(RecordType)
 
@@ -61,7 +57,7 @@ _DEFAULT_CONFLICTING_TYPES: Final = frozenset({RecordType.NS})
 
 @dataclass(frozen=True, slots=True)
 class RecordSetState:
-    """What the ledger says of an item: identifiers from its status, and a note of what was about to be created."""
+    """The record IDs and creation intent persisted for a RecordSet."""
 
     ids: tuple[str, ...] = ()
     intent: RecordIntent | None = None
@@ -69,10 +65,11 @@ class RecordSetState:
 
 @dataclass(frozen=True, slots=True)
 class ItemPlan:
-    """What is to be done for one item.
+    """The plan for one RecordSet.
 
-    `own` are the identifiers of the records that are ours and there. With a `verdict` nothing is done, and it says why; without one and
-    without a change the records are what they should be. `gone`: a deletion is complete. `sure`: no further record can turn up.
+    `condition` explains why the plan is blocked. With no condition and no change, the records are in sync.
+    `deleted` means that deletion is complete. `outcome_known` is false while an earlier request may still create
+    records.
     """
 
     item: DesiredRecordSet
@@ -84,19 +81,19 @@ class ItemPlan:
     adopted: bool = False
     outcome_known: bool = True
     foreign_ids: tuple[str, ...] = ()
-    """Identifiers of the records of its name and type that are not ours, where they are what stands in the way."""
+    """IDs of conflicting unowned records with the same name and type."""
     unlisted_ids: tuple[str, ...] = ()
-    """Identifiers of records that were ours and were not listed: gone, unless they turn up again."""
+    """IDs of owned records that the listing omitted, kept in case they reappear."""
 
     @property
     def remaining_ids(self) -> tuple[str, ...]:
-        """Identifiers of the records that are still there after the change, without those that it creates."""
+        """IDs of the owned records that the change does not delete."""
         deleted = set(self.change.deletes)
         return tuple(each for each in self.owned_ids if each not in deleted)
 
 
 def plan_item(item: DesiredRecordSet, state: RecordSetState, observed: ObservedRecords, grace: timedelta) -> ItemPlan:
-    """Return the plan for one item; `grace` is how long a request of unknown outcome may still take effect."""
+    """Plan one RecordSet. `grace` is how long a request with an unknown outcome may still take effect."""
     outcome_known = state.intent is None or observed.listed_at - state.intent.last_attempt > grace
     if item.source.deletion_requested:
         return _plan_deletion(item, state, observed, outcome_known)
@@ -139,7 +136,7 @@ def plan_item(item: DesiredRecordSet, state: RecordSetState, observed: ObservedR
 
 
 def reject_type_conflicts(plans: Sequence[ItemPlan], observed: ObservedRecords) -> list[ItemPlan]:
-    """Return the plans with those made conflicts whose records could not stand beside others that stay at their name."""
+    """Block plans whose records cannot coexist with other types remaining at the same name."""
     results = list(plans)
     while True:
         pending_deletion = {each for plan in results for each in plan.change.deletes}
@@ -150,13 +147,13 @@ def reject_type_conflicts(plans: Sequence[ItemPlan], observed: ObservedRecords) 
 
 
 def block_plan(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:
-    """Return a plan that changes nothing and takes nothing over, and says why."""
-    owned_ids = () if plan.adopted else plan.owned_ids  # what was not taken over is the other one's, or nobody's
+    """Cancel a plan's change and adoption, giving `condition` as the reason."""
+    owned_ids = () if plan.adopted else plan.owned_ids  # a cancelled adoption owns nothing
     return replace(plan, owned_ids=owned_ids, change=Change(), to_create=(), condition=condition, adopted=False)
 
 
 def reject_duplicates(plans: Sequence[ItemPlan]) -> list[ItemPlan]:
-    """Return the plans with all but the first of each name and type made conflicts, unless they only delete."""
+    """Block all but the first plan for each name and type. Deletions are exempt."""
     seen: set[tuple[str, RecordType]] = set()
     results = []
     for plan in plans:
@@ -183,7 +180,7 @@ def _check_type_conflict(plan: ItemPlan, pending_deletion: set[str], observed: O
     )
     if not blocking:
         return plan
-    description = f"{plan.item.source.type} {plan.item.name} cannot stand beside the {', '.join(blocking)} records"
+    description = f"{plan.item.source.type} {plan.item.name} cannot coexist with the {', '.join(blocking)} records"
     condition = condition_false(Reason.PROVIDER_CONFLICT, f"{description} that Cloudflare has at that name.")
     return replace(plan, change=Change(), to_create=(), condition=condition)
 
@@ -193,7 +190,7 @@ def _plan_deletion(
 ) -> ItemPlan:
     owned = _owned_records(item, state, observed)
     if not owned and item.adopted_ids and not state.ids and item.desired is not None:
-        # Only what an adoption would take over: records whose adoption was refused have never been ours.
+        # Delete these records only if adopting them would succeed.
         owned = observed.with_ids(_plan_adoption(item, item.desired, observed).owned_ids)
     if owned:
         ids = tuple(sorted(each.id for each in owned))
@@ -206,7 +203,7 @@ def _plan_deletion(
 
 
 def _plan_adoption(item: DesiredRecordSet, desired: DesiredRecords, observed: ObservedRecords) -> ItemPlan:
-    """Adopt the complete set of a name and type when it says what the item says; nothing is changed for it."""
+    """Adopt the listed records if they are the complete record set and match the spec."""
     existing = observed.with_ids(item.adopted_ids)
     if len(existing) < len(item.adopted_ids):
         missing = sorted(set(item.adopted_ids) - {each.id for each in existing})
@@ -217,14 +214,14 @@ def _plan_adoption(item: DesiredRecordSet, desired: DesiredRecords, observed: Ob
     extra = [each for each in _records_for_item(item, observed) if each.id not in item.adopted_ids]
     change, _ = _diff_records(desired, existing)
     if extra or change:
-        reason = f"{len(extra)} more record(s) of the name and type exist" if extra else "they say something else"
-        message = f"The records of spec.adoption.recordIDs are not what the RecordSet says: {reason}."
+        reason = f"{len(extra)} more record(s) with this name and type exist" if extra else "values or settings differ"
+        message = f"The records in spec.adoption.recordIDs do not match the RecordSet: {reason}."
         return ItemPlan(item, condition=condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
     return ItemPlan(item, tuple(sorted(item.adopted_ids)), adopted=True)
 
 
 def _owned_records(item: DesiredRecordSet, state: RecordSetState, observed: ObservedRecords) -> list[CloudflareRecord]:
-    """Return the records that are ours, by identifier."""
+    """Return the owned records, sorted by ID."""
     owned = {each.id: each for each in observed.with_ids(state.ids)}
     if state.intent is not None:
         others = [each for each in _records_for_item(item, observed) if each.id not in owned]
@@ -246,10 +243,9 @@ def _records_for_item(item: DesiredRecordSet, observed: ObservedRecords) -> list
 def _diff_records(
     desired: DesiredRecords, owned: Sequence[CloudflareRecord]
 ) -> tuple[Change, tuple[DesiredRecord, ...]]:
-    """Return what turns our records into the wanted ones, and which are created.
+    """Return the change from owned to desired records, and the records that it creates.
 
-    Records that say what is wanted keep it; of the others as many as possible are patched, so that a CNAME always stays the same record.
-    A record whose type somebody changed is replaced, since a deletion makes room for what comes after it.
+    Records are patched where possible, so a CNAME keeps its ID. A record whose type has drifted is replaced.
     """
     usable = [each for each in owned if each.type == desired.type]
     deletes = [each.id for each in owned if each.type != desired.type]
@@ -275,7 +271,7 @@ def _diff_records(
 def _best_match(
     desired: DesiredRecords, desired_record: DesiredRecord, usable: Iterable[CloudflareRecord]
 ) -> CloudflareRecord | None:
-    """Return the record that says what is wanted, one that needs no patch first."""
+    """Find a record with the desired value, preferring one that needs no patch."""
     matches = [each for each in usable if desired_record.value in each.values]
     return min(
         matches,

@@ -1,7 +1,4 @@
-"""One look at the records of a zone: observe, plan, submit, and the result of each item.
-
-Owns that order, and what is remembered of refused changes. A listing that is not whole ends it before anything is planned.
-"""
+"""Synchronization of a zone's records: list, plan, submit and report. An incomplete listing aborts the sync."""
 
 from __future__ import annotations
 
@@ -50,36 +47,35 @@ from controllers.runtime.metrics import DRIFT_REPAIRS
 from kube.objects import ObjectKey
 
 MAX_CHANGES_PER_REQUEST: Final = 200
-"""Changes that are put together in one request, so that its note in the ledger stays small; one item alone may have more."""
+"""Keeps the persisted intents small. A single RecordSet may exceed this limit."""
 
 MAX_BACKOFF_FACTOR: Final = 12
-"""How many times as long as at first a refused change waits in the end: what is wrong once is mostly wrong for good, and is sent alone."""
+"""Cap on the retry delay of a rejected change, as a multiple of the initial delay."""
 
 MAX_LOOKUPS_PER_SYNC: Final = 50
-"""Records that are not listed and asked for one by one, so that many of them hold up neither the others nor the account."""
+"""Cap on lookups of unlisted records by ID, so that they do not exhaust the rate limit."""
 
 DELETED: Final = ItemResult(condition_false(Reason.PROVIDER_CHANGE_PENDING, "Deleted."), deleted=True)
 CHANGE_NOT_VISIBLE: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "The change was made and Cloudflare shows something else; it is made again later."
+    Reason.PROVIDER_CHANGE_PENDING,
+    "Cloudflare accepted the change but still returns different records; retrying later.",
 )
 
 
 STILL_LISTED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Cloudflare lists a record that it does not find; the change is tried again later."
+    Reason.PROVIDER_CHANGE_PENDING,
+    "Cloudflare lists a record but returns not found when it is changed; retrying later.",
 )
 
 
 LOOKUP_DEFERRED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_DEFERRED, "Cloudflare does not list its records and is asked for them in turn."
+    Reason.PROVIDER_CHANGE_DEFERRED, "The records are no longer listed by Cloudflare; waiting to verify their deletion."
 )
 
 
 @dataclass(slots=True)
 class RecordSetSyncResult:
-    """What came of the look; `unlisted` when the zone's records were not seen.
-
-    `next_s` is when to look again; None as long as nothing is expected to change.
-    """
+    """The result of a sync. `requeue_s` is None if no work is pending."""
 
     results: dict[ObjectKey, ItemResult] = field(default_factory=dict)
     intents: Intents = field(default_factory=Intents)
@@ -89,13 +85,12 @@ class RecordSetSyncResult:
 
     @property
     def has_pending_deletions(self) -> bool:
-        """Whether a deletion is not complete yet."""
         return any(not result.deleted for result in self.results.values())
 
 
 @dataclass(slots=True)
 class RecordSetSyncer:
-    """Looks at the records of one zone; `now` is the clock that refusals are remembered by."""
+    """One sync of a zone's records. `now` is the monotonic time used for retry backoff."""
 
     client: CloudflareClient
     zone: ObjectKey
@@ -110,13 +105,13 @@ class RecordSetSyncer:
     async def sync(
         self, items: Sequence[DesiredRecordSet], entries: Sequence[ZoneUnitStatus], intents: Intents
     ) -> RecordSetSyncResult:
-        """Look at some items, which are all of the zone or all that are to be deleted. Raises KubeError from `note`."""
+        """Sync either all RecordSets or all terminating ones. `save_intents` may raise KubeError."""
         statuses = {entry.key: entry for status in entries for entry in status.record_sets}
         try:
             listing = await self.client.list_records(self.remote_zone.id)
             unlisted, deferred = await self._fetch_unlisted(items, statuses, listing)
         except CloudflareError as error:
-            condition = condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"The records are not known: {error.message}.")
+            condition = condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"Failed to list records: {error.message}.")
             if error.outcome_known:
                 condition = condition_false(error.reason, f"{error.message}.")
             return RecordSetSyncResult(
@@ -131,10 +126,10 @@ class RecordSetSyncer:
     async def _fetch_unlisted(
         self, items: Iterable[DesiredRecordSet], statuses: dict[ObjectKey, UnitRecordSetStatus], listing: RecordListing
     ) -> tuple[list[CloudflareRecord], set[ObjectKey]]:
-        """Return the records of leaving items that are there though the listing, which others may change between two pages, has them not.
+        """Fetch by ID the records of terminating RecordSets that the listing omitted.
 
-        What is called gone is forgotten: it is asked for by its identifier before. The items that it is not the turn of are returned,
-        too. Raises CloudflareError.
+        Concurrent edits can hide a record between pages, and it would leak once its ID is dropped. Returns the
+        records found and the RecordSets deferred by the lookup limit. Raises CloudflareError.
         """
         listed = {each.id for each in listing.records}
         unlisted: list[CloudflareRecord] = []
@@ -242,7 +237,7 @@ class RecordSetSyncer:
 
 
 def _was_programmed(plan: ItemPlan, entry: UnitRecordSetStatus | None) -> bool:
-    """Say whether an item that is to stay was as it should be before: what differs now is somebody else's doing."""
+    """Return whether this generation was already Programmed, in which case a difference is drift."""
     source = plan.item.source
     if entry is None or source.deletion_requested or entry.observed_generation != source.observed_generation:
         return False
@@ -251,17 +246,17 @@ def _was_programmed(plan: ItemPlan, entry: UnitRecordSetStatus | None) -> bool:
 
 
 def recorded_ids(entry: UnitRecordSetStatus | None) -> tuple[str, ...]:
-    """Return the identifiers that an item's status holds."""
+    """Return the record IDs in a RecordSet's status."""
     data = entry.provider.data if entry is not None and entry.provider is not None else None
     ids = (data or {}).get("recordIDs")
     return tuple(each for each in ids if is_valid_id(each)) if isinstance(ids, list) else ()
 
 
 def _enforce_batch_limit(plan: ItemPlan, limit: int) -> ItemPlan:
-    """Return the plan, refused when it could only be made in halves."""
+    """Block a plan that does not fit in one batch."""
     if plan.change.size <= limit:
         return plan
-    message = f"The record set changes {plan.change.size} records at once; a batch of the zone's plan holds {limit}."
+    message = f"The change affects {plan.change.size} records, but the zone's Cloudflare plan allows {limit} per batch."
     return replace(
         plan, change=Change(), to_create=(), condition=condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
     )
@@ -272,7 +267,7 @@ def _build_result(plan: ItemPlan, outcome: ChangeResult | None, recorded: tuple[
         return DELETED
     ids = outcome.ids if outcome is not None else None
     if ids is None:
-        # Identifiers that a listing does not show yet are kept; those that were recognised are added.
+        # Keep IDs that are not listed yet, and add recovered ones.
         ids = (
             plan.owned_ids
             if plan.condition is None and not plan.change
@@ -290,7 +285,7 @@ def _build_result(plan: ItemPlan, outcome: ChangeResult | None, recorded: tuple[
 
 
 def _resolved_intents(plans: Iterable[ItemPlan], intents: Intents) -> set[ObjectKey]:
-    """Return the RecordSets whose notes have served: all is there, or all is gone, and nothing further can turn up."""
+    """Return the RecordSets whose creation intents are no longer needed."""
     keys = {plan.item.key: plan for plan in plans}
     return {
         key

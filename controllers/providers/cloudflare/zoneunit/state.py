@@ -1,20 +1,7 @@
-"""What an item of the ledger wants at Cloudflare: its records in the form that the API takes.
+"""Desired records, creation intents and cached state of a Cloudflare zone.
 
-Pure. Owns the conversion, with its cache, and the comparison of what is wanted with what is there. Settings that an item does not
-declare are not compared and not sent: they belong to whoever made them.
-
-What was about to be created when a request was sent, kept in the ledger until it is known what became of it.
-
-Pure. Owns the form of these notes in part 0's private state, and the judgement which records and zones are the ones that were noted:
-they were created since, they are what was asked for, and they were not there before. Without a note nothing is ever recognised.
-
-Everything that the controllers of the provider look at, read from their caches at one moment.
-
-Owns gathering and the indexes that it needs. Decides nothing.
-
-What is remembered of a zone between two looks at it.
-
-Losing it costs requests and patience, never correctness: everything here can be found out again.
+An intent is saved in the main ZoneUnit's provider state before each create request. If the response is lost, the
+intent identifies the new zone or records by content and creation time.
 """
 
 from __future__ import annotations
@@ -64,7 +51,7 @@ _FINGERPRINT_DIGITS: Final = 16
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecord:
-    """One record: its value as octets, and the fields that carry it."""
+    """A record's comparison value and API fields."""
 
     value: bytes
     fields: RecordFields
@@ -72,7 +59,7 @@ class DesiredRecord:
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecords:
-    """All records of one item. `ttl_s` is 1 for the automatic one; `comment` and `tags` are None where nothing is declared."""
+    """The records of a RecordSet. `ttl_s` is 1 for an automatic TTL. `comment` and `tags` are None if unmanaged."""
 
     name: Fqdn
     type: RecordType
@@ -83,7 +70,7 @@ class DesiredRecords:
     tags: tuple[str, ...] | None
 
     def body(self, record: DesiredRecord) -> RecordFields:
-        """Return one record's fields as the API takes them."""
+        """Build the API request body for a record."""
         body: RecordFields = {"type": self.type.value, "name": self.name, "ttl": self.ttl_s, **record.fields}
         if self.type in PROXIABLE_TYPES:
             body["proxied"] = self.proxied
@@ -94,7 +81,7 @@ class DesiredRecords:
         return body
 
     def matches_settings(self, record: CloudflareRecord) -> bool:
-        """Say whether a record has the name, type and settings that all records here have."""
+        """Return whether a record has the desired name, type and settings."""
         return (
             (record.name, record.type, record.ttl_s, record.proxied) == (self.name, self.type, self.ttl_s, self.proxied)
             and self.comment in (None, record.comment)
@@ -102,13 +89,13 @@ class DesiredRecords:
         )
 
     def fingerprint(self, record: DesiredRecord) -> str:
-        """Return what a record that was just created from `wanted` can be told by."""
+        """Return the fingerprint that the record will have once created."""
         return fingerprint(record.value, self.ttl_s, self.proxied, self.comment or "", self.tags or ())
 
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecordSet:
-    """One item of the ledger: what it wants, or the fault that keeps it from wanting anything; what it adopts."""
+    """A ZoneUnit item with either its desired records or a validation error."""
 
     source: UnitRecordSet
     key: ObjectKey
@@ -122,7 +109,7 @@ DesiredRecordSets = tuple[DesiredRecordSet, ...]
 
 
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
-    """Return an item of the ledger with what it wants."""
+    """Validate a ZoneUnit item and convert it to Cloudflare records."""
     name = owner_fqdn(OwnerName(source.name), domain)
     adoption_ids = parse_adopted_ids(source)
     options = parse_payload(Options, source.options, "options")
@@ -155,13 +142,13 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
 
 
 def fingerprint(value: bytes, ttl_s: int, proxied: bool, comment: str, tags: Iterable[str]) -> str:
-    """Return a short text that is equal for records that say the same with the same settings."""
+    """Hash a record's value and settings."""
     content = "\0".join((value.hex(), str(ttl_s), str(proxied), comment, *tags))
     return hashlib.sha256(content.encode()).hexdigest()[:_FINGERPRINT_DIGITS]
 
 
 def record_fingerprints(record: CloudflareRecord) -> tuple[str, ...]:
-    """Return what a record can be told by, one text for each value that it may stand for."""
+    """Return a fingerprint for each possible interpretation of the record's content."""
     return tuple(
         fingerprint(value, record.ttl_s, record.proxied, record.comment, record.tags) for value in record.values
     )
@@ -172,14 +159,14 @@ MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
 
 @dataclass(frozen=True, slots=True)
 class RecordIntent:
-    """Records that a RecordSet was about to have created since `since`, by their fingerprints; `last` is the last request's time."""
+    """Fingerprints of records being created, with the times of the first and latest attempts."""
 
     since: datetime
     last_attempt: datetime
     records: tuple[str, ...]
 
     def match_records(self, records: Iterable[CloudflareRecord]) -> tuple[CloudflareRecord, ...]:
-        """Return those of the records that are the noted ones."""
+        """Return the records that match a fingerprint and were created since the first attempt."""
         remaining = Counter(self.records)
         matched = []
         for record in records:
@@ -192,17 +179,16 @@ class RecordIntent:
 
 @dataclass(frozen=True, slots=True)
 class Intents:
-    """All notes of one ledger; `zone_since` is set while a zone may have been created."""
+    """The creation intents of a ZoneUnit. `zone_since` is set while zone creation is unconfirmed."""
 
     zone_since: datetime | None = None
     records: Mapping[ObjectKey, RecordIntent] = field(default_factory=dict)
 
     def with_zone(self, since: datetime | None) -> Intents:
-        """Return the notes with the zone's own replaced."""
         return replace(self, zone_since=since)
 
     def with_records(self, key: ObjectKey, since: datetime, records: Iterable[str]) -> Intents:
-        """Return the notes with one more; of one that is there already the beginning and the records stay noted."""
+        """Return a copy with an added intent, merged with any existing one for the RecordSet."""
         previous = self.records.get(key)
         intent = RecordIntent(since, since, tuple(records))
         if previous is not None:
@@ -211,19 +197,18 @@ class Intents:
         return replace(self, records={**self.records, key: intent})
 
     def without(self, keys: Iterable[ObjectKey]) -> Intents:
-        """Return the notes without those of some RecordSets."""
         dropped = set(keys)
         return replace(self, records={key: each for key, each in self.records.items() if key not in dropped})
 
     def matches_zone(self, zone: CloudflareZone) -> bool:
-        """Say whether a zone is the one that was noted."""
+        """Return whether the unconfirmed create request could have produced this zone."""
         since = self.zone_since
         if since is None or zone.type != FULL_ZONE_TYPE:
             return False
         return zone.created is not None and zone.created >= since - MAX_CLOCK_SKEW
 
     def dump(self) -> dict[str, Any]:
-        """Return the private state of the ledger."""
+        """Serialize the intents as provider state."""
         state: dict[str, Any] = {}
         if self.zone_since is not None:
             state["creatingZone"] = {"since": format_micro_time(self.zone_since)}
@@ -242,7 +227,7 @@ class Intents:
 
 
 def parse_intents(state: Mapping[str, Any] | None) -> Intents:
-    """Parse the private state of a ledger; a note that cannot be read is none."""
+    """Parse intents from provider state, skipping malformed ones."""
     state = state or {}
     zone = state.get("creatingZone")
     records: dict[ObjectKey, RecordIntent] = {}
@@ -255,12 +240,12 @@ def parse_intents(state: Mapping[str, Any] | None) -> Intents:
 
 
 IDENTITIES_BY_SECRET: Final = "cloudflare/secret"
-"""CloudflareIdentities by the key of the Secret that they name."""
+"""Index of CloudflareIdentities by referenced Secret."""
 
 
 @dataclass(frozen=True, slots=True)
 class CloudflareInformers:
-    """The provider's own caches; the manager runs them."""
+    """Provider-specific informers, run by the manager."""
 
     identities: Informer[CloudflareIdentity]
     secrets: Informer[ObjectMeta]
@@ -279,7 +264,7 @@ def _index_by_secret(identity: CloudflareIdentity) -> Iterator[ObjectKey]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CloudflareView(ZoneUnitView):
-    """One zone with the identity of its class, and the account when its token is known to work."""
+    """A ZoneUnit view with its identity and, if the token is verified, its account."""
 
     identity: CloudflareIdentity | None
     account: Account | None
@@ -288,7 +273,7 @@ class CloudflareView(ZoneUnitView):
 def gather(
     context: ControllerContext, informers: CloudflareInformers, accounts: AccountRegistry, key: ObjectKey
 ) -> CloudflareView:
-    """Return the view of one zone."""
+    """Read a zone's reconcile inputs from the informer caches."""
     zone_unit = gather_zone_unit(context, key)
     name = identity_key(zone_unit.zone_class) if zone_unit.zone_class is not None else None
     return CloudflareView(
@@ -304,7 +289,7 @@ def gather(
 
 @dataclass(frozen=True, slots=True)
 class RejectedChange:
-    """A change that the API refused, or took and does not show: not to be tried again before `until`, which is `wait_s` after it was."""
+    """A change that was rejected or had no visible effect. It is not retried before `until`."""
 
     change: Change
     condition: ConditionResult
@@ -314,9 +299,10 @@ class RejectedChange:
 
 @dataclass(slots=True)
 class ZoneCache:
-    """One zone's memory. `inputs` are what the last look was made for; it need not be repeated for the same before `due`.
+    """Per-zone state kept between reconciles. It is safe to lose.
 
-    `request` is the last one that somebody made for a look.
+    Reconciles with the same `cache_key` are skipped until `due`. `request` is the last reconcile-request
+    annotation.
     """
 
     items: ItemCache[DesiredRecordSet] = field(default_factory=lambda: ItemCache(build_desired))
@@ -327,18 +313,18 @@ class ZoneCache:
     failures: int = 0
 
     def reset_backoff(self, request: str | None) -> None:
-        """Have nothing wait that was refused before a new request for a look."""
+        """Allow rejected changes to be retried immediately if the reconcile-request annotation changed."""
         if request != self.request:
             self.request = request
             self.rejections = {key: replace(each, until=0.0) for key, each in self.rejections.items()}
 
     def wait_s(self, cache_key: Hashable, now: float) -> float:
-        """Return how long a look can wait that nothing new asks for, 0 when it cannot."""
+        """Return the time until the next reconcile is due, or 0 if the inputs changed."""
         return max(self.due - now, 0.0) if cache_key == self.cache_key else 0.0
 
 
 def reconcile_key(view: CloudflareView) -> Hashable:
-    """Return everything that a look at a zone depends on beside the API; statuses of its ledger are not among it."""
+    """Build a cache key from the Kubernetes inputs of a reconcile, excluding ZoneUnit status."""
     parts = tuple((part.meta.uid, part.meta.generation, part.deleting) for part in view.parts)
     main, zone_class, identity = view.main, view.zone_class, view.identity
     request = main.meta.annotations.get(RECONCILE_REQUEST) if main is not None else None

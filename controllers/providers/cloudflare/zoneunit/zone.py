@@ -1,7 +1,6 @@
-"""The zone itself at Cloudflare: found, adopted, created or deleted by its identifier, never by its name.
+"""Creation and adoption of Cloudflare zones.
 
-Owns the requests about the zone and the judgement on their answers. A name is looked up for two purposes only: to see that nothing stands
-in the way of a zone that is to be created, and to recognise the one that a noted request has created.
+Zones are managed by ID. Lookups by name only detect conflicts and recover from a lost create response.
 """
 
 from __future__ import annotations
@@ -23,16 +22,17 @@ from controllers.providers.shared.status import ProviderFields
 PROGRAMMED: Final = ConditionResult(ACCEPTED.status, Reason.PROGRAMMED)
 USABLE_STATUSES: Final = frozenset({"pending", "active"})
 MOVED: Final = "moved"
-CREATION_DENIED: Final = "The ZoneClass creates no zones; name an existing one in spec.adoption.zoneID."
+CREATION_DENIED: Final = "The ZoneClass does not allow creating zones. Set spec.adoption.zoneID to adopt one."
 
 SaveIntents = Callable[[Intents], Awaitable[None]]
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneSyncResult:
-    """What is known of the zone now. `fact` is there exactly when it is ours; its records are touched only when it is `usable`.
+    """The result of syncing a zone. `remote_zone` is set only if this Zone manages it.
 
-    `adopted` and `created` say that it has become ours just now, `missing` that it was deleted or belongs to another Zone.
+    `adopted` and `created` refer to this reconcile. `missing` means that it was deleted or belongs to another
+    Zone.
     """
 
     programmed: ConditionResult
@@ -50,7 +50,7 @@ class ZoneSyncResult:
 
 
 def managed_zone_id(status: ZoneUnitStatus) -> str | None:
-    """Return the identifier of the zone that is ours already, by part 0's status."""
+    """Return the zone ID saved in the main ZoneUnit's status."""
     provider = status.zone.provider if status.zone is not None else None
     zone = (provider.data or {}).get("zone") if provider is not None else None
     value = zone.get("id") if isinstance(zone, dict) else None
@@ -58,19 +58,18 @@ def managed_zone_id(status: ZoneUnitStatus) -> str | None:
 
 
 def recorded_account_id(status: ZoneUnitStatus) -> str | None:
-    """Return the account that the zone that is ours was seen in, by part 0's private state."""
+    """Return the account ID saved in the main ZoneUnit's status."""
     provider = status.zone.provider if status.zone is not None else None
     value = (provider.state or {}).get("account") if provider is not None else None
     return value if is_valid_id(value) else None
 
 
 def account_mismatch_message(zone_id: str) -> str:
-    """Return what is told of a zone that the token cannot see, since it is in another account."""
-    return f"Zone {zone_id} at Cloudflare belongs to another account than the token."
+    return f"Cloudflare zone {zone_id} belongs to another account. Use a token for that account."
 
 
 def zone_data(remote_zone: CloudflareZone) -> ProviderFields:
-    """Return the public facts about a zone."""
+    """Build the Zone's `status.provider.data`."""
     zone: dict[str, Any] = {"id": remote_zone.id, "status": remote_zone.status, "type": remote_zone.type}
     return {"zone": zone}
 
@@ -84,22 +83,19 @@ async def ensure_zone(
     save_intents: SaveIntents,
     recorded_account: str | None = None,
 ) -> ZoneSyncResult:
-    """Bring the zone there; `known` is the identifier of the one that is ours already, `note` writes an intent before a creation.
+    """Observe, adopt or create the Cloudflare zone.
 
-    `home` is the account that the known zone was seen in: from another one nothing can be said about it.
-
-    Raises KubeError from `note`; what the API says is in the step.
+    `managed_id` and `recorded_account` come from the status. Cloudflare errors are returned in the result;
+    `save_intents` may raise KubeError.
     """
     adoption = parse_payload(ZoneAdoption, zone.adoption, "adoption") if zone.adoption is not None else None
     if isinstance(adoption, str) or (adoption is not None and not is_valid_id(adoption.zone_id)):
-        problem = (
-            adoption if isinstance(adoption, str) else "adoption.zoneID: allowed are 32 lowercase hexadecimal digits"
-        )
+        problem = adoption if isinstance(adoption, str) else "adoption.zoneID: must be 32 lowercase hexadecimal digits"
         condition = condition_false(Reason.INVALID_ADOPTION, f"spec.{problem}.")
         return ZoneSyncResult(condition_false(Reason.PROVIDER_INVALID_REQUEST, condition.message), intents, condition)
     adopted_id = adoption.zone_id if adoption is not None else None
     if managed_id is not None and adopted_id not in (None, managed_id):
-        message = f"Zone {managed_id} is managed already; spec.adoption.zoneID names another one."
+        message = f"This Zone already manages Cloudflare zone {managed_id}, but spec.adoption.zoneID differs."
         condition = condition_false(Reason.MANAGED_RESOURCE_MISMATCH, message)
         return ZoneSyncResult(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message), intents, condition)
     if managed_id is not None and recorded_account not in (None, account.id):
@@ -140,7 +136,7 @@ async def _create_zone(
     if parameters.zone_creation_policy is CreationPolicy.DENY and intents.zone_since is None:
         denied = condition_false(Reason.DENIED_BY_POLICY, CREATION_DENIED)
         return ZoneSyncResult(
-            condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, "No zone is adopted and none is created."),
+            condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, "No zone is adopted, and zone creation is denied."),
             intents,
             denied,
         )
@@ -154,14 +150,16 @@ async def _create_zone(
             created=True,
         )
     if listing.zones:
-        message = f"The account has a zone {zone.domain_name} already; adopt it by spec.adoption.zoneID, or remove it."
+        message = (
+            f"Cloudflare zone {zone.domain_name} already exists. Adopt it with spec.adoption.zoneID, or delete it."
+        )
         return ZoneSyncResult(condition_false(Reason.PROVIDER_CONFLICT, message), intents)
     new_intents = intents.with_zone(intents.zone_since or listing.listed_at)
     await save_intents(new_intents)
     try:
         remote_zone = await account.client.create_zone(zone.domain_name, account.id)
     except CloudflareError as error:
-        # After a first refusal it is known that nothing was created; a note from before still speaks of another request.
+        # A rejected request created nothing, but an earlier request's intent must be kept.
         remaining = intents if error.outcome_known else new_intents
         return ZoneSyncResult(condition_false(error.reason, f"{error.message}."), remaining, failure=error)
     mismatch = check_zone_match(remote_zone, zone.domain_name, account.id)
@@ -176,22 +174,22 @@ async def _create_zone(
 
 
 def check_zone_match(remote_zone: CloudflareZone, domain: str, account_id: str) -> str | None:
-    """Say why a zone at Cloudflare is not the one that a Zone means, None when it is."""
+    """Return an error message if the zone has the wrong domain, account or type."""
     if remote_zone.name != domain:
         return f"Zone {remote_zone.id} at Cloudflare is {remote_zone.name}, not {domain}."
     if remote_zone.account_id != account_id:
         return account_mismatch_message(remote_zone.id)
     if remote_zone.type != FULL_ZONE_TYPE:
-        return f"Zone {remote_zone.id} at Cloudflare is of type {remote_zone.type}, {FULL_ZONE_TYPE} is needed."
+        return f"Cloudflare zone {remote_zone.id} must have type {FULL_ZONE_TYPE}, got {remote_zone.type}."
     return None
 
 
 def evaluate_zone_status(remote_zone: CloudflareZone, *, adopted: bool) -> ConditionResult:
-    """Return whether a zone of ours is programmed, by the state that Cloudflare tells."""
+    """Map Cloudflare's zone status to a Programmed condition."""
     if remote_zone.status in USABLE_STATUSES:
         return PROGRAMMED
     if remote_zone.status == MOVED:
         reason = Reason.EXTERNAL_RESOURCE_MISMATCH if adopted else Reason.PROVIDER_CONFLICT
-        return condition_false(reason, "Cloudflare says that the domain has moved to other name servers.")
+        return condition_false(reason, "Cloudflare reports that the domain has moved to other name servers.")
     state = remote_zone.status or "unknown"
     return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"The zone is {state} at Cloudflare.")

@@ -1,0 +1,1 @@
+"""ZoneUnit reconciliation for the external provider."""

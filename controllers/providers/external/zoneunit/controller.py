@@ -1,11 +1,6 @@
-"""Results for a zone and its items, from the newest round over it.
+"""The external provider's ZoneUnit controller, which schedules DNS probes and reports their results.
 
-Pure. Before the first round, and without settings, nothing is known: no record is called missing, and no deletion done.
-
-The ZoneUnit controller: has a zone's servers asked, and reports what they said.
-
-Owns the plan of what is asked, and the order of things within one look at a zone. It never writes DNS, so a deleting ledger is let go
-at once: what stands in somebody else's zone was never ours.
+It never writes DNS, so a terminating ZoneUnit is finalized immediately.
 """
 
 from __future__ import annotations
@@ -57,9 +52,9 @@ from kube.client import Client
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
-PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "The servers of the zone are being asked.")
+PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "Querying the zone's name servers.")
 CLASS_NOT_ACCEPTED: Final = condition_unknown(
-    Reason.RECONCILING, "The servers are not asked until the ZoneClass can be followed."
+    Reason.RECONCILING, "Name servers are not queried until the ZoneClass is accepted."
 )
 MAX_REPORTED_SERVERS: Final = 64
 
@@ -69,7 +64,7 @@ Items = Sequence[Sequence[BasicItem]]
 
 @dataclass(frozen=True, slots=True)
 class ReconcileContext:
-    """What results are made of: the zone's settings, and the newest round if there is one."""
+    """A zone's probe settings and its latest probe round, if any."""
 
     domain: Fqdn
     settings: ProbeSettings
@@ -77,17 +72,16 @@ class ReconcileContext:
 
 
 def build_item_results(ctx: ReconcileContext, items: Items) -> Results:
-    """Return the result of every item, part by part."""
+    """Return the RecordSet results, grouped by ZoneUnit part."""
     return [[_build_item_result(ctx, item.source) for item in part] for part in items]
 
 
 def build_unprobed_results(items: Items) -> Results:
-    """Return what can be said of items while the class cannot be followed."""
+    """Return the RecordSet results for a zone whose ZoneClass is not accepted."""
     return [[ItemResult(CLASS_NOT_ACCEPTED) for _ in part] for part in items]
 
 
 def build_zone_result(ctx: ReconcileContext, accepted: ConditionResult = ACCEPTED) -> ZoneResult:
-    """Return the result for the zone itself."""
     if ctx.probe_round is None:
         return ZoneResult(accepted, PROBE_PENDING)
     data = ZoneData(servers=tuple(_server_data(ctx.probe_round))[:MAX_REPORTED_SERVERS]).dump()
@@ -118,7 +112,7 @@ def _build_item_result(ctx: ReconcileContext, item: UnitRecordSet) -> ItemResult
     lines = lines_to_set(desired, (answer for _, answer in answers)) if needs_lines else ()
     if observation.programmed.accepted or lines:
         return ItemResult(observation.programmed, data=_pending_data(lines))
-    # What is not known leaves the lines of before as they are: they may well still be missing.
+    # The probe was inconclusive, so keep the previously reported pending lines.
     return ItemResult(observation.programmed)
 
 
@@ -137,7 +131,7 @@ RESYNC_S: Final = 600.0
 
 @dataclass(frozen=True, slots=True)
 class ProbeTrigger:
-    """What a round was made for beside the names: a change of any of it asks for a round at once."""
+    """Inputs that trigger an immediate probe when they change."""
 
     zone_class: ClassBinding | None
     request: str | None
@@ -145,7 +139,7 @@ class ProbeTrigger:
 
 
 class ZoneUnitReconciler:
-    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+    """Reconciler for all ZoneUnit parts of a zone, keyed by the Zone."""
 
     def __init__(self, client: Client, context: ControllerContext, scheduler: ProbeScheduler) -> None:
         self._kube = client
@@ -154,11 +148,11 @@ class ZoneUnitReconciler:
         self._reporter = StatusReporter(context)
 
     def forget_unit(self, key: ObjectKey) -> None:
-        """Note that a part of a ledger has gone."""
+        """Drop the cached state of a deleted ZoneUnit."""
         self._reporter.forget_unit(key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Report the newest round over the zone, and have the next one made when it is due."""
+        """Report the latest probe results and schedule the next probe."""
         view = gather_zone_unit(self._context, key)
         match determine_phase(view, self._context.binding):
             case ZoneUnitPhase.IGNORE:
@@ -172,7 +166,7 @@ class ZoneUnitReconciler:
                 await send_patches(self._kube, self._reporter.finalize(key, view.parts))
                 return None
         main = view.main
-        assert main is not None, "a ledger that is maintained has a part 0"
+        assert main is not None, "an active ZoneUnit must have part 0"
         await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         await self._report(view, main)
         await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
@@ -203,7 +197,7 @@ class ZoneUnitReconciler:
     def _observe_withdrawals(
         self, view: ZoneUnitView, main: ZoneUnit, evidence: ProbeRound | None
     ) -> tuple[UnitWithdrawalStatus, ...]:
-        """Return the results for withdrawals; `proof` is the newest round when it proves something."""
+        """Build withdrawal statuses. `evidence` is the latest probe round, if it is still valid."""
         observations: dict[str, WithdrawalObservation] = {}
         if evidence is not None:
             found = {
@@ -216,7 +210,7 @@ class ZoneUnitReconciler:
 
 
 def is_valid_evidence(probed: ProbeResult, plan: ProbePlan) -> bool:
-    """Say whether a round counts for withdrawals under a plan: under another class, or over other servers or another zone, it does not."""
+    """Return whether a probe used the plan's ZoneClass, servers and zone, as withdrawal evidence must."""
     recorded, current = probed.plan.stamp, plan.stamp
     same_class = (
         isinstance(recorded, ProbeTrigger)
@@ -227,7 +221,6 @@ def is_valid_evidence(probed: ProbeResult, plan: ProbePlan) -> bool:
 
 
 def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings) -> ProbePlan:
-    """Return what is to be found out about a zone."""
     record_keys = [ProbeRecord(item.name, item.type.code) for part in view.parts for item in part.spec.record_sets]
     record_keys += [probe_key_for(item) for item in main.spec.withdrawals if item.allowed]
     claims: list[tuple[object, ...]] = [
@@ -249,7 +242,6 @@ def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings
 
 
 def class_binding(view: ZoneUnitView) -> ClassBinding | None:
-    """Return the class of a ledger as results name it."""
     meta = view.zone_class.meta if view.zone_class is not None else None
     return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None
 

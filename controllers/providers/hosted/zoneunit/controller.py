@@ -1,9 +1,4 @@
-"""The ZoneUnit controller: gathers one zone, has its snapshot published, and reports what became of it.
-
-Owns the order of things within one look at a zone, the waiting times between two looks, and the events of publishing. A deleting ledger's
-provider finalizer goes when nothing of the zone is published any more; from then on, as before, an item whose deletion is asked for is
-reported deleted.
-"""
+"""The hosted provider's ZoneUnit controller, which publishes snapshots and reports their rollout."""
 
 from __future__ import annotations
 
@@ -49,7 +44,7 @@ DELETION_POLL_S: Final = 5.0
 
 
 class ZoneUnitReconciler:
-    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+    """Reconciler for all ZoneUnit parts of a zone, keyed by the Zone."""
 
     def __init__(
         self,
@@ -72,15 +67,15 @@ class ZoneUnitReconciler:
         self._withdrawals = WithdrawalObserver(scheduler)
 
     def forget_object(self, key: ObjectKey) -> None:
-        """Note that a HostedZone has gone."""
+        """Drop the cached state of a deleted HostedZone."""
         self._mutations.forget(key)
 
     def forget_unit(self, key: ObjectKey) -> None:
-        """Note that a part of a ledger has gone."""
+        """Drop the cached state of a deleted ZoneUnit."""
         self._reporter.forget_unit(key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Bring one zone's snapshot and results to what its ledger, its class and the servers say."""
+        """Publish the zone's snapshot and update its status from the name servers' reports."""
         view = gather(self._context, self._informers, self._mutations, key)
         decision = decide_publication(view, self._context.binding)
         match decision.action:
@@ -94,7 +89,7 @@ class ZoneUnitReconciler:
             case PublishAction.FINALIZE:
                 return await self._finalize(view)
         main = view.main
-        assert main is not None, "judge_zone waits for it"
+        assert main is not None, "an active ZoneUnit must have part 0"
         return await self._sync(view, main, decision)
 
     async def _sync(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Requeue:
@@ -109,7 +104,7 @@ class ZoneUnitReconciler:
             self._reporter.record_progress(view.key)
         state.served_revision = rollout.served_revision
         now = self._context.now()
-        report_after_s = self._reporter.wait_s(view.key)  # a former report may still take its share of the time
+        report_after_s = self._reporter.wait_s(view.key)  # status writes are debounced
         if not report_after_s:
             results = build_item_results(items, publication, history, rollout, decision)
             zone = build_zone_result(view.key, publication, history, rollout, decision)
@@ -124,7 +119,7 @@ class ZoneUnitReconciler:
         )
         await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         history.compact(rollout.served_revision, view.pages)
-        # Work left undone is come back to whatever the clock says by now: nothing else remembers it.
+        # Requeue deferred work even if its delay has already elapsed, because no event will trigger it.
         rejection_retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
         waits_s = (publication.wait_s, report_after_s, page_due_s, rejection_retry_s)
         return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
@@ -142,11 +137,11 @@ class ZoneUnitReconciler:
             return PublishResult(view.manifest, None, decision.programmed)
         publication = await self._publisher.publish(view, main, decision, state, items)
         if publication.created:
-            self._emit_event(main, CREATED, f"The first snapshot of {main.spec.zone.domain_name} is published.")
+            self._emit_event(main, CREATED, f"Published the first snapshot of {main.spec.zone.domain_name}.")
         return publication
 
     async def _finalize(self, view: HostedView) -> Requeue | None:
-        """Delete what is published; when it has gone, report the deletions and let the ledger go."""
+        """Delete the zone's HostedZones and remove the finalizer once they are gone."""
         state = self._caches.setdefault(view.key, ZoneCache())
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]

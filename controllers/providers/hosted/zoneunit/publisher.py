@@ -1,17 +1,7 @@
-"""Serials by domain: a domain that passes from one zone to another, or comes back, goes on from where it was.
+"""Publication of zone snapshots as HostedZone objects.
 
-Secondaries and resolvers know a domain, not the object behind it. What is remembered is lost with the process, which is no harm once
-the clock has caught up.
-
-What the provider writes beside the ledgers: HostedZone objects.
-
-Owns the form of each write and what its failure means. Every write names the state that it replaces; a state that has moved on is
-raised as Conflict, and the zone is looked at again.
-
-Publishing: from a zone's ledger to the HostedZone that the name servers follow.
-
-Owns the order of writes (pages, then the manifest, which commits), the deletion of pages that nobody needs, and the recovery of
-what is published after a restart. Never judges a result.
+Pages are written first, and writing the manifest commits the snapshot. Updates carry preconditions, so a
+concurrent change raises Conflict.
 """
 
 from __future__ import annotations
@@ -65,18 +55,20 @@ from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
 
 
 class SerialAllocator:
-    """The newest serial of each domain as long as the clock has not passed it."""
+    """An allocator of SOA serials that keep increasing when a domain is recreated or moves to another Zone.
+
+    Serials are based on Unix time, so each is remembered only until the clock passes it.
+    """
 
     def __init__(self, wall_clock: Callable[[], datetime]) -> None:
         self._wall_clock = wall_clock
         self._newest: dict[str, int] = {}
 
     def __len__(self) -> int:
-        """How many domains are remembered."""
         return len(self._newest)
 
     def next(self, domain: str, previous: int | None) -> int:
-        """Return the serial after `previous`, which is the zone's own last one, and after all that the domain has had."""
+        """Return a serial greater than `previous` and than any already allocated for the domain."""
         now_s = int(self._wall_clock().timestamp())
         serial = next_serial(previous, now_s)
         newest = self._newest.pop(domain, None)
@@ -87,7 +79,7 @@ class SerialAllocator:
         return serial
 
     def _prune(self, now_s: int) -> None:
-        """Drop the entries in front, which are the oldest, up to one that the clock has not passed yet."""
+        """Drop the oldest entries until reaching one that is still ahead of the clock."""
         while self._newest:
             domain, serial = next(iter(self._newest.items()))
             if next_serial(serial, now_s) != now_s % 2**32:
@@ -96,17 +88,17 @@ class SerialAllocator:
 
 
 class HostedZoneWriter:
-    """Writes through one client; raises KubeError."""
+    """API operations on HostedZones. Failures raise KubeError."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
 
     async def fetch(self, key: ObjectKey) -> dict[str, Any]:
-        """Return a whole HostedZone. Raises NotFound."""
+        """Fetch a HostedZone including its record sets, or raise NotFound."""
         return await self._client.get(HOSTED_ZONES, name=key.name, namespace=key.namespace)
 
     async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan) -> ObjectMeta:
-        """Create a page. A page's name is made of its digest, so one that exists already is the same; raises KubeError when not."""
+        """Create a page, or reuse an identical one. Raises KubeError if another object has its name."""
         spec = {
             "page": {
                 "zone": key.name,
@@ -126,7 +118,7 @@ class HostedZoneWriter:
     async def publish(
         self, key: ObjectKey, owner: ZoneUnit, layout: SnapshotLayout, serial: int, previous: ManifestObject | None
     ) -> ManifestObject:
-        """Commit a snapshot whose pages are there, in place of `before`; returns the manifest as it is now."""
+        """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
         spec = _build_spec(owner, layout, serial)
         if previous is None:
             obj = await self._create_manifest(key, _build_object(key.namespace, key.name, owner, spec))
@@ -138,7 +130,7 @@ class HostedZoneWriter:
             except NotFound as error:
                 raise Conflict(error.message, code=error.code, reason=error.reason) from error
         parsed = parse_hosted_object(obj)
-        assert isinstance(parsed, ManifestObject), "its spec has no page"
+        assert isinstance(parsed, ManifestObject), "a manifest must not have spec.page"
         return parsed
 
     async def _create_manifest(self, key: ObjectKey, manifest: Mapping[str, Any]) -> dict[str, Any]:
@@ -151,7 +143,7 @@ class HostedZoneWriter:
             raise _name_conflict_error(parsed) from None
 
     async def delete(self, meta: ObjectMeta) -> None:
-        """Delete a HostedZone; one that is gone already, or is another one by now, is left alone."""
+        """Delete a HostedZone unless it has already been deleted or recreated."""
         try:
             await self._client.delete(HOSTED_ZONES, name=meta.name, namespace=meta.namespace, uid=meta.uid)
         except (NotFound, Conflict):
@@ -160,7 +152,7 @@ class HostedZoneWriter:
 
 def _name_conflict_error(parsed: HostedObject) -> KubeError:
     kind = f"a page of {parsed.zone_key}" if isinstance(parsed, PageObject) else f"the snapshot of {parsed.zone_key}"
-    return KubeError(f"HostedZone {parsed.meta.key} is in the way: it is {kind}")
+    return KubeError(f"HostedZone {parsed.meta.key} already exists and is {kind}")
 
 
 def _build_object(namespace: str, name: str, owner: ZoneUnit, spec: Mapping[str, Any]) -> dict[str, Any]:
@@ -201,9 +193,9 @@ def _build_spec(owner: ZoneUnit, layout: SnapshotLayout, serial: int) -> dict[st
 
 
 def _build_replace_patch(previous: ManifestObject, owner: ZoneUnit, spec: Mapping[str, Any]) -> list[PatchOperation]:
-    """The servers' reports move the resourceVersion but are nothing to us, so the snapshot itself is what is tested."""
+    """Build a patch conditional on digest and serial, because server status updates change the resourceVersion."""
     operations: list[PatchOperation] = [{"op": "test", "path": "/metadata/uid", "value": previous.meta.uid}]
-    if previous.spec.digest is None or previous.spec.serial is None:  # somebody else's attempt at a manifest
+    if previous.spec.digest is None or previous.spec.serial is None:  # not written by this controller
         operations = [resource_version_precondition(previous.meta.resource_version)]
     else:
         operations.append({"op": "test", "path": "/spec/digest", "value": previous.spec.digest})
@@ -219,15 +211,15 @@ _log = structlog.get_logger(__name__)
 MAX_MESSAGE_CHARS: Final = 512
 UNKNOWN_BASE: Final = condition_false(
     Reason.RECONCILE_ERROR,
-    "A page of the published snapshot is missing, so that it is not known what has to stay served; nothing is changed.",
+    "Updates are paused because a page of the published snapshot is missing and may contain records to preserve.",
 )
 
 
 @dataclass(frozen=True, slots=True)
 class PublishResult:
-    """What is published now, for which content, and why that is not what the ledger asks for (None when it is).
+    """The current manifest and the desired content.
 
-    With `wait_s`, the content is published after that time.
+    `blocked_reason` explains why the content cannot be published. `wait_s` is the remaining debounce delay.
     """
 
     manifest: ManifestObject | None
@@ -238,7 +230,7 @@ class PublishResult:
 
 
 class SnapshotPublisher:
-    """Publishes zones; `echo` is shared with whoever reads the caches."""
+    """A snapshot publisher that records its writes in `mutations` until the informer sees them."""
 
     def __init__(
         self,
@@ -260,7 +252,7 @@ class SnapshotPublisher:
         state: ZoneCache,
         items: tuple[DesiredRecordSets, ...],
     ) -> PublishResult:
-        """Publish the ledger's content as far as the zone's standing lets it; raises KubeError when a retry is called for."""
+        """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
         history = await self._sync_history(view, decision, state, items)
         frozen = decision.action is PublishAction.FREEZE
         hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
@@ -269,7 +261,7 @@ class SnapshotPublisher:
         content = state.get_content(items, history.entries or {}, frozen, hosts)
         if decision.header is None:
             return PublishResult(view.manifest, content, decision.programmed)
-        # An alias that was served before its class put a name server there stays, so the addresses have to wait.
+        # A CNAME that was published before the ZoneClass added a name server at its name takes precedence.
         aliases = {owner for owner in hosts if RecordKey(owner, RecordType.CNAME) in content.entries}
         layout = self._build_layout(view, without_addresses(decision.header, aliases), content.entries, state)
         started = self._clock()
@@ -281,7 +273,12 @@ class SnapshotPublisher:
         except (RetryableError, Conflict, AlreadyExists):
             raise
         except KubeError as error:
-            _log.warning("snapshot refused", zone=str(view.key), error=type(error).__name__, message=error.message)
+            _log.warning(
+                "API server rejected the snapshot",
+                zone=str(view.key),
+                error=type(error).__name__,
+                message=error.message,
+            )
             return PublishResult(view.manifest, content, _publish_error_condition(error))
         if manifest is not view.manifest:
             state.debouncer.record_run(started, self._clock())
@@ -289,7 +286,7 @@ class SnapshotPublisher:
         return PublishResult(manifest, content, created=view.manifest is None)
 
     async def unpublish(self, view: HostedView, state: ZoneCache) -> int:
-        """Delete everything that is published, the manifest first; returns how many objects were not being deleted yet."""
+        """Delete the manifest, then the pages, and return the number of deletions requested."""
         metas = [view.manifest.meta] if view.manifest is not None else []
         metas += [page.meta for page in view.pages.values()]
         active = [meta for meta in metas if not meta.deleting]
@@ -308,7 +305,7 @@ class SnapshotPublisher:
         now: float,
         retention_s: float,
     ) -> float | None:
-        """Delete the pages that no live server and no manifest needs; returns when the next one falls due, in seconds."""
+        """Delete unneeded pages and return the seconds until the next remaining one expires."""
         referenced = {ref.name for ref in manifest.spec.pages} if manifest is not None else set()
         unreferenced = [page for name, page in view.pages.items() if name not in referenced]
         state.unreferenced_since = {
@@ -320,7 +317,7 @@ class SnapshotPublisher:
         for page in unreferenced:
             age_s = now - state.unreferenced_since[page.meta.name]
             last_referenced = history.last_referenced(page.meta.name)
-            # A page that we never saw named may be of a snapshot that is about to be published elsewhere.
+            # A page with no known reference may belong to a snapshot that another manager is about to publish.
             is_expired = (last_referenced is not None and served_revision > last_referenced) or age_s >= retention_s
             (expired if is_expired else kept).append(page)
         await run_concurrently(self._writer.delete(page.meta) for page in expired)
@@ -331,7 +328,7 @@ class SnapshotPublisher:
     async def _sync_history(
         self, view: HostedView, decision: PublishDecision, state: ZoneCache, items: tuple[DesiredRecordSets, ...]
     ) -> SnapshotHistory:
-        """Return the history, made anew when the published snapshot is not the one that it ends with."""
+        """Return the history, rebuilding it if it does not end with the published snapshot."""
         manifest, history = view.manifest, state.history
         if history is None or (manifest is not None and history.digest != manifest.spec.digest):
             history = (
@@ -349,7 +346,7 @@ class SnapshotPublisher:
     ) -> SnapshotHistory:
         spec = manifest.spec
         entries: SnapshotEntries | None = desired_entries(items)
-        # When the ledger as it stands has the published digest, it is what is published: no need to read it.
+        # Skip fetching the snapshot if the desired content has the published digest.
         if (
             decision.header is None
             or entries is None
@@ -366,11 +363,11 @@ class SnapshotPublisher:
         )
 
     async def _fetch_published_entries(self, key: ObjectKey, expected: HostedZoneSpec) -> SnapshotEntries | None:
-        """Return the content of the published snapshot, None when it is not whole. Raises Conflict when it has moved on."""
+        """Fetch the published entries, or return None if incomplete. Raises Conflict if the snapshot changed."""
         try:
             spec = HostedZoneSpec.model_validate((await self._writer.fetch(key))["spec"])
         except NotFound as error:
-            raise Conflict(f"HostedZone {key} has gone") from error
+            raise Conflict(f"HostedZone {key} was deleted") from error
         if spec.digest != expected.digest:
             raise Conflict(f"HostedZone {key} has changed")
         pages: dict[str, Page] = {}
@@ -383,7 +380,7 @@ class SnapshotPublisher:
                     pages[ref.name] = page_spec.page
             snapshot = assemble(spec, pages)
         except (NotFound, SnapshotError) as error:
-            _log.warning("published snapshot is not whole", zone=str(key), error=str(error))
+            _log.warning("Published snapshot is incomplete", zone=str(key), error=str(error))
             return None
         if not isinstance(snapshot, Snapshot):
             return None
@@ -439,7 +436,7 @@ class SnapshotPublisher:
 
 
 def _is_intact(manifest: ManifestObject, history: SnapshotHistory) -> bool:
-    """Say whether a manifest holds what its digest says: nobody has changed it since we wrote it, or a server serves it as it is."""
+    """Return whether the manifest is unmodified since this controller wrote it, or a server has verified it."""
     generation = manifest.meta.generation
     if history.generation is not None:
         return generation == history.generation
@@ -462,4 +459,4 @@ def _publish_error_condition(error: KubeError) -> ConditionResult:
             reason = Reason.PROVIDER_UNAVAILABLE
         case _:
             reason = Reason.PROVIDER_INVALID_REQUEST
-    return condition_false(reason, f"The API server refuses the snapshot: {error.message[:MAX_MESSAGE_CHARS]}")
+    return condition_false(reason, f"The API server rejected the snapshot: {error.message[:MAX_MESSAGE_CHARS]}")

@@ -1,23 +1,6 @@
-"""Items of the ledger as lines of a snapshot.
+"""Content, page layout and revision history of zone snapshots.
 
-Owns the conversion and its cache: an item that has not changed is not converted again. Never decides whether a line is served.
-
-What a zone's snapshot holds, and what that means for each item of the ledger.
-
-Pure. Owns the rule that in doubt a record stays served as it last was.
-
-How a zone's content lies in HostedZone objects: inline or in pages, and under which digests.
-
-Pure. Pages that an edit does not touch keep their digest without being read again.
-
-The snapshots that a zone went through, as far as their order says what a server that reports one of them serves.
-
-Owns the numbering. Kept in memory only: after a restart the first snapshot seen is number 0, and whatever is not known to be older
-counts as part of it.
-
-What is remembered of a zone between two looks at it.
-
-Losing it costs work and patience, never correctness: everything here can be found out again from the API.
+A RecordSet that becomes invalid or disallowed keeps its last published records.
 """
 
 from __future__ import annotations
@@ -51,14 +34,13 @@ class RecordKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SnapshotEntry:
-    """One record set of a snapshot and its JSON; two lines are equal when their JSON is."""
+    """A record set and its canonical JSON, which determines equality."""
 
     record: HostedRecordSet = field(compare=False)
     json: bytes
 
     @classmethod
     def from_record(cls, record: HostedRecordSet) -> SnapshotEntry:
-        """Return the line of a record set."""
         return cls(record, encode_canonical(record.dump()))
 
     @property
@@ -68,7 +50,7 @@ class SnapshotEntry:
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecordSet:
-    """One item of the ledger: its line, or the fault that keeps it from having one."""
+    """A ZoneUnit item with either its snapshot entry or a validation error."""
 
     source: UnitRecordSet
     key: ObjectKey
@@ -81,7 +63,7 @@ DesiredRecordSets = tuple[DesiredRecordSet, ...]
 
 
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
-    """Return an item of the ledger with its line; one that no message can hold would make servers refuse the whole snapshot."""
+    """Convert and validate a ZoneUnit item, since one invalid entry would make servers reject the whole snapshot."""
     record_key = RecordKey(source.name, source.type)
     body = getattr(source, source.type.field)
     if body is None:
@@ -96,7 +78,7 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     except ValueError as error:
         return DesiredRecordSet(source, source.key, record_key, None, f"{source.type.field}: {error}")
     if octets > MAX_ANSWER_OCTETS:
-        message = f"{source.type.field}: takes {octets} octets in a message, allowed are {MAX_ANSWER_OCTETS}"
+        message = f"{source.type.field}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}"
         return DesiredRecordSet(source, source.key, record_key, None, message)
     if name_error := validate_name_length(OwnerName(source.name), domain):
         return DesiredRecordSet(source, source.key, record_key, None, name_error)
@@ -104,43 +86,38 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
 
 
 NameServerHosts = frozenset[OwnerName]
-"""Owners of the addresses that the zone's name servers have by its class."""
+"""Relative names at which the ZoneClass defines name server addresses."""
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
 
 
 class Disposition(Enum):
-    """What becomes of an item in a snapshot."""
+    """The treatment of a RecordSet in a snapshot."""
 
-    SERVED = auto()  # its line stands in the snapshot
-    DEFERRED = auto()  # its line must not be brought in; what was served of it before stays
-    INVALID = auto()  # it has no line; what was served of it before stays
-    CNAME_AT_NAME_SERVER = (
-        auto()
-    )  # it is an alias where a name server has its addresses; what was served of it before stays
+    SERVED = auto()  # included as desired
+    DEFERRED = auto()  # may not be updated; keeps its published records
+    INVALID = auto()  # failed validation; keeps its published records
+    CNAME_AT_NAME_SERVER = auto()  # conflicts with a name server's addresses; keeps its published records
     DUPLICATE = auto()  # another item has the same owner name and type
-    DELETING = auto()  # its deletion was asked for
+    DELETING = auto()
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotContent:
-    """The record sets of a snapshot, and the fate of each item in the order of the parts."""
+    """The entries of a snapshot and each RecordSet's disposition, grouped by ZoneUnit part."""
 
     entries: SnapshotEntries
     dispositions: tuple[tuple[Disposition, ...], ...]
 
 
 def needs_base(parts: Iterable[DesiredRecordSets], frozen: bool, hosts: NameServerHosts = frozenset()) -> bool:
-    """Say whether the content depends on what was served before."""
+    """Return whether the next snapshot depends on the previous one."""
     return frozen or any(_is_blocked(item, hosts) for items in parts for item in items)
 
 
 def build_content(
     parts: Iterable[DesiredRecordSets], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts = frozenset()
 ) -> SnapshotContent:
-    """Return the content of the next snapshot; `base` is that of the last one.
-
-    `frozen` brings nothing in and changes nothing, for a zone whose class cannot be followed; deletions go on.
-    """
+    """Build the next snapshot's content from the previous entries in `base`. If `frozen`, only deletions apply."""
     entries: dict[RecordKey, SnapshotEntry] = {}
     owners: set[RecordKey] = set()
     dispositions = tuple(
@@ -150,7 +127,7 @@ def build_content(
 
 
 def desired_entries(parts: Iterable[DesiredRecordSets]) -> SnapshotEntries:
-    """Return the content as if every item were free to be served as the ledger has it."""
+    """Return the entries that would be published if no RecordSet were blocked."""
     entries: dict[RecordKey, SnapshotEntry] = {}
     for item in _active_items(parts):
         if item.entry is not None:
@@ -190,7 +167,7 @@ def _is_blocked(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:
 
 
 def _is_cname_at_name_server(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:
-    """RFC 2181 section 10.3: the name of a name server is no alias."""
+    """Return whether the item makes a name server's name an alias, which RFC 2181 section 10.3 forbids."""
     return item.record_key.type is RecordType.CNAME and item.record_key.name in hosts
 
 
@@ -200,7 +177,7 @@ def _active_items(parts: Iterable[DesiredRecordSets]) -> Iterator[DesiredRecordS
 
 @dataclass(frozen=True, slots=True)
 class PagePlan:
-    """One page: the name and digest of its object, and its lines."""
+    """The object name, digest and content of a snapshot page."""
 
     name: str
     digest: str
@@ -210,7 +187,7 @@ class PagePlan:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotLayout:
-    """A whole snapshot; either `inline` or `pages` holds the lines. `page_count` is 0 for inline."""
+    """A snapshot whose entries are either in `pages` or, if `page_count` is 0, `inline`."""
 
     header: ZoneHeader
     entries: SnapshotEntries
@@ -223,7 +200,7 @@ class SnapshotLayout:
 def build_layout(
     zone: str, header: ZoneHeader, entries: SnapshotEntries, page_count: int, previous: SnapshotLayout | None
 ) -> SnapshotLayout:
-    """Return the layout of a content; `page_count` is the count in use, `before` a former layout to take pages from."""
+    """Split entries into pages, reusing unchanged pages from `previous`. `page_count` is the current count."""
     if previous is not None and previous.entries is entries and previous.header == header:
         return previous
     size_bytes = sum(len(entry.json) for entry in entries.values())
@@ -239,7 +216,7 @@ def build_layout(
 
 
 def infer_page_count(referenced_pages: int) -> int:
-    """Return the page count that a manifest was laid out with; counts are powers of two and empty pages are left out."""
+    """Round up to a power of two, recovering the page count of a manifest that omits empty pages."""
     return 1 << (referenced_pages - 1).bit_length() if referenced_pages else 0
 
 
@@ -266,7 +243,7 @@ NO_REVISION: Final = -1
 
 
 class _Revision(NamedTuple):
-    """A snapshot's number, and the manifest's generation when it was published."""
+    """A revision number and the manifest generation that published it."""
 
     generation: int
     number: int
@@ -274,10 +251,15 @@ class _Revision(NamedTuple):
 
 @dataclass(slots=True)
 class SnapshotHistory:
-    """`lines` is the content of the newest snapshot, None when it is not known; `digest` is empty before the first one.
+    """In-memory revision history, used to determine which changes a server's reported snapshot includes.
 
-    `generation` is the manifest's since we know it to hold that snapshot and nothing else, None until then. `seen_generation` is the one
-    at which it was found with that snapshot, for a history that begins with a manifest that was there.
+    After a restart, the existing snapshot becomes revision 0.
+
+    Attributes:
+        digest: Digest of the latest snapshot; empty before the first.
+        entries: Content of the latest snapshot, or None if unknown.
+        generation: Manifest generation verified to contain that snapshot, if any.
+        seen_generation: Manifest generation at which revision 0 was found.
     """
 
     digest: str = ""
@@ -297,7 +279,7 @@ class SnapshotHistory:
             self._revisions[self.digest] = [_Revision(self.seen_generation, self.revision)]
 
     def advance(self, digest: str, serial: int, entries: SnapshotEntries, page_names: Iterable[str]) -> None:
-        """Note that a snapshot was published, which the manifest holds since `generation`."""
+        """Record a new snapshot, published at `self.generation`."""
         self.revision += 1
         if self.entries is None:
             self._min_revision = self.revision
@@ -312,31 +294,30 @@ class SnapshotHistory:
         self.digest, self.serial, self.entries, self.page_names = digest, serial, entries, named
 
     def record_rewrite(self) -> None:
-        """Note that the manifest had to be written again as of `generation`: what servers said before may no longer be so."""
+        """Record that the manifest was repaired at `self.generation`, which invalidates earlier server reports."""
         if published := self._revisions.get(self.digest):
             published[-1] = _Revision(self.generation or 0, published[-1].number)
 
     def find_revision(self, digest: str, generation: int) -> int:
-        """Return the number of the snapshot with that digest that a server served which had seen this generation of the manifest;
-        NEVER for one that is not known.
+        """Return the revision for a server's reported digest and generation, or NO_REVISION if unknown.
 
-        A content that comes back has the digest that it had before, and a server that reported it then may serve what came between.
+        The digest alone is ambiguous because reverting a change restores an earlier digest.
         """
         numbers = (each.number for each in self._revisions.get(digest, ()) if each.generation <= generation)
         return max(numbers, default=NO_REVISION)
 
     def changed_in(self, key: RecordKey) -> int:
-        """Return the number of the snapshot that brought the record set to what it is, absent ones included."""
+        """Return the revision in which a record set was last added, changed or removed."""
         return max(self._changed_in.get(key, 0), self._min_revision)
 
     def last_referenced(self, page: str) -> int | None:
-        """Return the number of the last snapshot that named a page, None when that is not known."""
+        """Return the last revision that referenced a page, or None if unknown."""
         return self._last_referenced.get(page)
 
     def compact(self, served_revision: int, pages: Iterable[str]) -> None:
-        """Drop what all live servers are past and what concerns pages that are gone, once that has become much.
+        """Prune fully rolled-out changes and deleted pages once the history is large.
 
-        A server that comes back from before `reached` then counts as serving nothing of the zone, which is the safe side.
+        A server that later reports a revision before `served_revision` is treated as serving no records.
         """
         if len(self._changed_in) > 2 * len(self.entries or ()) + MAX_HISTORY:
             self._min_revision = max(self._min_revision, served_revision)
@@ -348,7 +329,6 @@ class SnapshotHistory:
 
 
 def _changed_keys(old: SnapshotEntries, new: SnapshotEntries) -> list[RecordKey]:
-    """Return the keys whose line differs, came or went."""
     changed = [key for key, entry in new.items() if old.get(key) != entry]
     return changed + [key for key in old if key not in new]
 
@@ -359,7 +339,7 @@ MAX_PUBLISH_DEBOUNCE_S: Final = 0.5
 
 @dataclass(slots=True)
 class CachedContent:
-    """The last content and what it was chosen from."""
+    """The last computed content and its inputs."""
 
     parts: tuple[DesiredRecordSets, ...]
     base: SnapshotEntries
@@ -371,7 +351,7 @@ class CachedContent:
     def matches(
         self, parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts
     ) -> bool:
-        """Say whether the content would be chosen again. Items are the same objects where nothing changed."""
+        """Return whether the inputs are unchanged. Parts are cached, so they are compared by identity."""
         if (frozen, hosts) != (self.frozen, self.hosts) or (self.uses_base and base is not self.base):
             return False
         return len(parts) == len(self.parts) and all(a is b for a, b in zip(parts, self.parts, strict=True))
@@ -379,7 +359,7 @@ class CachedContent:
 
 @dataclass(slots=True)
 class ZoneCache:
-    """One zone's memory; `history` is None until the published snapshot has been looked at."""
+    """Per-zone state kept between reconciles. It can be rebuilt from the API server."""
 
     items: ItemCache[DesiredRecordSet] = field(default_factory=lambda: ItemCache(build_desired))
     history: SnapshotHistory | None = None
@@ -392,13 +372,12 @@ class ZoneCache:
     def get_content(
         self, parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts
     ) -> SnapshotContent:
-        """Return the content of the next snapshot, chosen anew only when something that it depends on has changed."""
+        """Return the next snapshot's content, rebuilding it only if the inputs changed."""
         if self.cached_content is None or not self.cached_content.matches(parts, base, frozen, hosts):
             content = build_content(parts, base, frozen, hosts)
             self.cached_content = CachedContent(parts, base, frozen, hosts, needs_base(parts, frozen, hosts), content)
         return self.cached_content.content
 
     def forget_publication(self) -> None:
-        """Note that nothing is published any more."""
         self.history = self.layout = self.cached_content = None
         self.unreferenced_since.clear()

@@ -1,10 +1,6 @@
-"""What the live name servers serve of a zone, in numbers of its history.
+"""Zone and RecordSet status derived from the rollout of snapshots.
 
-Pure. Owns the meaning of "programmed": every live server, and at least as many as the class asks for, serves the record.
-
-The result of each item and of the zone, from their fate in the snapshot, what was published, and what the servers serve.
-
-Pure. Owns the difference between what the ledger asks for and what has been published.
+A record is Programmed when all live name servers, and at least `minReadyServers`, serve it.
 """
 
 from __future__ import annotations
@@ -41,7 +37,7 @@ UNAVAILABLE: Final = condition_false(Reason.PROVIDER_UNAVAILABLE, "No name serve
 
 @dataclass(frozen=True, slots=True)
 class SnapshotRejection:
-    """A server that refused the newest snapshot and still serves number `reached`."""
+    """A server that rejected the latest snapshot and still serves `served_revision`."""
 
     server: str
     served_revision: int
@@ -50,7 +46,7 @@ class SnapshotRejection:
 
 @dataclass(frozen=True, slots=True)
 class RolloutStatus:
-    """`reached` is the newest snapshot that all live servers have got to, NEVER when one serves none that is known."""
+    """Rollout progress. `served_revision` is the lowest among live servers, or NO_REVISION if any is unknown."""
 
     live: int
     min_ready: int
@@ -59,7 +55,7 @@ class RolloutStatus:
     rejections: tuple[SnapshotRejection, ...]
 
     def record_condition(self, since: int) -> ConditionResult:
-        """Return the Programmed verdict of a record that is what it is since that snapshot."""
+        """Return the Programmed condition of a record set last changed in revision `since`."""
         if not self.live:
             return UNAVAILABLE
         if self.served_revision >= since and self.live >= self.min_ready:
@@ -68,16 +64,16 @@ class RolloutStatus:
         if rejection is not None:
             return condition_false(
                 Reason.PROVIDER_INVALID_REQUEST,
-                f"Name server {rejection.server} refuses the snapshot: {rejection.message}",
+                f"Name server {rejection.server} rejected the snapshot: {rejection.message}",
             )
         return PENDING
 
     def is_removed(self, since: int) -> bool:
-        """Say whether no live server serves a record any more that is absent since that snapshot."""
+        """Return whether all live servers have applied a deletion made in revision `since`."""
         return self.live > 0 and self.served_revision >= since
 
     def zone_condition(self, revision: int) -> ConditionResult:
-        """Return the Programmed verdict of the zone, which is what it is since snapshot `number`."""
+        """Return the zone's Programmed condition for a revision."""
         condition = self.record_condition(revision)
         if condition is PROGRAMMED:
             return ZONE_PROGRAMMED
@@ -91,14 +87,14 @@ class RolloutStatus:
             )
             names = ", ".join(self.lagging[:MAX_SERVERS_IN_MESSAGE])
             return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"Waiting for name server {names}{more}.")
-        message = f"Live name servers: {self.live}, the ZoneClass asks for {self.min_ready}."
+        message = f"Only {self.live} of the {self.min_ready} name servers required by minReadyServers are live."
         return condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
 
 
 def compute_rollout(
     live: Sequence[str], manifest: ManifestObject | None, history: SnapshotHistory, min_ready: int
 ) -> RolloutStatus:
-    """Return the service level by the reports on the manifest; reports of servers that are not live do not count."""
+    """Compute rollout progress from the live servers' reports in the manifest status."""
     reports = {report.name: report for report in manifest.servers} if manifest is not None else {}
     revisions = {name: _served_revision(reports.get(name), history) for name in live}
     generation = manifest.meta.generation if manifest is not None else 0
@@ -119,20 +115,19 @@ def _served_revision(report: ServerStatus | None, history: SnapshotHistory) -> i
 def _rejections(
     reports: Iterable[ServerStatus], generation: int, history: SnapshotHistory
 ) -> Iterator[SnapshotRejection]:
-    """A server's refusal of a snapshot that has been replaced says nothing of the new one."""
+    """Yield rejections of the current manifest generation only."""
     for report in reports:
         if report.state is ServerState.REJECTED and report.observed_generation >= generation:
             yield SnapshotRejection(report.name, _served_revision(report, history), report.message)
 
 
-NOT_ALLOWED: Final = "The Zone no longer allows it; what was served before stays."
-ZONE_FROZEN: Final = "The zone stays served as it last was, see the Zone's conditions."
+NOT_ALLOWED: Final = "The Zone no longer allows this RecordSet. Its last published records are still served."
+ZONE_FROZEN: Final = "Updates to the zone are paused. See the Zone's conditions."
 DUPLICATE: Final = ItemResult(
     condition_false(Reason.PROVIDER_CONFLICT, "Another RecordSet of the zone has the same name and type.")
 )
 CNAME_AT_NAME_SERVER: Final = invalid_item_result(
-    "name: a name server of the zone has its addresses here by the ZoneClass; "
-    "found CNAME, allowed are other types (RFC 2181 section 10.3)"
+    "name: must not be a CNAME because the ZoneClass uses this name for a name server (RFC 2181 section 10.3)"
 )
 DELETED: Final = ItemResult(PENDING, deleted=True)
 
@@ -144,11 +139,11 @@ def build_item_results(
     rollout: RolloutStatus,
     decision: PublishDecision,
 ) -> list[list[ItemResult]]:
-    """Return the results of a zone's items, part by part."""
+    """Return the RecordSet results, grouped by ZoneUnit part."""
     content, blocked_reason = publication.content, publication.blocked_reason
     if blocked_reason is not None and (content is None or publication.manifest is None):
         return _blocked_results(parts, blocked_reason, published=publication.manifest is not None)
-    assert content is not None, "without a content there is an obstacle"
+    assert content is not None, "content must be set unless publication is blocked"
     evaluator = _ItemEvaluator(
         content, history, rollout, blocked_reason, frozen=decision.action is PublishAction.FREEZE
     )
@@ -165,7 +160,7 @@ def build_zone_result(
     rollout: RolloutStatus,
     decision: PublishDecision,
 ) -> ZoneResult:
-    """Return the result of the zone itself; what keeps it from being published weighs more than what servers report."""
+    """Return the zone's result. Publication problems take precedence over server reports."""
     return ZoneResult(
         accepted=decision.accepted,
         programmed=decision.programmed or publication.blocked_reason or rollout.zone_condition(history.revision),
@@ -180,7 +175,7 @@ def build_zone_result(
 def _blocked_results(
     parts: Iterable[DesiredRecordSets], blocked_reason: ConditionResult, *, published: bool
 ) -> list[list[ItemResult]]:
-    """A zone whose content is not to be, or cannot be, published. Without a snapshot every deletion is complete."""
+    """Return results for a zone that cannot be published. Deletions are complete if no snapshot exists."""
     blocked = ItemResult(blocked_reason)
     return [
         [DELETED if item.source.deletion_requested and not published else blocked for item in items] for items in parts
@@ -207,7 +202,6 @@ class _ItemEvaluator:
         self._served: dict[int, ItemResult] = {}
 
     def evaluate(self, item: DesiredRecordSet, disposition: Disposition) -> ItemResult:
-        """Return the result of one item."""
         match disposition:
             case Disposition.SERVED:
                 return self._evaluate_rollout(item) if self._is_published(item) else self._blocked
@@ -223,7 +217,7 @@ class _ItemEvaluator:
                 return DUPLICATE
 
     def _is_published(self, item: DesiredRecordSet) -> bool:
-        """Say whether the newest snapshot has for the item's name and type what it should have, be it nothing."""
+        """Return whether the latest snapshot has the desired entry, or lacks it if none is desired."""
         if self._published is None:
             return False
         key = item.record_key

@@ -1,16 +1,4 @@
-"""HostedZone objects as the controller remembers them: everything but their record sets.
-
-Owns trimming at ingest; a manifest's or page's digest stands for what it holds.
-
-Everything that the zone controller looks at, read from the caches at one moment.
-
-Owns gathering beyond the ledger itself: snapshots, live name servers, rivals for a domain, and our own writes that the caches have not
-shown yet. Decides nothing.
-
-What is to be done with a zone as a whole, before any record is looked at.
-
-Pure. Owns the questions whether it can be served, and who has a domain that several claim.
-"""
+"""The inputs of a hosted zone's reconcile, and the decision whether to publish the zone."""
 
 from __future__ import annotations
 
@@ -62,7 +50,7 @@ from zonemodel.name import Fqdn
 
 @dataclass(frozen=True, slots=True)
 class ManifestObject:
-    """The HostedZone that names a zone's snapshot; `spec.record_sets` is always empty here."""
+    """A cached HostedZone manifest. `spec.record_sets` is dropped to save memory."""
 
     meta: ObjectMeta
     spec: HostedZoneSpec
@@ -102,14 +90,14 @@ ZONE_INDEX: Final = "hosted/zone"
 
 @dataclass(frozen=True, slots=True)
 class HostedInformers:
-    """The caches that the provider has for itself; the manager runs them."""
+    """Provider-specific informers, run by the manager."""
 
     hosted_zones: Informer[HostedObject]
     endpoint_slices: Informer[ServerSlice]
 
     @classmethod
     def create(cls, client: Client, config: HostedConfig) -> HostedInformers:
-        """Return the caches, with the indexes that gathering and event mapping need."""
+        """Create the informers and their indexes."""
         informers = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config))
         informers.hosted_zones.add_index(ZONE_INDEX, lambda found: (found.zone_key,))
         return informers
@@ -120,12 +108,10 @@ class HostedInformers:
 
 
 def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
-    """Return the cache of snapshots and their servers' reports."""
     return Informer(client, HOSTED_ZONES, parse_hosted_object)
 
 
 def endpoint_slice_informer(client: Client, config: HostedConfig) -> Informer[ServerSlice]:
-    """Return the cache of the server Service's endpoints."""
     return Informer(
         client,
         ENDPOINT_SLICES,
@@ -137,18 +123,18 @@ def endpoint_slice_informer(client: Client, config: HostedConfig) -> Informer[Se
 
 @dataclass(frozen=True, slots=True)
 class ConflictingZone:
-    """Part 0 of a ledger for the same domain, its class, and whether a snapshot of it is published."""
+    """The main ZoneUnit and ZoneClass of another Zone with the same domain."""
 
     unit: ZoneUnit
     zone_class: ZoneClass | None
     published: bool
     stored_class: ConvertedClass | None = None
-    """The class in the storage version, when it is written in another one."""
+    """The ZoneClass converted to the storage version, if it needs conversion."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostedView(ZoneUnitView):
-    """One zone and everything around it. `rivals` are the other ledgers for its domain, `endpoints` the live servers' sockets."""
+    """A ZoneUnit view with its snapshot, the live name servers and other Zones for the same domain."""
 
     manifest: ManifestObject | None
     pages: Mapping[str, PageObject]
@@ -160,7 +146,7 @@ class HostedView(ZoneUnitView):
 def gather(
     context: ControllerContext, informers: HostedInformers, mutations: MutationCache[HostedObject], key: ObjectKey
 ) -> HostedView:
-    """Return the view of one zone."""
+    """Read a zone's reconcile inputs from the informer caches."""
     zone_unit = gather_zone_unit(context, key)
     found = informers.hosted_zones.by_index(ZONE_INDEX, key)
     return HostedView(
@@ -198,21 +184,19 @@ def _get_manifest(
 
 
 class PublishAction(Enum):
-    """What is to be done."""
-
-    IGNORE = auto()  # it is not ours
-    WAIT = auto()  # parts of the ledger, or the parameters of its class, are not there yet, so its content is not known
-    FINALIZE = auto()  # it is being deleted
-    CONFLICT = auto()  # another zone has the domain: publish nothing
-    FREEZE = auto()  # it stays as it was last published; only deletions go on
+    IGNORE = auto()  # managed by another controller
+    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet
+    FINALIZE = auto()  # being deleted
+    CONFLICT = auto()  # another Zone owns the domain; publish nothing
+    FREEZE = auto()  # keep the last snapshot and apply only deletions
     SERVE = auto()
 
 
 @dataclass(frozen=True, slots=True)
 class PublishDecision:
-    """The course, what the Zone is told, and the head of the snapshot (None: there is nothing to publish).
+    """The action and conditions for a zone. `header` is None if there is nothing to publish.
 
-    `programmed` is set where the zone itself is what keeps it from being programmed, whatever the servers report.
+    If set, `programmed` overrides the condition derived from server reports.
     """
 
     action: PublishAction
@@ -224,11 +208,10 @@ class PublishDecision:
 
 AgeKey = tuple[str, bool, ObjectKey]
 
-FROZEN: Final = "The zone stays served as it last was"
+FROZEN: Final = "Updates to the zone are paused"
 
 
 def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDecision:
-    """Return the standing of a zone."""
     match determine_phase(view, binding):
         case ZoneUnitPhase.IGNORE:
             return PublishDecision(PublishAction.IGNORE)
@@ -237,7 +220,7 @@ def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDec
         case ZoneUnitPhase.FINALIZE:
             return PublishDecision(PublishAction.FINALIZE)
     main = view.main
-    assert main is not None, "a ledger without it is not maintained"
+    assert main is not None, "an active ZoneUnit must have part 0"
     return _decide_active(view, main, binding)
 
 
@@ -249,19 +232,19 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         domain = main.spec.zone.domain_name
         conflict = condition_false(
             Reason.PROVIDER_CONFLICT,
-            f"Zone {winner} was there first with {domain}; a domain is served for one Zone only.",
+            f"Zone {winner} already uses {domain}. Only one Zone can serve a domain.",
         )
         return PublishDecision(PublishAction.CONFLICT, accepted, conflict)
     if parameters is None:
         return _freeze(
-            view, accepted, condition_unknown(Reason.RECONCILING, f"{FROZEN} until its ZoneClass can be followed.")
+            view, accepted, condition_unknown(Reason.RECONCILING, f"{FROZEN} until its ZoneClass is accepted.")
         )
     domain = Fqdn(main.spec.zone.domain_name)
     missing_glue = [f"nameServers[{index}] {name}" for index, name in servers_without_addresses(parameters, domain)]
     if missing_glue:
         message = (
-            f"ZoneClass {main.spec.zone.zone_class_ref.key} gives no addresses to {', '.join(missing_glue)}, "
-            f"which cannot be found without them since it lies inside {domain}. {FROZEN}."
+            f"ZoneClass {main.spec.zone.zone_class_ref.key} must set addresses for {', '.join(missing_glue)}, "
+            f"because name servers inside {domain} need glue records. {FROZEN}."
         )
         return _freeze(view, ACCEPTED, condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
     header = build_header(parameters, domain)
@@ -269,7 +252,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
 
 
 def _freeze(view: HostedView, accepted: ConditionResult, programmed: ConditionResult) -> PublishDecision:
-    """Deletions are published with the head that the zone has."""
+    """Freeze the zone, keeping its published header so that deletions can still be published."""
     return PublishDecision(PublishAction.FREEZE, accepted, programmed, _published_header(view))
 
 
@@ -281,7 +264,7 @@ def _published_header(view: HostedView) -> ZoneHeader | None:
 
 
 def _find_domain_owner(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -> ObjectKey | None:
-    """Return the Zone that has the domain, when it is another one: the oldest of those that are or can be published."""
+    """Return the oldest published or publishable Zone for the domain, or None if that is this Zone."""
     own = _age_key(main, published=view.manifest is not None)
     older = [age for age in _conflicting_zone_ages(view, binding) if age < own]
     return min(older)[-1] if older else None
@@ -304,5 +287,5 @@ def _conflicting_zone_ages(view: HostedView, binding: ProviderBinding) -> Iterat
 
 
 def _age_key(unit: ZoneUnit, *, published: bool) -> AgeKey:
-    """Timestamps are whole seconds: of two ledgers of one second the published one counts as older."""
+    """Order by creation time. Timestamps have one-second resolution, so the published zone wins a tie."""
     return unit.meta.creation_timestamp, not published, unit.spec.zone.ref.key

@@ -1,11 +1,7 @@
-"""Whether a published snapshot gives an address for a name, by whatever way: a record, an alias, a wildcard, or the class's own servers.
+"""Verification that a hosted zone no longer serves a withdrawn address.
 
-Pure. Reads a snapshot as a name server does (RFC 1034 section 4.3.2, RFC 4592); aliases that leave the zone end the search.
-
-Proofs that hosted zones no longer give an address: the snapshot that every live server reports, and one query to each of them.
-
-Owns who is asked about which zone. A server that is behind with the snapshot has not answered, whatever it says: it is not known which
-zone it speaks of.
+Both the published snapshot and each live server's answer are checked. A server with an outdated snapshot cannot
+confirm a withdrawal.
 """
 
 from __future__ import annotations
@@ -37,12 +33,12 @@ from zonemodel.name import Fqdn, NameTree, OwnerName, relative_to
 from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
-WILDCARD_PROBE_LABEL: Final = "nobody-has-this-name"
+WILDCARD_PROBE_LABEL: Final = "nonexistent-wildcard-probe"
 
 
 @dataclass(frozen=True, slots=True)
 class PublishedZone:
-    """A snapshot in the form that looking up names needs; `hosts` are the class's own servers in the zone."""
+    """A snapshot indexed for lookups (RFC 1034 section 4.3.2). `hosts` has the in-zone name server addresses."""
 
     domain: Fqdn
     entries: SnapshotEntries
@@ -51,7 +47,6 @@ class PublishedZone:
 
     @classmethod
     def build(cls, domain: Fqdn, entries: SnapshotEntries, servers: tuple[NameServer, ...]) -> PublishedZone:
-        """Return the snapshot; `servers` are the class's, which have their addresses inside the zone or elsewhere."""
         hosts = {
             owner: frozenset(server.addresses)
             for server in servers
@@ -61,9 +56,9 @@ class PublishedZone:
         return cls(domain, entries, hosts, NameTree.from_owners(owners))
 
     def address_ttl(self, name: str, record_type: RecordType, address: str) -> int | None:
-        """Return the largest TTL on the way from a relative name to the address, None when the snapshot does not give it.
+        """Return the largest TTL on the in-zone CNAME chain from `name` to `address`, or None if there is no match.
 
-        A wildcard is looked up as itself and as what it makes of a name that nobody has.
+        A wildcard is looked up both literally and through a name that it would match (RFC 4592).
         """
         names = [name, f"{WILDCARD_PROBE_LABEL}{name[1:]}"] if name.startswith("*") else [name]
         ttls_s = [ttl_s for each in names if (ttl_s := self._resolve(each, record_type, address)) is not None]
@@ -102,7 +97,7 @@ CLOCK_ID_OCTETS: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class PublishedState:
-    """What is published of a zone, and how far the live servers have got with it; `head` is None while none is known."""
+    """The published snapshot and its rollout progress. `header` is None if unknown."""
 
     header: ZoneHeader | None
     history: SnapshotHistory
@@ -111,7 +106,7 @@ class PublishedState:
 
 @dataclass(frozen=True, slots=True)
 class _ProbeTrigger:
-    """A round is for a class, for claims, and for those of them that the servers have got free of: a change asks for a round at once."""
+    """Inputs that trigger an immediate probe when they change."""
 
     zone_class: ClassBinding | None
     claims: frozenset[str]
@@ -119,7 +114,7 @@ class _ProbeTrigger:
 
 
 class WithdrawalObserver:
-    """Observes the withdrawals of hosted zones, during one leadership; `desk` asks the name servers."""
+    """An observer of hosted zones' withdrawals for one leadership term."""
 
     def __init__(self, scheduler: ProbeScheduler) -> None:
         self._scheduler = scheduler
@@ -136,7 +131,7 @@ class WithdrawalObserver:
         previous: Iterable[UnitWithdrawalStatus],
         now: datetime,
     ) -> tuple[UnitWithdrawalStatus, ...]:
-        """Return the results for all withdrawals of a zone."""
+        """Return the status of each withdrawal in the zone."""
         items = [item for item in main.spec.withdrawals if item.allowed]
         if not items:
             self.forget(view)
@@ -169,7 +164,7 @@ class WithdrawalObserver:
         return build_withdrawal_statuses(main.spec.withdrawals, previous, _class_binding(view), observations, now)
 
     def forget(self, view: HostedView) -> None:
-        """Drop a zone: it is not asked about any more."""
+        """Stop probing a zone and drop its cached state."""
         self._scheduler.forget(view.key)
         self._stale.pop(view.key, None)
         self._removed.pop(view.key, None)
@@ -178,13 +173,13 @@ class WithdrawalObserver:
     def _reset_clock_if_stale(
         self, zone: ObjectKey, item: UnitWithdrawal, observation: WithdrawalObservation
     ) -> WithdrawalObservation:
-        """Return a sighting with a clock on which no half of a proof was begun that may have come to nothing before we led."""
+        """Change the clock ID of a stale claim, which discards the progress made under the previous leader."""
         if item.claim_uid not in self._stale[zone]:
             return observation
         return replace(observation, clock=f"{observation.clock} {self._clock_id}")
 
     def _get_published_zone(self, key: ObjectKey, domain: Fqdn, published: PublishedState) -> PublishedZone | None:
-        """Return the snapshot in the form for lookups, made once for each; None when its content is not known."""
+        """Return the cached lookup index of the snapshot, or None if its content is unknown."""
         entries, header = published.history.entries, published.header
         if entries is None or header is None or not published.history.digest:
             return None
@@ -196,20 +191,20 @@ class WithdrawalObserver:
     def _removed_claims(
         self, zone: ObjectKey, ttls_s: Mapping[str, int | None], rollout: RolloutStatus, *, snapshot_known: bool
     ) -> frozenset[str]:
-        """Return the claims whose address the snapshot does not give, since all servers have had such a snapshot once."""
+        """Return the UIDs of claims whose address removal has rolled out to all servers."""
         previous = self._removed.get(zone, frozenset())
         rolled_out = snapshot_known and not rollout.lagging
         return frozenset(uid for uid, ttl_s in ttls_s.items() if ttl_s is None and (rolled_out or uid in previous))
 
 
 def _stale_claims(previous: Iterable[UnitWithdrawalStatus], serial: int | None) -> frozenset[str]:
-    """Return the claims whose last look was at another snapshot: those between may have given the address, and only their leader knew."""
+    """Return claims last observed at another serial, since an intervening snapshot may have served the address."""
     data = ((each.claim_uid, each.provider.data) for each in previous if each.provider is not None)
     return frozenset(uid for uid, evidence in data if evidence is not None and evidence.get("serial") != serial)
 
 
 def _is_valid_evidence(probed: ProbeResult, plan: ProbePlan, trigger: _ProbeTrigger) -> bool:
-    """A round under another class, or with other servers, proves nothing under this one."""
+    """Return whether a probe used the current ZoneClass and servers."""
     recorded = probed.plan.stamp
     return (
         isinstance(recorded, _ProbeTrigger)
@@ -225,7 +220,7 @@ def _address_ttl(item: UnitWithdrawal, zone: PublishedZone | None) -> int | None
 def _with_snapshot(
     observation: WithdrawalObservation, ttl_s: int | None, published: PublishedState, *, snapshot_known: bool
 ) -> WithdrawalObservation:
-    """Return what was seen with what the snapshot says beside it."""
+    """Combine a DNS observation with the content and rollout of the snapshot."""
     observations = tuple(_apply_snapshot(observation.servers, ttl_s, published.rollout, snapshot_known=snapshot_known))
     return replace(observation, servers=observations, serial=published.history.serial)
 

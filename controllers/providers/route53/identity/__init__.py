@@ -1,1 +1,1 @@
-"""AWS accounts and roles that zones are kept with."""
+"""The Route53Identity resource and its controller."""

@@ -1,11 +1,4 @@
-"""The live check of an identity: whether its credential works, and whose it is.
-
-Owns the translation of failures into the identity's own reasons. Tells shapes and steps, never a credential, an ARN or an account.
-
-The Route53Identity controller: says of each identity whether it is accepted as it is written, and whether its credential works.
-
-Owns `Route53Identity.status` and the events of its conditions.
-"""
+"""The Route53Identity controller, which validates identities and checks their credentials with STS."""
 
 from __future__ import annotations
 
@@ -47,18 +40,15 @@ from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 
-READY_MESSAGE: Final = "The credential works and belongs to spec.accountID."
+READY_MESSAGE: Final = "The credentials are valid for the account in spec.accountID."
 ACCOUNT_MISMATCH_MESSAGE: Final = (
-    "The credential belongs to the account in status.accountID, which is not spec.accountID."
+    "The credentials belong to the account in status.accountID, which differs from spec.accountID."
 )
 
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """What a check found out; `account` is the one that STS named, None when it named none.
-
-    `passes` says whether the same check may end otherwise later on without anybody changing anything.
-    """
+    """The result of a credential check. `account` is the account ID reported by STS, if any."""
 
     reason: IdentityReason
     message: str
@@ -72,7 +62,7 @@ class CheckResult:
 
 
 async def check_identity(chain: CredentialChain, sessions: SessionCache, executor: Executor) -> CheckResult:
-    """Open the chain and ask STS whose credential its last one is; never raises Failure."""
+    """Assume the roles and call GetCallerIdentity. AWS errors are returned in the result."""
     try:
         account = await asyncio.get_running_loop().run_in_executor(executor, sessions.get_caller_account, chain)
     except Route53Error as failure:
@@ -89,7 +79,7 @@ def _result_from_error(failure: Route53Error) -> CheckResult:
         case AssumeRoleError():
             return CheckResult(IdentityReason.ASSUME_ROLE_FAILED, failure.message)
         case AccessDeniedError():
-            return CheckResult(IdentityReason.PROVIDER_ACCESS_DENIED, "STS refuses the credential.")
+            return CheckResult(IdentityReason.PROVIDER_ACCESS_DENIED, "STS rejected the credentials.")
         case ServiceUnavailableError():
             return CheckResult(
                 IdentityReason.PROVIDER_UNAVAILABLE, failure.message, retry_after_s=failure.retry_after_s
@@ -101,8 +91,6 @@ MAX_TOLERATED_FAILURES: Final = 2
 
 
 class IdentityReconciler:
-    """Reconciles one identity by key."""
-
     def __init__(
         self,
         client: Client,
@@ -123,7 +111,7 @@ class IdentityReconciler:
         self._backoff = Backoff(intervals.retry_s, 2 * intervals.retry_s, intervals.max_retry_s)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Judge an identity, check its credential when that is due, and write what is new."""
+        """Validate the identity, check its credentials if due, and update its status."""
         identity = self._identities.get(key)
         if identity is None or identity.deleting:
             self._checks.forget(key)
@@ -194,14 +182,14 @@ def setup_identity_controller(
 
 
 def _is_tolerated_failure(check: CheckResult, failures: int) -> bool:
-    """Say whether an identity that was ready stays so for now: every zone of it would be told otherwise, and a moment later again."""
+    """Return whether to stay Ready through a brief outage, so that the conditions of its Zones do not flap."""
     return check.reason is IdentityReason.PROVIDER_UNAVAILABLE and failures <= MAX_TOLERATED_FAILURES
 
 
 def _build_rejected_status(
     identity: Route53Identity, errors: list[IdentityFieldError], now: str
 ) -> Route53IdentityStatus:
-    """Return the status of an identity that is not accepted: nothing is known of its credential then."""
+    """Build the status of an invalid identity, which has no Ready condition."""
     desired = _build_condition(
         identity, ACCEPTED_TYPE, ConditionStatus.FALSE, errors[0].reason, format_identity_errors(errors)
     )

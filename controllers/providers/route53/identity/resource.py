@@ -1,7 +1,4 @@
-"""`Route53Identity`: an AWS account, and the chain of roles that leads to it.
-
-Owns the kind and its reasons. A credential stands in no field of it.
-"""
+"""The Route53Identity resource, which names an AWS account and the roles used to access it."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ ACCEPTED_TYPE: Final = "Accepted"
 
 
 class IdentityReason(StrEnum):
-    """Why an identity is accepted or ready, or is not."""
+    """Reasons for the Accepted and Ready conditions."""
 
     ACCEPTED = "Accepted"
     INVALID_REGION = "InvalidRegion"
@@ -65,60 +62,56 @@ IDENTITY_REASONS: Final = {
 
 
 class Runtime(Model):
-    """The AWS SDK's default credential chain; there is nothing to set."""
+    """The AWS SDK's default credential chain. It has no settings."""
 
 
 class Credentials(Model):
-    """Where the base credential comes from: exactly one of the sources."""
+    """The source of the base credentials. Exactly one field must be set."""
 
     runtime: Annotated[
         Runtime | None,
-        Field(
-            description="An empty object: the AWS SDK's default credential chain in the environment that the controller runs in."
-        ),
+        Field(description="Set to {} to use the AWS SDK's default credential chain in the controller's environment."),
     ] = None
 
 
 class Role(Model):
-    """One step of the chain."""
+    """An IAM role to assume."""
 
     role_arn: Annotated[str, Field(alias="roleARN", description="ARN of the IAM role to assume.")] = ""
     external_id: Annotated[
-        str | None, Field(alias="externalID", description="External ID that the role's trust policy asks for.")
+        str | None, Field(alias="externalID", description="External ID required by the role's trust policy.")
     ] = None
-    session_name: Annotated[
-        str | None, Field(description="Name of the STS session; a stable one is made when left out.")
-    ] = None
+    session_name: Annotated[str | None, Field(description="STS session name. Defaults to a stable generated name.")] = (
+        None
+    )
 
 
 class IdentitySpec(Model):
-    """What an identity says."""
+    """Desired state of a Route53Identity."""
 
     account_id: Annotated[
         str,
         Field(
             alias="accountID",
-            description="AWS account that the last credential of the chain has to belong to; 12 digits.",
+            description="12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.",
         ),
     ] = ""
-    region: Annotated[
-        str, Field(description="AWS region that the SDK is configured with, such as eu-central-1; STS is asked there.")
-    ] = ""
+    region: Annotated[str, Field(description="AWS region for the SDK and STS calls, such as eu-central-1.")] = ""
     credentials: Annotated[Credentials, Field(description="Source of the base credential.")] = Credentials()
     assume_role_chain: Annotated[
         tuple[Role, ...],
         Field(
-            description="IAM roles to assume one after the other; the base credential is used itself when left out.",
+            description="IAM roles to assume, in order. If empty, the base credentials are used directly.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
 
 
 class Route53IdentityStatus(IdentityStatus):
-    """What the controller found out."""
+    """Observed state of a Route53Identity."""
 
     account_id: Annotated[
-        str | None, Field(alias="accountID", description="AWS account that STS says the last credential belongs to.")
+        str | None, Field(alias="accountID", description="AWS account ID reported by STS after all roles are assumed.")
     ] = None
 
 
@@ -127,7 +120,7 @@ parse_identity = make_parser(IdentitySpec, Route53IdentityStatus)
 
 IDENTITY_KIND: Final = KindDefinition(
     ROUTE53_IDENTITIES,
-    "AWS account, region and credential source of the Route 53 provider's operations.",
+    "Route53Identity configures the AWS account, region and credentials that the Route 53 provider uses.",
     IdentitySpec,
     Route53IdentityStatus,
     (

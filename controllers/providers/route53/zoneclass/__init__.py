@@ -1,0 +1,1 @@
+"""ZoneClass reconciliation for the Route 53 provider."""

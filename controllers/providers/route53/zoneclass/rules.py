@@ -1,7 +1,4 @@
-"""What a Route 53 ZoneClass has to say: parameters that can be followed, and an identity that is accepted.
-
-Reads one cache and asks nobody else: hosted zones are no business of a class.
-"""
+"""Validation of Route 53 ZoneClasses. The identity must be Accepted but need not be Ready."""
 
 from __future__ import annotations
 
@@ -20,20 +17,18 @@ IdentityGetter = Callable[[ObjectKey], Route53Identity | None]
 
 @dataclass(frozen=True, slots=True)
 class ResolvedZoneClass:
-    """What the zones of a class are kept by."""
+    """The parameters and identity of an accepted ZoneClass."""
 
     parameters: Parameters
     identity: Route53Identity
 
 
 class ZoneClassResolver:
-    """The provider's own rule over ZoneClasses."""
-
     def __init__(self, get_identity: IdentityGetter) -> None:
         self._get_identity = get_identity
 
     def __call__(self, zone_class: ZoneClass) -> ResolvedZoneClass | ConditionResult:
-        """Return the terms of a class in the storage version, or the verdict against it."""
+        """Resolve a ZoneClass in the storage version, or return the condition that explains why it is not accepted."""
         parameters = evaluate_parameters(zone_class)
         if isinstance(parameters, ConditionResult):
             return parameters
@@ -45,7 +40,7 @@ class ZoneClassResolver:
         if ref is None:
             return condition_false(
                 Reason.INVALID_IDENTITY_REF,
-                "spec.identityRef: found nothing, allowed: the name of a Route53Identity in the namespace of the class.",
+                "spec.identityRef must name a Route53Identity in the namespace of the ZoneClass.",
             )
         identity = self._get_identity(ObjectKey(zone_class.meta.namespace, ref.name))
         if identity is None:
@@ -53,7 +48,7 @@ class ZoneClassResolver:
         accepted = current_condition(identity, ACCEPTED_TYPE)
         if accepted is None:
             return condition_unknown(
-                Reason.IDENTITY_NOT_RESOLVED, f"Route53Identity {ref.name} has not been judged yet."
+                Reason.IDENTITY_NOT_RESOLVED, f"Route53Identity {ref.name} has not been reconciled yet."
             )
         if accepted.status is not ConditionStatus.TRUE:
             return condition_false(

@@ -1,0 +1,1 @@
+"""ZoneUnit reconciliation for the Route 53 provider."""

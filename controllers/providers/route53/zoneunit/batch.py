@@ -1,8 +1,4 @@
-"""Sending changes: one batch at a time, taken apart when it is refused, until what is wrong in it is alone.
-
-Owns the order of calls and the memory of what was refused. What fails half-way leaves a record of what was accepted before, so that
-nothing that was done is forgotten.
-"""
+"""Submission of change batches. A rejected batch is bisected, and the invalid changes are retried with backoff."""
 
 from __future__ import annotations
 
@@ -29,9 +25,9 @@ from kube.objects import ObjectKey
 
 @dataclass(slots=True)
 class BatchResult:
-    """What became of a batch: the change that each item is part of, what was refused, and the failure that ended it early.
+    """The change ID or rejection of each RecordSet, and any failure that stopped the submission.
 
-    `full` is the refusal of a record set that is one too many: no further one is tried.
+    Once `quota_error` is set, batches that only create record sets are skipped.
     """
 
     accepted: dict[ObjectKey, str] = field(default_factory=dict)
@@ -46,7 +42,7 @@ class BatchResult:
 
 @dataclass(frozen=True, slots=True)
 class ChangeQueue:
-    """The changes of the next batch, and those that wait for a later one."""
+    """The next batch and the changes deferred to later batches."""
 
     batch: tuple[ChangeGroup, ...]
     deferred: tuple[ChangeGroup, ...]
@@ -56,19 +52,18 @@ class ChangeQueue:
         return [change for group in self.batch for change in group]
 
     def without(self, items: Container[ObjectKey]) -> ChangeQueue:
-        """Return the queue without the units that some of these items have a part in."""
+        """Return a copy whose batch omits the groups that involve these RecordSets."""
         remaining = tuple(group for group in self.batch if not any(change.item in items for change in group))
         return ChangeQueue(remaining, self.deferred)
 
 
 def build_queue(changes: Iterable[Change]) -> ChangeQueue:
-    """Return what of the changes fits in one batch."""
     batch, deferred = take_batch(group_changes(changes))
     return ChangeQueue(tuple(batch), tuple(deferred))
 
 
 async def submit(client: Route53Api, zone_id: str, queue: ChangeQueue) -> BatchResult:
-    """Send a batch. Never raises Failure: it stands in the submission, beside what was accepted before it."""
+    """Send the next batch. Errors are returned in the result so that partial progress is kept."""
     result = BatchResult()
     try:
         await _send(client, zone_id, list(queue.batch), result)
@@ -99,20 +94,20 @@ async def _send(client: Route53Api, zone_id: str, groups: Sequence[ChangeGroup],
 
 
 MAX_BACKOFF_FACTOR: Final = 12
-"""How many times as long as at first a refused change waits in the end."""
+"""Cap on the retry delay of a rejected change, as a multiple of the initial delay."""
 
 RejectionKey = tuple[tuple[tuple[str, str], ...], frozenset[str], int]
-"""What was refused: the changes of an item, the record sets beside them at their name, and how many a zone had that was full."""
+"""The rejected changes, the other record sets at their name and, for a quota error, the zone's size."""
 
 
 @dataclass(frozen=True)
 class ConflictIndex:
-    """What a hosted zone holds, as far as it can be what a change is refused for."""
+    """An index of the observed record sets that could cause a change to be rejected."""
 
     observed: ObservedRecords
 
     def sibling_fingerprints(self, changed: Route53Record) -> frozenset[str]:
-        """Return the fingerprints of the other record sets of a name."""
+        """Return the fingerprints of the other record sets with the same name."""
         return frozenset(
             fingerprint(each) for each in self._by_name.get(changed.key.name, ()) if each.key != changed.key
         )
@@ -134,10 +129,9 @@ class _RejectedChange:
 
 
 class RejectionBackoff:
-    """Changes that were refused alone: the same ones are not sent again before their time, which gets longer each time.
+    """Exponential backoff for rejected changes, which would otherwise exhaust the account's rate limit.
 
-    What is wrong once is mostly wrong for good, and many of them would take all that an account may ask. Where something else stands
-    beside them than before, or a full zone has another number of record sets, they are sent at once: that may have been the reason.
+    A change is retried immediately when its `RejectionKey` changes, because the cause may be gone.
     """
 
     def __init__(self, rejection_retry_s: float, stale_s: float, clock: Callable[[], float]) -> None:
@@ -149,11 +143,11 @@ class RejectionBackoff:
         self._checked_at = clock()
 
     def reset(self) -> None:
-        """Have everything be tried once more; what is refused again waits as long as it would have."""
+        """Allow one immediate retry of every change without resetting its backoff delay."""
         self._rejected = {key: replace(entry, until=self._clock()) for key, entry in self._rejected.items()}
 
     def record(self, changes: Iterable[Change], result: BatchResult, conflicts: ConflictIndex) -> None:
-        """Keep the changes that were refused, and forget those that were accepted."""
+        """Back off the rejected changes and clear the accepted ones."""
         rejected: dict[ObjectKey, list[Change]] = {}
         for change in changes:
             if change.item in result.rejected:
@@ -176,7 +170,7 @@ class RejectionBackoff:
     def get_rejection(
         self, item: ObjectKey, changes: Sequence[Change], conflicts: ConflictIndex
     ) -> BatchRejectedError | None:
-        """Return why an item's changes are not to be sent now, None when they may be."""
+        """Return the previous rejection if the changes are still in backoff."""
         entry = self._rejected.get(item)
         if entry is None:
             return None
@@ -187,12 +181,12 @@ class RejectionBackoff:
         return entry.rejection if entry.until > self._checked_at else None
 
     def next_retry_s(self) -> float | None:
-        """Return when the next change may be tried again that was objected to, in seconds."""
+        """Return the seconds until the next backoff expires, if any."""
         due = min((each.until for each in self._rejected.values() if each.until > self._checked_at), default=None)
         return max(due - self._clock(), 0.0) if due is not None else None
 
     def retain(self, items: Iterable[ObjectKey]) -> None:
-        """Drop what was kept of items that are gone or want nothing any more."""
+        """Drop the entries of all RecordSets except `items`."""
         desired = set(items)
         self._rejected = {key: entry for key, entry in self._rejected.items() if key in desired}
 

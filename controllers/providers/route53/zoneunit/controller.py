@@ -1,16 +1,4 @@
-"""What one look at a zone starts from, and what is to be told at its end.
-
-Pure. Owns the reading of the ledger's notes and the verdicts while Route 53 is not asked. Never decides whether it is.
-
-Asking Route 53 on behalf of one zone: its hosted zone, its record sets, and in the end their deletion.
-
-Owns the order of the two, and what a failure is told as and for how long. Never decides whether Route 53 is to be asked.
-
-The ZoneUnit controller: gathers one ledger, has its hosted zone and record sets kept, and reports what became of them.
-
-Owns the questions whether Route 53 is asked at all, and how often. A deleting ledger's provider finalizer goes when its class's deletion
-policy is fulfilled.
-"""
+"""The Route 53 provider's ZoneUnit controller, which syncs the hosted zone and then its record sets."""
 
 from __future__ import annotations
 
@@ -92,22 +80,22 @@ from kube.ratelimit import Backoff, KeyedRateLimiter
 from zonemodel.name import Fqdn
 
 ZONE_NOT_ACCEPTED: Final = condition_unknown(
-    Reason.RECONCILING, "Route 53 is left as it is until the Zone is accepted."
+    Reason.RECONCILING, "Changes to Route 53 are paused until the Zone is accepted."
 )
 NO_HOSTED_ZONE: Final = condition_false(
-    Reason.PROVIDER_CHANGE_DEFERRED, "It waits for the hosted zone, see the conditions of the Zone."
+    Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for the hosted zone. See the Zone's conditions."
 )
 ZONE_PROPAGATED_REASONS: Final = PROPAGATED_REASONS | IDENTITY_REASONS
-"""Verdicts on a class that its Zones carry as they are."""
+"""ZoneClass condition reasons that are copied to its Zones."""
 ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
-"""Verdicts on a Zone that its items carry as they are."""
+"""Zone condition reasons that are copied to its RecordSets."""
 
 StatusGetter = Callable[[ZoneUnit], ZoneUnitStatus]
 
 
 @dataclass(frozen=True, slots=True)
 class ReconcileResult:
-    """What one look brought: the zone's result, those of its items, and how long what was found out holds, in seconds."""
+    """The zone and RecordSet results of a reconcile, and the requeue delay."""
 
     zone: ZoneResult
     items: Results
@@ -116,7 +104,7 @@ class ReconcileResult:
 
 @dataclass(frozen=True, slots=True)
 class ReconcileContext:
-    """What one look starts from; `standing` are the results that say Programmed, are of the present generation and stay."""
+    """The inputs of a reconcile. `programmed_results` has the RecordSets Programmed at their current generation."""
 
     view: ZoneUnitView
     main: ZoneUnit
@@ -131,16 +119,16 @@ class ReconcileContext:
 
     @property
     def pending_deletion(self) -> list[DesiredRecordSet]:
-        """Items that are ours in Route 53 and are to be deleted there."""
+        """The terminating RecordSets that own a record set in Route 53."""
         return [item for item in self.all_desired if item.source.deletion_requested and item.key in self.record_states]
 
 
 def build_context(view: ZoneUnitView, main: ZoneUnit, cache: ZoneCache, get_status: StatusGetter) -> ReconcileContext:
-    """Return what a look starts from; `status_of` gives a part's status with our own writes in it."""
+    """Collect the reconcile inputs. `get_status` includes writes that the informer has not seen yet."""
     status = get_status(main)
     entries = {entry.key: entry for part in view.parts for entry in get_status(part).record_sets}
     desired = cache.items.get_items(view.parts, Fqdn(main.spec.zone.domain_name))
-    # What is to be deleted is told why it is still there, not that it is.
+    # A terminating RecordSet reports what blocks its deletion instead of staying Programmed.
     generations = {
         item.key: item.source.observed_generation
         for part_items in desired
@@ -162,7 +150,7 @@ def build_context(view: ZoneUnitView, main: ZoneUnit, cache: ZoneCache, get_stat
 
 
 def reconcile_key(view: ZoneUnitView, resolved_class: ResolvedZoneClass | None, condition: ConditionResult) -> CacheKey:
-    """Return everything outside of Route 53 that a look depends on."""
+    """Build a cache key from the Kubernetes inputs of a reconcile."""
     units = tuple((part.key, part.meta.uid, part.meta.generation, part.deleting) for part in view.parts)
     request = view.parts[0].meta.annotations.get(RECONCILE_REQUEST)
     identity = (
@@ -174,14 +162,14 @@ def reconcile_key(view: ZoneUnitView, resolved_class: ResolvedZoneClass | None, 
 
 
 def hosted_zone_key(ctx: ReconcileContext, resolved_class: ResolvedZoneClass) -> CacheKey:
-    """Return everything outside of Route 53 that the hosted zone itself depends on."""
+    """Build a cache key from the inputs that affect the hosted zone itself."""
     request = ctx.main.meta.annotations.get(RECONCILE_REQUEST)
     zone, spec = ctx.main.spec.zone, resolved_class.identity.spec
     return request, ctx.state.hosted_zone_id, zone.domain_name, repr(zone.adoption), resolved_class.parameters, spec
 
 
 def is_ready(identity: Route53Identity) -> bool:
-    """Say whether the identity's credential was found to work as it is now."""
+    """Return whether the identity is Ready at its current generation."""
     ready = current_condition(identity, READY)
     return ready is not None and ready.status is ConditionStatus.TRUE
 
@@ -189,7 +177,7 @@ def is_ready(identity: Route53Identity) -> bool:
 def skipped_result(
     ctx: ReconcileContext, accepted: ConditionResult, programmed: ConditionResult, requeue_s: float
 ) -> ReconcileResult:
-    """Return what is told while Route 53 is not asked at all."""
+    """Build the result of a reconcile that makes no Route 53 calls."""
     programmed_results = {} if programmed is IDENTITY_NOT_READY else ctx.programmed_results
     items = unobserved_results(
         ctx.all_desired, ctx.record_states, programmed, item_acceptance(accepted), programmed_results
@@ -198,7 +186,6 @@ def skipped_result(
 
 
 def build_zone_result(zone_sync: ZoneSyncResult, state: ProviderState) -> ZoneResult:
-    """Return what is told of the zone after its hosted zone was looked at."""
     zone_id = state.hosted_zone_id
     data: ProviderFields = {"hostedZoneID": zone_id} if zone_id is not None else {}
     unaccepted = None if zone_sync.accepted.accepted else ZONE_NOT_ACCEPTED
@@ -212,7 +199,7 @@ def build_zone_result(zone_sync: ZoneSyncResult, state: ProviderState) -> ZoneRe
 
 
 def item_acceptance(zone: ConditionResult) -> ConditionResult:
-    """Return what items are told of their zone's acceptance."""
+    """Derive a RecordSet's Accepted condition from that of its Zone."""
     if zone.accepted:
         return ACCEPTED
     if zone.reason in ITEM_PROPAGATED_REASONS:
@@ -239,20 +226,19 @@ _log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class AwsClientFactory:
-    """What AWS is asked with."""
+    """A factory for Route 53 clients that share sessions, per-account rate limiters and threads."""
 
     sessions: SessionCache
     limiters: KeyedRateLimiter
     executor: Executor
 
     def for_identity(self, identity: Route53Identity) -> Route53Api:
-        """Return the account of an identity."""
         chain = CredentialChain(identity.key, identity.spec)
         return Route53Api(chain, self.sessions, self.limiters.for_key(identity.spec.account_id), self.executor)
 
 
 class Route53Syncer:
-    """Asks Route 53 about zones. Failures become outcomes; KubeError is raised."""
+    """The Route 53 steps of a reconcile. AWS errors are returned as results; KubeError is raised."""
 
     def __init__(
         self,
@@ -271,7 +257,7 @@ class Route53Syncer:
         self._backoff: Final = Backoff(intervals.retry_s, 2 * intervals.retry_s, intervals.max_retry_s)
 
     async def sync(self, ctx: ReconcileContext, resolved_class: ResolvedZoneClass, cache: ZoneCache) -> ReconcileResult:
-        """Bring hosted zone and record sets to what the ledger says, one step further at least."""
+        """Ensure the hosted zone, then submit the next batch of record set changes."""
         client, events = self._clients.for_identity(resolved_class.identity), self._events(ctx)
         try:
             zone_sync = await self._ensure_hosted_zone(ctx, resolved_class, cache)
@@ -299,7 +285,7 @@ class Route53Syncer:
         accepted: ConditionResult,
         cache: ZoneCache,
     ) -> ReconcileResult:
-        """Delete the record sets that are to go, and nothing else, by the terms that the class had last."""
+        """Process only record set deletions, using the last resolved ZoneClass."""
         if not self.owners.acquire(ctx.main, zone_id):
             return self._result_without_zone(
                 ctx, ZoneSyncResult(ctx.state, programmed=ZONE_NOT_ACCEPTED, accepted=accepted, deleted=True)
@@ -310,7 +296,7 @@ class Route53Syncer:
         )
 
         async def report(results: Results, state: ProviderState) -> None:
-            raise AssertionError("a deletion has no intent to note")
+            raise AssertionError("deletions must not save intents")
 
         registry = _create_registry(client, zone_id, ctx, resolved_class)
         syncer = RecordSetSyncer(client, events, cache.rejections, ctx.programmed_results, report, registry)
@@ -325,7 +311,7 @@ class Route53Syncer:
     async def finalize(
         self, ctx: ReconcileContext, resolved_class: ResolvedZoneClass, cache: ZoneCache
     ) -> ReconcileResult | None:
-        """Delete the hosted zone if the policy says so; None when nothing is left to be done."""
+        """Apply the zone deletion policy. Return None when cleanup is complete."""
         zone_id = ctx.state.hosted_zone_id
         if zone_id is not None and not self.owners.acquire(ctx.main, zone_id):
             return None
@@ -339,7 +325,7 @@ class Route53Syncer:
         return None if zone_sync.deleted else self._result_without_zone(ctx, zone_sync)
 
     async def report(self, ctx: ReconcileContext, zone: ZoneResult, results: Results) -> None:
-        """Write results to the ledger."""
+        """Write results to the ZoneUnit status."""
         await send_patches(
             self._kube,
             self._reporter.report(ctx.view.key, ctx.view.parts, zone, ctx.desired, group_by_part(ctx.desired, results)),
@@ -348,7 +334,7 @@ class Route53Syncer:
     async def _ensure_hosted_zone(
         self, ctx: ReconcileContext, resolved_class: ResolvedZoneClass, cache: ZoneCache
     ) -> ZoneSyncResult:
-        """Bring the hosted zone up, unless that was done a short while ago and nothing says that it is otherwise now."""
+        """Sync the hosted zone unless a recent result for the same inputs is cached."""
         cache_key = hosted_zone_key(ctx, resolved_class)
         cached, now = cache.zone, self._context.now()
         if (
@@ -366,9 +352,7 @@ class Route53Syncer:
 
     def _result_without_zone(self, ctx: ReconcileContext, zone_sync: ZoneSyncResult) -> ReconcileResult:
         accepted, programmed = zone_sync.accepted, zone_sync.programmed
-        record_states = (
-            {} if zone_sync.deleted else ctx.record_states
-        )  # what was in a hosted zone that is gone is gone too
+        record_states = {} if zone_sync.deleted else ctx.record_states
         items = unobserved_results(ctx.all_desired, record_states, NO_HOSTED_ZONE, item_acceptance(accepted))
         pending = programmed is not None and programmed.reason is Reason.PROVIDER_CHANGE_PENDING
         requeue_s = self._intervals.change_poll_s if pending else self._intervals.rejection_retry_s
@@ -378,7 +362,7 @@ class Route53Syncer:
         self, ctx: ReconcileContext, failure: Route53Error, resolved_class: ResolvedZoneClass, cache: ZoneCache
     ) -> ReconcileResult:
         _log.warning(
-            "route 53 could not be asked",
+            "Route 53 request failed",
             zone=str(ctx.view.key),
             kind=type(failure).__name__,
             reason=failure.reason.value,
@@ -431,7 +415,7 @@ class Route53Syncer:
 def _create_registry(
     client: Route53Api, zone_id: str, ctx: ReconcileContext, resolved_class: ResolvedZoneClass
 ) -> OwnershipRegistry | None:
-    """Return what asks the hosted zone who owns its record sets, None where the class does not want it to tell."""
+    """Create a registry, or return None if the ZoneClass disables ownership tracking."""
     owner = resolved_class.parameters.ownership.owner
     if owner is None:
         return None
@@ -440,7 +424,7 @@ def _create_registry(
 
 
 async def _clear_ownership(client: Route53Api, ctx: ReconcileContext, resolved_class: ResolvedZoneClass) -> None:
-    """Take what we say in the hosted zone out of its deletion's way. Raises Failure."""
+    """Delete this owner's ownership records, which would block deleting the hosted zone. Raises Route53Error."""
     owner, zone_id = resolved_class.parameters.ownership.owner, ctx.state.hosted_zone_id
     deletes = resolved_class.parameters.zone_deletion_policy is DeletionPolicy.DELETE and ctx.state.zone_change is None
     if owner is None or zone_id is None or not deletes:
@@ -449,13 +433,13 @@ async def _clear_ownership(client: Route53Api, ctx: ReconcileContext, resolved_c
         await delete_ownership_records(client, zone_id, Fqdn(ctx.main.spec.zone.domain_name), owner)
 
 
-CLASS_DELETED: Final = "its ZoneClass is gone, and with it the word on deletion"
+CLASS_DELETED: Final = "its ZoneClass was deleted, so the deletion policy is unknown"
 UNRESOLVED_REASONS: Final = frozenset({Reason.ZONE_CLASS_NOT_RESOLVED, Reason.IDENTITY_NOT_RESOLVED})
-"""Verdicts on a class that is being deleted together with its zones, as when their namespace goes."""
+"""Reasons seen when a ZoneClass or identity is deleted along with its Zones, as in a namespace deletion."""
 
 
 class ZoneUnitReconciler:
-    """Reconciles one zone by the key of its Zone, over all parts of its ledger."""
+    """Reconciler for all ZoneUnit parts of a zone, keyed by the Zone."""
 
     def __init__(
         self,
@@ -474,12 +458,11 @@ class ZoneUnitReconciler:
         self._caches: dict[ObjectKey, ZoneCache] = {}
 
     def forget_unit(self, key: ObjectKey) -> None:
-        """Note that a part of a ledger has gone."""
+        """Drop the cached state of a deleted ZoneUnit."""
         self._reporter.forget_unit(key)
         self._syncer.owners.forget(key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
-        """Bring one hosted zone and its record sets to what the ledger says."""
         view = gather_zone_unit(self._context, key)
         main = view.main
         match determine_phase(view, self._context.binding):
@@ -520,7 +503,7 @@ class ZoneUnitReconciler:
     async def _sync_unresolved(
         self, ctx: ReconcileContext, condition: ConditionResult, cache: ZoneCache
     ) -> ReconcileResult:
-        """Leave everything as it is, but for deletions when the class went together with what is to be deleted."""
+        """Handle an unaccepted ZoneClass. Only deletions proceed, and only if the class or identity is missing."""
         zone_id, resolved_class = ctx.state.hosted_zone_id, cache.resolved_class
         if (
             condition.reason in UNRESOLVED_REASONS
@@ -532,7 +515,7 @@ class ZoneUnitReconciler:
         return skipped_result(ctx, condition, ZONE_NOT_ACCEPTED, self._intervals.resync_s)
 
     async def _finalize(self, view: ZoneUnitView, main: ZoneUnit) -> Requeue | None:
-        """Fulfil the deletion policy, then let the ledger go."""
+        """Apply the deletion policy, then remove the finalizers."""
         cache = self._get_cache(view.key)
         evaluation = evaluate_unit_class(view, main, self._context.binding, self._rule, ZONE_PROPAGATED_REASONS)
         unresolved = evaluation.condition.reason in UNRESOLVED_REASONS
@@ -542,7 +525,7 @@ class ZoneUnitReconciler:
             return Requeue(cache.wait_s(self._context.now()))
         ctx = build_context(view, main, cache, self._reporter.get_status)
         if resolved_class is None and view.zone_class is None:
-            # Nobody can say any more whether it is to be deleted, so it is not.
+            # The deletion policy is unknown, so retain the hosted zone.
             if ctx.state.hosted_zone_id is not None:
                 ProviderEvents(self._context.recorder, main.spec.zone).zone_retained(
                     ctx.state.hosted_zone_id, CLASS_DELETED
@@ -550,7 +533,7 @@ class ZoneUnitReconciler:
             await self._remove_finalizers(view)
             return None
         if resolved_class is None and evaluation.condition.reason in IDENTITY_REASONS and self._has_retain_policy(view):
-            # Leaving a hosted zone takes no credential.
+            # Retaining a hosted zone requires no credentials.
             if ctx.state.hosted_zone_id is not None:
                 ProviderEvents(self._context.recorder, main.spec.zone).zone_retained(
                     ctx.state.hosted_zone_id, RETAINED_BY_POLICY
@@ -575,7 +558,7 @@ class ZoneUnitReconciler:
         return await self._syncer.finalize(ctx, resolved_class, cache)
 
     def _has_retain_policy(self, view: ZoneUnitView) -> bool:
-        """Say whether the class, of which only the identity is in doubt, has hosted zones left where they are."""
+        """Return whether the ZoneClass has the Retain policy, without resolving its identity."""
         zone_class = view.stored_class or view.zone_class
         if zone_class is None or isinstance(zone_class, ConditionResult):
             return False

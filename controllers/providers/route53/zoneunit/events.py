@@ -1,7 +1,4 @@
-"""Events about Zones and RecordSets in Route 53: what was submitted, what has arrived, what was taken over or left.
-
-Owns the reasons and the words. Claims are not read here, so events name them without their UID.
-"""
+"""Kubernetes Events for Route 53 changes. They omit UIDs because providers do not read Zones or RecordSets."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ RETAINED: Final = "ExternalResourceRetained"
 
 
 class ProviderEvents:
-    """Speaks about one Zone and its RecordSets."""
+    """An emitter of Events for one Zone and its RecordSets."""
 
     def __init__(self, recorder: EventRecorder, zone: UnitZone) -> None:
         self._recorder = recorder
@@ -39,13 +36,13 @@ class ProviderEvents:
         self._emit_zone_event(ZONE_IN_SYNC, message)
 
     def zone_adopted(self, zone_id: str) -> None:
-        self._emit_zone_event(ADOPTED, f"Hosted zone {zone_id} is managed as {self._domain} from now on.")
+        self._emit_zone_event(ADOPTED, f"Adopted hosted zone {zone_id} for {self._domain}.")
 
     def zone_deleted(self, zone_id: str) -> None:
-        self._emit_zone_event(DELETED, f"Hosted zone {zone_id} for {self._domain} is deleted.")
+        self._emit_zone_event(DELETED, f"Deleted hosted zone {zone_id} for {self._domain}.")
 
     def zone_retained(self, zone_id: str, cause: str) -> None:
-        self._emit_zone_event(RETAINED, f"Hosted zone {zone_id} for {self._domain} stays in Route 53: {cause}.")
+        self._emit_zone_event(RETAINED, f"Retained hosted zone {zone_id} for {self._domain} because {cause}.")
 
     def record_submitted(self, record_set: ObjectKey, action: str, change_id: str) -> None:
         self._emit_record_set_event(record_set, RECORD_SUBMITTED, f"{action} was submitted as change {change_id}.")
@@ -54,10 +51,10 @@ class ProviderEvents:
         self._emit_record_set_event(record_set, RECORD_IN_SYNC, f"Change {change_id} is in sync.")
 
     def record_adopted(self, record_set: ObjectKey) -> None:
-        self._emit_record_set_event(record_set, ADOPTED, "The record set in Route 53 is managed from now on.")
+        self._emit_record_set_event(record_set, ADOPTED, "Adopted the existing Route 53 record set.")
 
     def record_retained(self, record_set: ObjectKey) -> None:
-        message = "The record set in Route 53 stays: dns-api neither made it nor took it over."
+        message = "Retained the Route 53 record set because dns-api did not create or adopt it."
         self._emit_record_set_event(record_set, RETAINED, message)
 
     def _emit_zone_event(self, reason: str, message: str) -> None:

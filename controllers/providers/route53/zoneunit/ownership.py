@@ -39,7 +39,7 @@ from zonemodel.name import Fqdn
 
 ItemPlans = dict[ObjectKey, ItemPlan]
 Replan = Callable[[Mapping[ObjectKey, RecordSetState]], ItemPlans]
-"""Returns the decisions with further marks in force."""
+"""Recomputes the plans with additional owned record sets."""
 
 _PERMANENT_ERRORS: Final = (RejectedError, AmbiguousError, SnapshotTooLargeError, FormatError)
 _APEX_TYPES: Final = frozenset({"NS", "SOA"})
@@ -48,12 +48,12 @@ _IN_SYNC_ACTIONS: Final = frozenset({ItemAction.NOOP, ItemAction.ADOPT})
 
 @dataclass(frozen=True, slots=True)
 class EntryChanges:
-    """What is to be said in the zone, by the item that it is said for."""
+    """Ownership entries to add and remove, by RecordSet."""
 
     added: Mapping[ObjectKey, frozenset[Entry]] = field(default_factory=dict)
     removed: Mapping[ObjectKey, frozenset[Entry]] = field(default_factory=dict)
     errors: Mapping[ObjectKey, FormatError] = field(default_factory=dict)
-    """Items that cannot be claimed at all."""
+    """RecordSets that the ownership format cannot represent."""
 
     def __bool__(self) -> bool:
         return bool(self.added or self.removed)
@@ -61,7 +61,7 @@ class EntryChanges:
 
 @dataclass(slots=True)
 class OwnershipRegistry:
-    """One look at one hosted zone as one owner; `living` are the record sets that some item of the ledger is to have."""
+    """One owner's view of a hosted zone's ownership records during one reconcile."""
 
     client: Route53Api
     zone_id: str
@@ -70,24 +70,24 @@ class OwnershipRegistry:
     desired_keys: Collection[RecordKey]
     error: OwnershipError | None = None
     blocked: bool = False
-    """Whether something waits for the zone's claims to become clear."""
+    """Whether ambiguous ownership blocks a change."""
     _backend: Route53Backend | None = None
     _view: ZoneOwnership | None = None
 
     @property
     def failure(self) -> Route53Error | None:
-        """What ended the asking, where trying again soon may help."""
+        """The ownership error, if it is transient."""
         if self.error is None or isinstance(self.error, _PERMANENT_ERRORS):
             return None
         return ServiceUnavailableError(str(self.error))
 
     @property
     def needs_intervention(self) -> bool:
-        """Whether somebody has to do something about the zone, so that it is looked at again later."""
+        """Whether an operator must fix the zone before a retry can succeed."""
         return self.blocked or isinstance(self.error, _PERMANENT_ERRORS)
 
     async def evaluate(self, plans: ItemPlans, observed: ObservedRecords, replan: Replan) -> ItemPlans:
-        """Return the decisions with lost record sets taken back, those of others named, and deletions frozen where need be."""
+        """Update plans to recover owned record sets, report other owners and block unsafe deletions."""
         plans = self._block_reserved(plans)
         self._backend = Route53Backend(self.client, self.zone_id, self.zone, observed)
         view = await read_ownership(ListingBackend(self.zone, observed), self.owner)
@@ -115,12 +115,12 @@ class OwnershipRegistry:
         return {key: self._evaluate_plan(each, observed, view) for key, each in plans.items()}
 
     def plan_entries(self, plans: ItemPlans, queued: Collection[ObjectKey]) -> EntryChanges:
-        """Return what is to be said in the zone before the queued items are changed, and after others are gone."""
+        """Return the ownership changes required by queued writes and completed deletions."""
         return self._plan_entries(plans, queued, self._view) if self._view is not None else EntryChanges()
 
     async def publish(self, entries: EntryChanges) -> ConditionResult | None:
-        """Have the zone say it; returns what keeps it from that, None when it is said."""
-        assert self._backend is not None, "claims come after a judgement"
+        """Publish ownership changes. Return a condition on failure, otherwise None."""
+        assert self._backend is not None, "evaluate() must be called before publish()"
         added = frozenset[Entry]().union(*entries.added.values())
         removed = frozenset[Entry]().union(*entries.removed.values())
         try:
@@ -158,7 +158,7 @@ class OwnershipRegistry:
         return EntryDiff()
 
     def _block_reserved(self, plans: ItemPlans) -> ItemPlans:
-        """Return the decisions with nothing written or adopted where the zone tells who owns what."""
+        """Block plans that write or adopt a name reserved for ownership records."""
         return {
             key: _block(each, RESERVED_NAME)
             if (each.changes or each.action is ItemAction.ADOPT)
@@ -185,7 +185,7 @@ class OwnershipRegistry:
 
 
 async def delete_ownership_records(client: Route53Api, zone_id: str, zone: Fqdn, owner: OwnerID) -> None:
-    """Delete what an owner has said in a hosted zone that is to be deleted and holds nothing else. Raises Failure."""
+    """Delete an owner's ownership records if only they and the apex NS and SOA remain. Raises Route53Error."""
     observed = await client.list_records(zone_id)
     own = sorted(_ownership_keys(zone, owner, observed))
     if any(key not in own and not (key.name == zone and key.type in _APEX_TYPES) for key in observed):
@@ -202,7 +202,6 @@ def _ownership_keys(zone: Fqdn, owner: OwnerID, observed: Iterable[RecordKey]) -
 
 
 def _needs_ownership_check(plan: ItemPlan) -> bool:
-    """Say whether the zone has to be asked before this is so."""
     return bool(plan.changes) or _is_foreign(plan)
 
 
@@ -226,5 +225,4 @@ def _desired_members(plan: ItemPlan) -> set[Member]:
 
 
 def _block(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:
-    """Return a decision that does nothing, and says why."""
     return ItemPlan(plan.item, ItemAction.SKIP, plan.current_state, condition=condition)

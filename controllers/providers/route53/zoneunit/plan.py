@@ -1,7 +1,6 @@
-"""What is to be done about each item of the ledger, from what is wanted, what is ours and what Route 53 holds.
+"""Planning of record set changes from desired and observed state.
 
-Pure. Owns the rule whose a record set is: ours is what we have noted down as ours, or what an adoption allows us to take over unchanged.
-Everything else is left as it is. Never sends anything.
+A record set is owned if the provider state says so or it is adopted. Other record sets are never modified.
 """
 
 from __future__ import annotations
@@ -27,22 +26,19 @@ from kube.objects import ObjectKey
 
 
 class ItemAction(Enum):
-    """What is to be done."""
-
-    NOOP = auto()  # it is there as it should be
-    ADOPT = auto()  # it is there as it should be, and becomes ours
-    WRITE = auto()  # the change has to be sent
-    DELETED = auto()  # it is not there any more, or it never was ours
-    SKIP = auto()  # it is not to be changed
+    NOOP = auto()  # owned and in sync
+    ADOPT = auto()  # matches the spec and becomes owned
+    WRITE = auto()  # has changes to submit
+    DELETED = auto()  # absent or never owned
+    SKIP = auto()  # blocked
 
 
 @dataclass(frozen=True, slots=True)
 class ItemPlan:
-    """One item's step.
+    """The plan for one RecordSet.
 
-    `held` is what is noted of it so far, `sending` what has to be noted before its changes are sent, `done` what is to be noted once they
-    are accepted or nothing has to be done. `verdict` says why a record set is kept as it is, `left_behind` that a deletion leaves
-    somebody else's record set where it is.
+    `pending_state` is saved before the changes are sent, and `final_state` once they are accepted or unnecessary.
+    `condition` explains a SKIP. `retained` means that deletion leaves an unowned record set in place.
     """
 
     item: DesiredRecordSet
@@ -56,35 +52,36 @@ class ItemPlan:
 
 
 DELETION_INTENT: Final = "nothing"
-"""The intent of a deletion: no record set has this fingerprint."""
+"""Persisted intent that matches no fingerprint, so a record set recreated after deletion is not owned."""
 
 _ROUTING_FIELDS: Final = frozenset({"SetIdentifier", "TrafficPolicyInstanceId"})
 
 NOT_ALLOWED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_DEFERRED, "The Zone no longer allows it; what is in Route 53 stays as it is."
+    Reason.PROVIDER_CHANGE_DEFERRED,
+    "The Zone no longer allows this RecordSet. Its Route 53 records are left unchanged.",
 )
 DUPLICATE: Final = condition_false(
     Reason.PROVIDER_CONFLICT, "Another RecordSet of the Zone has the same name and type."
 )
 NOT_OWNED: Final = condition_false(
     Reason.PROVIDER_CONFLICT,
-    "The hosted zone has a record set of this name and type that dns-api did not make. To take it over as it is, give it "
-    "spec.adoption.enabled.",
+    "The hosted zone already has an unmanaged record set with this name and type. "
+    "Set spec.adoption.enabled to adopt it.",
 )
 HAS_ROUTING_POLICY: Final = condition_false(
     Reason.PROVIDER_CONFLICT,
-    "The hosted zone has record sets of this name and type with a routing policy; dns-api leaves those alone.",
+    "The existing record sets with this name and type have a routing policy, which dns-api does not manage.",
 )
 TOO_LARGE: Final = condition_false(
     Reason.PROVIDER_INVALID_REQUEST,
-    "To change it, more than 1,000 values or 32,000 characters would have to be sent at a time, which Route 53 does not take.",
+    "The update exceeds the Route 53 batch limit of 1,000 values or 32,000 characters.",
 )
 NOT_FOUND: Final = condition_false(
     Reason.EXTERNAL_RESOURCE_NOT_FOUND, "The hosted zone has no record set of this name and type to adopt."
 )
 ADOPTION_MISMATCH: Final = condition_false(
     Reason.EXTERNAL_RESOURCE_MISMATCH,
-    "The record set to adopt has another TTL, other values or another alias target than the RecordSet says.",
+    "Cannot adopt the record set because its TTL, values or alias target differ from the RecordSet.",
 )
 
 
@@ -94,10 +91,9 @@ def plan_items(
     record_states: Mapping[ObjectKey, RecordSetState],
     observed: ObservedRecords,
 ) -> dict[ObjectKey, ItemPlan]:
-    """Return a decision for each item of a zone."""
     in_use: set[RecordKey] = set()
     plans: dict[ObjectKey, ItemPlan] = {}
-    # What is to be deleted comes first: its name and type are free for another item only afterwards.
+    # Plan deletions first, because a name and type cannot be reused until its deletion completes.
     for item in sorted(desired, key=lambda each: not each.source.deletion_requested):
         current = _applicable_state(record_states.get(item.key), zone_id, item.record_key)
         existing = observed.get(item.record_key, ())
@@ -119,10 +115,10 @@ def _plan_deletion(
 ) -> ItemPlan:
     if not existing:
         return ItemPlan(item, ItemAction.DELETED)
-    # Beside one with a routing policy there is none of ours any more, which has never had one.
+    # dns-api never writes routing policies, so such a record set has replaced the owned one.
     if current is None or not _matches_intent(current, existing) or _has_routing_policy(existing):
         return ItemPlan(item, ItemAction.DELETED, retained=True)
-    # What is there is what has to be named, be it as we wrote it or not. Once that is done, nothing there is ours any more.
+    # A DELETE must match the observed record set exactly, even if it has drifted.
     change = Change(ChangeAction.DELETE, existing[0], item.key)
     return ItemPlan(item, ItemAction.WRITE, current, current, replace(current, intent=DELETION_INTENT), (change,))
 
@@ -169,10 +165,7 @@ def _plan_sync(
 def _plan_update(
     item: DesiredRecordSet, record: Route53Record, existing: Route53Record, owned_state: RecordSetState
 ) -> ItemPlan:
-    """Put a record set in place of the one that is there.
-
-    An UPSERT takes the limits of a batch twice; one that is too large for that is deleted and created instead, in the same batch.
-    """
+    """Plan an UPSERT, or a DELETE and CREATE if the UPSERT is too large because it counts twice."""
     upsert = Change(ChangeAction.UPSERT, record, item.key)
     if upsert.size.fits:
         return ItemPlan(item, ItemAction.WRITE, owned_state, owned_state, owned_state, (upsert,))
@@ -187,17 +180,17 @@ def _skip(item: DesiredRecordSet, current: RecordSetState | None, condition: Con
 
 
 def _applicable_state(record_state: RecordSetState | None, zone_id: str, key: RecordKey) -> RecordSetState | None:
-    """A mark of another hosted zone or record set says nothing about this one; changes are not under way when this is asked."""
+    """Return the state without its completed change ID, or None if it is for another zone or record set."""
     if record_state is None or (record_state.hosted_zone_id, record_state.key) != (zone_id, key):
         return None
     return replace(record_state, change_id=None) if record_state.change_id is not None else record_state
 
 
 def _has_routing_policy(existing: tuple[Route53Record, ...]) -> bool:
-    """Say whether there are several, or one that a routing policy or a traffic policy governs: no simple one can take its place."""
+    """Return whether a routing policy or traffic policy controls the record sets."""
     return len(existing) != 1 or not _ROUTING_FIELDS.isdisjoint(existing[0].raw)
 
 
 def _matches_intent(record_state: RecordSetState, existing: tuple[Route53Record, ...]) -> bool:
-    """Say whether what is there is ours: what was only about to be created is so as it was meant, and not otherwise."""
+    """Return whether the record set is owned. After an unconfirmed CREATE, it must match the saved fingerprint."""
     return record_state.intent is None or any(fingerprint(record) == record_state.intent for record in existing)

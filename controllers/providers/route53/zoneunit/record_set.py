@@ -1,7 +1,7 @@
-"""The record sets of one hosted zone: observed, compared, changed, and what is to be said of each.
+"""Synchronization of a hosted zone's record sets.
 
-Owns the order within one look: changes under way are waited for, then everything is observed, then one batch is sent, for which intents are
-noted down before. Raises Failure when what the zone holds is not known; then nothing was sent.
+Each sync waits for pending changes, lists the zone, saves creation intents and submits one batch. A failed
+listing raises Route53Error before anything is sent.
 """
 
 from __future__ import annotations
@@ -45,39 +45,38 @@ from kube.objects import ObjectKey
 
 Results = dict[ObjectKey, ItemResult]
 ReportFunc = Callable[[Results, ProviderState], Awaitable[None]]
-"""Writes what is so now to the ledger, intents above all, before something is sent."""
+"""Writes results and intents to the ZoneUnit status before a batch is sent."""
 
 PROGRAMMED: Final = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 IDENTITY_NOT_READY: Final = condition_false(
     Reason.PROVIDER_IDENTITY_NOT_READY,
-    "The identity of the ZoneClass is not ready; Route 53 is left as it is until then.",
+    "Changes to Route 53 are paused until the ZoneClass's Route53Identity is ready.",
 )
 SUBMITTED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Route 53 spreads the change to all of its name servers."
+    Reason.PROVIDER_CHANGE_PENDING, "Route 53 is propagating the change to its name servers."
 )
 SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent to Route 53.")
 NEXT_BATCH: Final = condition_false(
-    Reason.PROVIDER_CHANGE_DEFERRED, "It does not fit in the present batch; it goes with a later one."
+    Reason.PROVIDER_CHANGE_DEFERRED, "The current batch is full; the change will be sent in a later one."
 )
 CHANGE_IN_PROGRESS: Final = condition_false(
     Reason.PROVIDER_CHANGE_DEFERRED,
-    "It waits until the hosted zone's present change is on all name servers of Route 53.",
+    "Waiting for an earlier change to the hosted zone to propagate.",
 )
 REMOVING_OWNERSHIP: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "It is deleted; the claim to it goes from the hosted zone."
+    Reason.PROVIDER_CHANGE_PENDING, "The record set was deleted; removing its ownership entry."
 )
 NO_ENTRY_CHANGES: Final = EntryChanges()
 EMPTY_STATE: Final[Mapping[str, object]] = {}
-"""The state of an entry that is to have none."""
+"""Clears a RecordSet's provider state."""
 NO_RESULTS: Final[Mapping[ObjectKey, ItemResult]] = {}
 
 
 @dataclass(frozen=True, slots=True)
 class RecordSetSyncResult:
-    """What one look brought: results by item, the ledger's notes, and a failure that ended it after something was sent.
+    """The RecordSet results and provider state after a sync, and any failure that interrupted it.
 
-    `waits` when ownership in the zone has to become clear first, so that it is looked at again as after a refusal. `more` when nothing
-    keeps the next batch from being sent.
+    `ownership_blocked` requests a slow retry. `has_more` means that another batch is ready to send.
     """
 
     results: Results
@@ -88,9 +87,10 @@ class RecordSetSyncResult:
 
 
 class RecordSetSyncer:
-    """Looks after the record sets of one ledger; `report` writes results to it at once.
+    """One sync of a zone's record sets.
 
-    `standing` are the results that say Programmed and are of the present generation: they hold until something else is known.
+    `programmed_results` are reported while nothing newer is known. `registry` is None if ownership tracking is
+    disabled.
     """
 
     def __init__(
@@ -102,7 +102,6 @@ class RecordSetSyncer:
         report: ReportFunc,
         registry: OwnershipRegistry | None = None,
     ) -> None:
-        """`desk` is asked who owns what; None where the zone is not to tell it."""
         self._client = client
         self._registry = registry
         self._programmed_results = programmed_results
@@ -117,7 +116,7 @@ class RecordSetSyncer:
         record_states: Mapping[ObjectKey, RecordSetState],
         state: ProviderState,
     ) -> RecordSetSyncResult:
-        """Bring the record sets to what the ledger says, one batch further at least."""
+        """Submit the next batch of changes, unless an earlier one is still pending."""
         pending = await self._poll_changes(state.record_changes)
         state = replace(state, record_changes=pending)
         if pending:
@@ -161,7 +160,7 @@ class RecordSetSyncer:
         )
 
     def _plan_ownership(self, queue: ChangeQueue, plans: dict[ObjectKey, ItemPlan], results: Results) -> EntryChanges:
-        """Return what is to be said of the record sets; those that are gone are not let go before."""
+        """Plan ownership changes, and keep deletions incomplete until their entries are removed."""
         if self._registry is None:
             return NO_ENTRY_CHANGES
         entries = self._registry.plan_entries(plans, {change.item for change in queue.changes})
@@ -175,7 +174,7 @@ class RecordSetSyncer:
     async def _publish_ownership(
         self, entries: EntryChanges, queue: ChangeQueue, plans: Mapping[ObjectKey, ItemPlan], results: Results
     ) -> ChangeQueue:
-        """Have the zone say whose the record sets are; returns what may be sent after that."""
+        """Publish ownership entries and return the changes that may then be sent."""
         if self._registry is None or not entries:
             return queue
         blocked_reason = await self._registry.publish(entries)
@@ -224,7 +223,7 @@ class RecordSetSyncer:
             rejection = submission.rejected.get(change.item)
             if change_id is not None:
                 final_state = plan.final_state
-                assert final_state is not None, "what is written has a mark"
+                assert final_state is not None, "a plan with changes must have a final state"
                 results[change.item] = _build_result(SUBMITTED, replace(final_state, change_id=change_id))
                 self._events.record_submitted(change.item, change.action.value, change_id)
                 if change.item in self._programmed_results:
@@ -254,7 +253,7 @@ class RecordSetSyncer:
     def _pending_result(
         self, item: DesiredRecordSet, record_state: RecordSetState | None, pending: tuple[str, ...]
     ) -> ItemResult:
-        """Return the result of an item while changes are under way; what is noted of it stays."""
+        """Return a RecordSet's result while changes are pending, leaving its provider state unchanged."""
         if record_state is not None and record_state.change_id in pending:
             return ItemResult(SUBMITTED)
         if item.source.deletion_requested:
@@ -264,7 +263,7 @@ class RecordSetSyncer:
         return self._programmed_results.get(item.key) or ItemResult(CHANGE_IN_PROGRESS)
 
     async def _poll_changes(self, changes: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the changes that are not known to be done: nothing is begun before all are, so the first on its way is asked about."""
+        """Poll changes in order and return those from the first pending one onward."""
         for index, change_id in enumerate(changes):
             if await self._is_pending(change_id):
                 return changes[index:]
@@ -273,12 +272,12 @@ class RecordSetSyncer:
     async def _is_pending(self, change_id: str) -> bool:
         try:
             return await self._client.is_pending(change_id)
-        except NotFoundError:  # Route 53 forgets changes in time
+        except NotFoundError:  # old change IDs expire
             return False
 
 
 def error_condition(failure: Route53Error) -> ConditionResult:
-    """Return a failure as Zones and RecordSets are told of it: what is wrong with an identity stands in its own status alone."""
+    """Convert an error to a condition. Details of identity errors appear only in the identity's status."""
     return (
         IDENTITY_NOT_READY
         if failure.reason is Reason.PROVIDER_IDENTITY_NOT_READY
@@ -295,9 +294,10 @@ def unobserved_results(
     *,
     tracks_ownership: bool = False,
 ) -> Results:
-    """Return results while the hosted zone cannot be looked at: what never was ours is gone as soon as it is to be deleted.
+    """Return results for when the hosted zone cannot be read.
 
-    With `may_be_ours` the zone itself might tell that something is, though the ledger knows nothing of it.
+    Deleting a RecordSet without provider state completes immediately, unless `tracks_ownership` is set: the
+    zone's ownership records might still assign records to it.
     """
     results: Results = {}
     for item in desired:
@@ -314,12 +314,10 @@ def unobserved_results(
 def group_by_part(
     desired: Iterable[DesiredRecordSets], results: Mapping[ObjectKey, ItemResult]
 ) -> list[list[ItemResult]]:
-    """Return results part by part, as reports are made."""
     return [[results[item.key] for item in part_items] for part_items in desired]
 
 
 def _result_without_changes(plan: ItemPlan) -> ItemResult:
-    """Return the result of a decision that nothing has to be sent for."""
     match plan.action:
         case ItemAction.NOOP | ItemAction.ADOPT:
             return _build_result(PROGRAMMED, plan.final_state)
@@ -331,7 +329,7 @@ def _result_without_changes(plan: ItemPlan) -> ItemResult:
 
 
 def _is_new_intent(plan: ItemPlan) -> bool:
-    """Say whether something is about to be created that is not noted down yet."""
+    """Return whether the plan has a creation intent that is not saved yet."""
     return (
         plan.pending_state is not None
         and plan.pending_state.intent is not None
@@ -354,6 +352,6 @@ def _dump_state(record_state: RecordSetState | None) -> Mapping[str, object]:
 def _submit_error_condition(failure: Route53Error) -> ConditionResult:
     if isinstance(failure, ServiceUnavailableError) and failure.outcome_unknown:
         return condition_unknown(
-            failure.reason, "Whether Route 53 took the change is not known; it is read back first."
+            failure.reason, "The outcome of the change is unknown; checking Route 53 before retrying."
         )
     return error_condition(failure)

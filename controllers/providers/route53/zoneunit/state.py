@@ -1,14 +1,6 @@
-"""What the ledger asks for: each item as a record set of Route 53, or the fault that keeps it from being one.
+"""Desired record sets, persisted provider state and cached state of a Route 53 zone.
 
-Pure. Owns the defensive checks before anything is sent, and the cache of what was made of an item. Never looks at what is there.
-
-What the provider notes down for itself in the ledger: `status.provider.state`, and `state` beside each result.
-
-Owns the JSON and its reading. A note that cannot be read counts as not there: then nothing is known, and nothing is taken for ours.
-
-What is remembered of a zone between two looks at it, so that Route 53 is asked no more often than needed.
-
-Losing it costs requests, never correctness: everything here can be found out again.
+Malformed provider state is treated as absent, so it never grants ownership.
 """
 
 from __future__ import annotations
@@ -39,7 +31,7 @@ from zonemodel.records import RecordType, present_body_types
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecordSet:
-    """One item of the ledger; `record` is None exactly when there is a `fault`, which begins with the field below spec."""
+    """A ZoneUnit item with either a `record` or an `error` that starts with a field path relative to spec."""
 
     source: UnitRecordSet
     key: ObjectKey
@@ -52,14 +44,14 @@ DesiredRecordSets = tuple[DesiredRecordSet, ...]
 
 
 class DesiredCache:
-    """The items of one zone's parts, made anew for those that have changed."""
+    """A cache of one zone's converted ZoneUnit items."""
 
     def __init__(self) -> None:
         self._domain = Fqdn("")
         self._cached: dict[ObjectKey, DesiredRecordSet] = {}
 
     def get_items(self, parts: Iterable[ZoneUnit], domain: Fqdn) -> tuple[DesiredRecordSets, ...]:
-        """Return each part's items in its order; the same objects as last time where nothing changed."""
+        """Return the converted items by part, reusing the objects for unchanged items."""
         cached = self._cached if domain == self._domain else {}
         converted: dict[ObjectKey, DesiredRecordSet] = {}
         out: list[DesiredRecordSets] = []
@@ -77,7 +69,7 @@ class DesiredCache:
 
 
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
-    """Return an item as a record set."""
+    """Validate a ZoneUnit item and convert it to a Route 53 record set."""
     key = RecordKey(owner_fqdn(OwnerName(source.name), domain), source.type.value)
     try:
         record = _to_record(source, key, domain)
@@ -87,18 +79,18 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
 
 
 def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Record:
-    """Raises ValueError, naming the field, for what must not be sent."""
+    """Build the record set, or raise ValueError with the path of an invalid field."""
     if name_error := validate_name_length(OwnerName(source.name), domain):
         raise ValueError(f"name: {name_error}")
     if source.type is RecordType.NS and (source.name == "@" or source.name.startswith("*")):
-        raise ValueError(f'name: found "{source.name}", allowed for NS: the name of a child zone')
+        raise ValueError(f'name: must name a child zone for type NS, got "{source.name}"')
     target = parse_alias_target(source.options)
     if target is None:
         return _to_value_record(source, key)
     if source.type not in {RecordType.A, RecordType.AAAA}:
-        raise ValueError(f"options.alias: found beside type {source.type}, allowed: types A and AAAA")
+        raise ValueError(f"options.alias: requires type A or AAAA, got {source.type}")
     for name in (*(each.field for each in present_body_types(source)), *(("ttl",) if source.ttl is not None else ())):
-        raise ValueError(f"{name}: found beside options.alias, which allows neither TTL nor values")
+        raise ValueError(f"{name}: must not be set with options.alias")
     try:
         return build_alias_record(
             key, target.dns_name, target.hosted_zone_id, evaluate_target_health=target.evaluate_target_health
@@ -109,7 +101,7 @@ def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Re
 
 def _to_value_record(source: UnitRecordSet, key: RecordKey) -> Route53Record:
     if source.ttl is None:
-        raise ValueError("ttl: found nothing, allowed: seconds from 0 to 2147483647")
+        raise ValueError("ttl: is required unless options.alias is set")
     try:
         values = format_values(source.type, source)
     except ValueError as error:
@@ -121,22 +113,20 @@ def _to_value_record(source: UnitRecordSet, key: RecordKey) -> Route53Record:
     size = Change(ChangeAction.CREATE, record, source.key).size
     if not size.fits:
         raise ValueError(
-            f"{source.type.field}: found {size.values} values of {size.characters} characters, "
-            "Route 53 takes 1,000 values and 32,000 characters at a time"
+            f"{source.type.field}: must fit the Route 53 limit of 1,000 values and 32,000 characters, "
+            f"got {size.values} values and {size.characters} characters"
         )
     return record
 
 
 class ZoneOperation(StrEnum):
-    """What is under way with a hosted zone."""
-
     CREATE = "CreateHostedZone"
     DELETE = "DeleteHostedZone"
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneChange:
-    """A hosted zone's change that Route 53 has not spread to all its servers yet."""
+    """A hosted zone creation or deletion that is not yet INSYNC."""
 
     operation: ZoneOperation
     hosted_zone_id: str
@@ -145,10 +135,10 @@ class ZoneChange:
 
 @dataclass(frozen=True, slots=True)
 class ProviderState:
-    """About the ledger as a whole.
+    """The main ZoneUnit's `status.provider.state`.
 
-    `caller_reference` is what a hosted zone is, or is about to be, created with; it never leaves this state. `hosted_zone_id` is the
-    one that the ledger is programmed in, `account` where, and `created` whether it is our making.
+    `caller_reference` is saved before CreateHostedZone to make it idempotent and is never exposed on the Zone.
+    `created` is false for an adopted hosted zone.
     """
 
     caller_reference: str | None = None
@@ -159,7 +149,6 @@ class ProviderState:
     record_changes: tuple[str, ...] = ()
 
     def dump(self) -> dict[str, Any]:
-        """Return the JSON object."""
         out: dict[str, Any] = {}
         if self.caller_reference is not None:
             out["callerReference"] = self.caller_reference
@@ -178,7 +167,6 @@ class ProviderState:
 
 
 def parse_provider_state(state: Mapping[str, Any] | None) -> ProviderState:
-    """Return the notes in a part 0."""
     state = state or {}
     zone, change, records = (
         _as_mapping(state.get(name)) for name in ("hostedZone", "pendingHostedZoneChange", "pendingRecordSetChange")
@@ -204,10 +192,10 @@ def _parse_zone_change(change: Mapping[str, Any]) -> ZoneChange | None:
 
 @dataclass(frozen=True, slots=True)
 class RecordSetState:
-    """About one record set: that it is ours in a hosted zone, by name and type.
+    """The persisted record that a RecordSet owns a Route 53 record set.
 
-    With an `intent` it is ours only if it is the record set with that fingerprint: it was about to be created when this was noted, and
-    nothing more is known. `change` is the change that wrote it last, while it is under way.
+    `intent` is set while a CREATE is unconfirmed, and limits ownership to a record set with that fingerprint.
+    `change_id` is set while a change is pending.
     """
 
     hosted_zone_id: str
@@ -216,7 +204,6 @@ class RecordSetState:
     change_id: str | None = None
 
     def dump(self) -> dict[str, Any]:
-        """Return the JSON object."""
         out: dict[str, Any] = {"hostedZoneID": self.hosted_zone_id, "name": self.key.name, "type": self.key.type}
         if self.intent is not None:
             out["intent"] = self.intent
@@ -226,7 +213,6 @@ class RecordSetState:
 
 
 def parse_record_set_state(state: Mapping[str, Any] | None) -> RecordSetState | None:
-    """Return the mark in an entry, None when it has none."""
     state = state or {}
     zone, name, kind = (_as_string(state.get(member)) for member in ("hostedZoneID", "name", "type"))
     if zone is None or name is None or kind is None:
@@ -245,12 +231,12 @@ def _as_string(value: object) -> str | None:
 MIN_REQUEUE_S: Final = 0.001
 
 CacheKey = tuple[Any, ...]
-"""Everything outside of Route 53 that a look depends on; two equal ones have nothing new in them."""
+"""The Kubernetes inputs of a reconcile, compared to detect changes."""
 
 
 @dataclass(frozen=True, slots=True)
 class CachedZone:
-    """A hosted zone that was as it should be; it need not be looked at again before `until`, as long as `token` is the same."""
+    """A synced hosted zone, valid before `until` as long as `cache_key` is unchanged."""
 
     zone: HostedZone
     cache_key: CacheKey
@@ -259,9 +245,10 @@ class CachedZone:
 
 @dataclass(slots=True)
 class ZoneCache:
-    """One zone's memory; `due` is the moment from which on a look is called for even though nothing is new.
+    """Per-zone state that saves API calls between reconciles. It is safe to lose.
 
-    `terms` are those that the class had last, for deletions that outlive it. `request` is the last one that somebody made for a look.
+    `due` is the next resync time and `request` the last reconcile-request annotation. `resolved_class` allows
+    cleanup after the ZoneClass is deleted.
     """
 
     rejections: RejectionBackoff
@@ -275,19 +262,18 @@ class ZoneCache:
     zone: CachedZone | None = None
 
     def reset_backoff(self, request: str | None) -> None:
-        """Have nothing wait that was refused before a new request for a look."""
+        """Allow rejected changes to be retried immediately if the reconcile-request annotation changed."""
         if request != self.request:
             self.request = request
             self.rejections.reset()
 
     def is_current(self, cache_key: CacheKey, statuses: tuple[ZoneUnitStatus, ...], now: float) -> bool:
-        """Say whether the last look still holds: nothing is new, nobody changed what was written, and it is not due."""
+        """Return whether the inputs and statuses are unchanged and no resync is due."""
         return cache_key == self.cache_key and now < self.due and statuses == self.statuses
 
     def wait_s(self, now: float) -> float:
-        """Return how long the last look holds still."""
+        """Return the time until the next resync."""
         return max(self.due - now, MIN_REQUEUE_S)
 
     def record_reconcile(self, cache_key: CacheKey, statuses: tuple[ZoneUnitStatus, ...], due: float) -> None:
-        """Note that everything was looked at."""
         self.cache_key, self.statuses, self.due = cache_key, statuses, due

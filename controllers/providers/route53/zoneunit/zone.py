@@ -1,7 +1,6 @@
-"""The hosted zone of a Zone: created, taken over, watched, and in the end deleted or left.
+"""Creation, adoption and deletion of hosted zones.
 
-Owns the order of reading and writing: what is about to be created is noted down first, and whatever may have been done is read back before
-anything is done again. A hosted zone is never taken for ours by its name. Raises Failure for what no verdict stands for.
+Ownership is established by ID or saved CallerReference, never by name. Unhandled AWS errors raise Route53Error.
 """
 
 from __future__ import annotations
@@ -32,31 +31,31 @@ SaveState = Callable[[ProviderState], Awaitable[None]]
 RETAINED_BY_POLICY: Final = "zoneDeletionPolicy is Retain"
 COMMENT: Final = "Managed by dns-api"
 CREATING: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Route 53 spreads the new hosted zone to all of its name servers."
+    Reason.PROVIDER_CHANGE_PENDING, "Route 53 is propagating the new hosted zone to its name servers."
 )
 DELETING: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Route 53 spreads the deletion of the hosted zone to all of its name servers."
+    Reason.PROVIDER_CHANGE_PENDING, "Route 53 is propagating the deletion of the hosted zone."
 )
 CREATE_RETRY: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The hosted zone is about to be created.")
 CREATION_DENIED: Final = condition_false(
     Reason.DENIED_BY_POLICY,
-    "The ZoneClass does not let hosted zones be created; name one in spec.adoption.hostedZoneId.",
+    "The ZoneClass does not allow creating hosted zones. Set spec.adoption.hostedZoneId to adopt one.",
 )
 NAME_IN_USE: Final = condition_false(
     Reason.PROVIDER_CONFLICT,
-    "The AWS account has a public hosted zone of this name already. To manage it, name it in spec.adoption.hostedZoneId.",
+    "The AWS account already has a public hosted zone with this name. Set spec.adoption.hostedZoneId to adopt it.",
 )
 _TAGGED_ZONE_EXISTS: Final = (
-    "Hosted zone {} carries the tags of this very Zone, which knows nothing of it. "
-    "To manage it, name it in spec.adoption.hostedZoneId."
+    "Hosted zone {} is tagged for this Zone but is not recorded in its status. "
+    "Set spec.adoption.hostedZoneId to adopt it."
 )
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneSyncResult:
-    """What is so with the hosted zone; `zone` is there exactly when record sets can be looked at and written.
+    """The result of syncing a hosted zone. `zone` is set only if its record sets can be synced.
 
-    Without a `programmed` verdict it is as it should be. `gone` when this Zone has nothing left in it to clean up.
+    `programmed` is None if the zone is in sync. `deleted` means that this Zone has nothing left to clean up.
     """
 
     state: ProviderState
@@ -67,9 +66,9 @@ class ZoneSyncResult:
 
 
 class HostedZoneSyncer:
-    """Looks after the hosted zone of one ledger; `save` writes notes to the ledger at once.
+    """The lifecycle operations for one Zone's hosted zone.
 
-    `acquire` reserves a hosted zone ID for this Zone and returns False if another Zone owns it.
+    `save` persists provider state. `acquire` reserves a hosted zone ID, or returns False if another Zone owns it.
     """
 
     def __init__(
@@ -87,14 +86,14 @@ class HostedZoneSyncer:
         self._acquire = acquire
 
     async def ensure(self, parameters: Parameters, state: ProviderState) -> ZoneSyncResult:
-        """Bring the hosted zone to what the ledger and its class say, one step further at least."""
+        """Observe, adopt or create the hosted zone."""
         try:
             adopted = parse_adopted_zone_id(self._spec.adoption)
         except ValueError as error:
             return ZoneSyncResult(state, accepted=condition_false(Reason.INVALID_ADOPTION, f"spec.{error}."))
         managed_id = state.hosted_zone_id
         if managed_id is not None and adopted not in (None, managed_id):
-            message = f"The Zone is programmed in hosted zone {managed_id}; spec.adoption names {adopted}."
+            message = f"This Zone already manages hosted zone {managed_id}, but spec.adoption specifies {adopted}."
             return ZoneSyncResult(state, accepted=condition_false(Reason.MANAGED_RESOURCE_MISMATCH, message))
         if account_mismatch := self._check_account(state):
             return account_mismatch
@@ -125,13 +124,13 @@ class HostedZoneSyncer:
         return await self._poll_change(zone, state)
 
     async def finalize(self, policy: DeletionPolicy, state: ProviderState) -> ZoneSyncResult:
-        """Delete the hosted zone if the policy says so; the finding is `gone` when nothing is left to be done."""
+        """Apply the deletion policy. The result has `deleted` set when cleanup is complete."""
         if policy is DeletionPolicy.RETAIN:
             if state.hosted_zone_id is not None:
                 self._events.zone_retained(state.hosted_zone_id, RETAINED_BY_POLICY)
             return ZoneSyncResult(state, deleted=True)
         if account_mismatch := self._check_account(state):
-            return account_mismatch  # not found there would say nothing about where it is
+            return account_mismatch  # NoSuchHostedZone from another account would not prove deletion
         change = state.zone_change
         if change is not None and change.operation is ZoneOperation.DELETE:
             return await self._poll_deletion(change, state)
@@ -166,19 +165,19 @@ class HostedZoneSyncer:
             state = replace(state, caller_reference=f"dns-api-{secrets.token_hex(16)}")
             await self._save(state)
         reference = state.caller_reference
-        assert reference is not None, "it was made above"
+        assert reference is not None, "the caller reference was set above"
         try:
             zone, change_id = await self._client.create_zone(self._spec.domain_name, reference, COMMENT)
         except CallerReferenceUsedError:
             if created := await self._find_by_caller_reference(state):
-                return await self._record_creation(state, created, None)  # by an earlier request, which took its time
-            # It made a hosted zone once, which is not there any more.
+                return await self._record_creation(state, created, None)  # a delayed earlier request created it
+            # The reference belongs to a deleted hosted zone and cannot be reused.
             await self._save(replace(state, caller_reference=None))
             return ZoneSyncResult(replace(state, caller_reference=None), programmed=CREATE_RETRY)
         return await self._record_creation(state, zone, change_id)
 
     async def _find_tagged_zone(self, same_name: list[HostedZone]) -> HostedZone | None:
-        """Return a hosted zone that carries this Zone's own tags: what the ledger knew of it is lost, or the Zone was here before."""
+        """Find a hosted zone tagged for this Zone, left by lost status or an earlier Zone with the same name."""
         expected_tags = owner_tags(self._spec).items()
         for zone in same_name:
             if expected_tags <= (await self._client.list_tags(zone.id)).items():
@@ -220,14 +219,11 @@ class HostedZoneSyncer:
     async def _is_pending(self, change: ZoneChange) -> bool:
         try:
             return await self._client.is_pending(change.change_id)
-        except NotFoundError:  # Route 53 forgets changes in time
+        except NotFoundError:  # old change IDs expire
             return False
 
     async def _find_zone_to_delete(self, state: ProviderState) -> HostedZone | None:
-        """Return the hosted zone to delete: the noted one, or one that was just made.
-
-        Never one that has the name, and never one that the Zone names only: it may not have been ours at any time.
-        """
+        """Find the hosted zone by saved ID or CallerReference. `spec.adoption` is ignored as it may have failed."""
         zone_id = state.hosted_zone_id
         if zone_id is None:
             created = await self._find_by_caller_reference(state)
@@ -240,16 +236,13 @@ class HostedZoneSyncer:
             return None
 
     def _check_account(self, state: ProviderState) -> ZoneSyncResult | None:
-        """Return what is told when the identity is not for the account that the hosted zone is in."""
+        """Return a failed result if the hosted zone is not in the identity's account."""
         if state.hosted_zone_id is None or state.account in (None, self._client.account_id):
             return None
-        message = (
-            f"Hosted zone {state.hosted_zone_id} is in another AWS account than the one of the ZoneClass's identity."
-        )
+        message = f"Hosted zone {state.hosted_zone_id} is not in the AWS account of the ZoneClass's identity."
         return ZoneSyncResult(state, programmed=condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
 
     async def _find_by_caller_reference(self, state: ProviderState) -> HostedZone | None:
-        """Return the hosted zone that was created with the noted reference, None when there is none."""
         if state.caller_reference is None:
             return None
         zones = await self._client.list_zones_by_name(self._spec.domain_name)
@@ -257,7 +250,7 @@ class HostedZoneSyncer:
 
     def _check_zone_match(self, zone: HostedZone) -> str | None:
         if zone.private:
-            return f"Hosted zone {zone.id} is a private one; only public ones can be managed."
+            return f"Hosted zone {zone.id} is private. Only public hosted zones are supported."
         if zone.name != self._spec.domain_name:
-            return f"Hosted zone {zone.id} has another name than the Zone's domainName."
+            return f"The name of hosted zone {zone.id} does not match spec.domainName."
         return None

@@ -1,4 +1,4 @@
-"""Small builders of items and records for the pure tests."""
+"""Builders of ZoneUnit items and Cloudflare records for unit tests."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ GRACE = timedelta(seconds=60)
 
 
 def item(kind: str, owner: str, body: dict[str, Any], **more: Any) -> DesiredRecordSet:
-    """One item of the ledger."""
     found = {
         "recordSetNamespace": "team",
         "recordSetName": more.pop("claim", f"{owner}-{kind}".lower()),
@@ -47,7 +46,6 @@ def record_id(number: int) -> str:
 def record(
     number: int, kind: str = "A", name: str = "www.example.com", content: str = "192.0.2.1", **more: Any
 ) -> CloudflareRecord:
-    """One record as the API shows it."""
     return parse_record(
         {
             "id": record_id(number),

@@ -1,4 +1,4 @@
-"""One embedded API with the manager and a fake Cloudflare for each test."""
+"""Fixtures for the Cloudflare provider tests."""
 
 from __future__ import annotations
 

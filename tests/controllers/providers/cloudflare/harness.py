@@ -1,7 +1,4 @@
-"""The embedded API with the whole manager on it, admission included, and a Cloudflare that is a fake: claims go in, records come out.
-
-Owns what a person and a cluster do around the manager, and the waiting. What is at Cloudflare is read from the fake's own state.
-"""
+"""Test harness that runs the manager and admission against the embedded API server and a fake Cloudflare."""
 
 from __future__ import annotations
 
@@ -57,7 +54,7 @@ Object = dict[str, Any]
 
 
 class Harness:
-    """Use as an asynchronous context manager; `account` is the one that the planted token sees."""
+    """An async context manager for one test environment. `account` is the ID of the test token's account."""
 
     def __init__(self, folder: Path, *, records_per_page: int = 500, intervals: Intervals = INTERVALS) -> None:
         self._data_dir = folder / "api"
@@ -93,7 +90,7 @@ class Harness:
         await self._stack.aclose()
 
     async def start_manager(self) -> None:
-        """Run a manager with empty memory, as after a restart."""
+        """Start a new manager with no in-memory state."""
         address = ApiEndpoint(self.cloudflare.url, self._per_page)
         config = CloudflareConfig(address=address, intervals=self.intervals, rate_limit=RATE_LIMIT)
         manager = Manager(self.client, ManagerConfig("manager", SYSTEM, (enable_cloudflare(config),)))
@@ -112,7 +109,7 @@ class Harness:
         await manager.synced.wait()
 
     async def stop_manager(self) -> None:
-        """End the manager; what it was doing is cut off."""
+        """Cancel the manager, interrupting any work in progress."""
         task, self._manager = self._manager, None
         if task is not None:
             task.cancel()
@@ -124,12 +121,12 @@ class Harness:
     async def set_up(
         self, *, parameters: Object | None = None, adoption: Object | None = None, domain: str = DOMAIN
     ) -> None:
-        """Make the Secret, the identity, the class and the Zone."""
+        """Create the Secret, CloudflareIdentity, ZoneClass and Zone."""
         for manifest in (secret(), identity(), zone_class(parameters), zone(adoption, domain)):
             await self.apply(manifest)
 
     async def ready_zone(self, **more: Any) -> str:
-        """Make everything up to a Zone that is Programmed; returns the identifier of the zone at Cloudflare."""
+        """Set up a Zone, wait until it is Programmed and return its Cloudflare ID."""
         await self.set_up(**more)
         await self.wait_until(lambda: self.has_reason(self.zone, "Programmed", "True", "Programmed"))
         return self.zone_id
@@ -162,11 +159,10 @@ class Harness:
         return str(found)
 
     def records(self, zone_id: str | None = None) -> list[Object]:
-        """What is at Cloudflare, in the order of creation."""
+        """Return the Cloudflare records in creation order."""
         return list(self.cloudflare.state.records[zone_id or self.zone_id].values())
 
     def contents(self) -> set[tuple[str, str, str]]:
-        """Name, type and content of every record at Cloudflare."""
         return {(each["name"], each["type"], each["content"]) for each in self.records()}
 
     @property
@@ -189,13 +185,12 @@ class Harness:
         return self.record_sets.get(ObjectKey(TEAM, name))
 
     def record_ids(self, name: str) -> list[str]:
-        """The identifiers in a RecordSet's status."""
         found = self.record_set(name)
         data = found.status.provider.data if found is not None and found.status.provider is not None else None
         return list((data or {}).get("recordIDs", ()))
 
     def condition(self, found: Any, kind: str) -> Condition | None:
-        """The condition of an object's present generation."""
+        """Return the condition if it is for the object's current generation."""
         each = find_condition(found.status.conditions, kind) if found is not None else None
         return each if each is not None and each.observed_generation == found.meta.generation else None
 
@@ -211,23 +206,22 @@ class Harness:
 
     @property
     def all_refs(self) -> tuple[ResourceRef, ...]:
-        """Every kind in which the provider could show something."""
+        """All resources in which the provider's output can appear."""
         return CLOUDFLARE_IDENTITIES, ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS, EVENTS
 
     async def events(self, name: str) -> list[Object]:
-        """Events about objects of a name."""
         found = await self.client.list(EVENTS, namespace=TEAM)
         return [obj for obj in found.items if obj["involvedObject"]["name"] == name]
 
     async def wait_for_event(self, name: str, reason: str) -> Object:
-        async def there() -> bool:
+        async def exists() -> bool:
             return any(each["reason"] == reason for each in await self.events(name))
 
-        await self.wait_until_async(there)
+        await self.wait_until_async(exists)
         return next(each for each in await self.events(name) if each["reason"] == reason)
 
     async def request_reconcile(self) -> None:
-        """Ask for a look at the zone, and wait until there was one."""
+        """Request a reconcile of the zone and wait for it to finish."""
         before = len(self.cloudflare.calls)
         annotations = {"dns.appthrust.io/reconcile-request": str(before)}
         await self.client.patch_merge(ZONES, {"metadata": {"annotations": annotations}}, namespace=TEAM, name=ZONE)
@@ -235,14 +229,14 @@ class Harness:
         await self.wait_until_idle()
 
     async def wait_until(self, condition: Callable[[], bool], wait_s: float = TIMEOUT_S) -> None:
-        """Return once the condition holds; it is asked whenever a cache has changed."""
+        """Wait for a predicate, checking it after each informer event."""
         try:
             async with asyncio.timeout(wait_s):
                 while not condition():
                     self._changed.clear()
                     await self._changed.wait()
         except TimeoutError:
-            raise AssertionError(f"it did not come to that; {self._summary()}") from None
+            raise AssertionError(f"timed out; {self._summary()}") from None
 
     async def wait_until_async(self, condition: Callable[[], Awaitable[bool]], wait_s: float = TIMEOUT_S) -> None:
         try:
@@ -250,12 +244,12 @@ class Harness:
                 while not await condition():
                     await self._wait_for_change(0.05)
         except TimeoutError:
-            raise AssertionError(f"it did not come to that; {self._summary()}") from None
+            raise AssertionError(f"timed out; {self._summary()}") from None
 
-    async def wait_until_idle(self, calm_s: float = 0.15) -> None:
-        """Return once neither a cache nor Cloudflare has seen anything for a while."""
+    async def wait_until_idle(self, idle_s: float = 0.15) -> None:
+        """Wait until there are no informer events or Cloudflare requests for `idle_s` seconds."""
         calls = -1
-        while len(self.cloudflare.calls) != calls or await self._wait_for_change(calm_s):
+        while len(self.cloudflare.calls) != calls or await self._wait_for_change(idle_s):
             calls = len(self.cloudflare.calls)
 
     async def _wait_for_change(self, wait_s: float) -> bool:
@@ -277,7 +271,7 @@ class Harness:
 
 
 class _Tasks:
-    """Background work of a world."""
+    """Background tasks that are cancelled on exit."""
 
     def __init__(self) -> None:
         self._tasks: list[asyncio.Task[None]] = []
@@ -332,7 +326,7 @@ def zone(adoption: Object | None = None, domain: str = DOMAIN, name: str = ZONE)
 
 
 def record_set(kind: str, owner: str, body: Object, *, name: str = "", ttl: int | None = 300, **more: Any) -> Object:
-    """A RecordSet; its object's name is the owner's unless told otherwise."""
+    """Build a RecordSet manifest, named after `owner` by default."""
     spec: Object = {
         "zoneRef": {"name": ZONE},
         "provider": PROVIDER,

@@ -1,4 +1,4 @@
-"""What goes wrong between us and the API: nothing is concluded from what was not seen, and nobody pays for another's mistake."""
+"""Tests for Cloudflare API failures, throttling and inconsistent responses."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def is_batch(call: Call) -> bool:
     return call.path.endswith("/batch")
 
 
-async def test_a_page_that_fails_makes_everything_unknown_and_changes_nothing(tmp_path: Path) -> None:
+async def test_failed_list_page_reports_unknown_and_writes_nothing(tmp_path: Path) -> None:
     async with Harness(tmp_path, records_per_page=5) as world:
         zone_id = await world.ready_zone()
         await world.publish(a("www", "192.0.2.1"))
@@ -49,19 +49,19 @@ async def test_a_page_that_fails_makes_everything_unknown_and_changes_nothing(tm
         await world.wait_until(lambda: world.is_programmed("new") and world.is_programmed("www"))
 
 
-async def test_a_record_that_was_programmed_outlives_a_short_outage(world: Harness) -> None:
+async def test_record_stays_programmed_during_short_outage(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
-    said: list[str] = []
+    statuses: list[str] = []
 
-    def look(_: object) -> None:
+    def on_change(_: object) -> None:
         condition = world.condition(world.record_set("www"), "Programmed")
-        said.append(condition.status if condition is not None else "nothing")
+        statuses.append(condition.status if condition is not None else "nothing")
 
-    world.record_sets.subscribe(look)
+    world.record_sets.subscribe(on_change)
     world.cloudflare.fail(FaultKind.SERVER_ERROR, is_listing, times=1)
     await world.request_reconcile()
-    assert set(said) <= {"True"}
+    assert set(statuses) <= {"True"}
 
 
 QUICK = (FaultKind.SERVER_ERROR, FaultKind.OK_HTML, FaultKind.AFTER_HANG_UP, FaultKind.MALFORMED_ID)
@@ -70,7 +70,7 @@ QUICK = (FaultKind.SERVER_ERROR, FaultKind.OK_HTML, FaultKind.AFTER_HANG_UP, Fau
 @pytest.mark.parametrize(
     "kind", [pytest.param(kind, marks=() if kind in QUICK else pytest.mark.slow) for kind in FaultKind]
 )
-async def test_any_fault_of_a_creation_ends_with_the_right_records(world: Harness, kind: FaultKind) -> None:
+async def test_record_creation_recovers_from_api_fault(world: Harness, kind: FaultKind) -> None:
     await world.ready_zone()
     fault = world.cloudflare.fail(kind, is_batch, times=2)
     await world.apply(a("www", "192.0.2.1", "192.0.2.2"))
@@ -86,11 +86,11 @@ async def test_any_fault_of_a_creation_ends_with_the_right_records(world: Harnes
 
 @pytest.mark.parametrize("kind", [FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID])
 @pytest.mark.parametrize("where", ["listing", "batch"])
-async def test_wrong_identifiers_never_reach_a_status(world: Harness, kind: FaultKind, where: str) -> None:
+async def test_invalid_record_ids_are_not_written_to_status(world: Harness, kind: FaultKind, where: str) -> None:
     await world.ready_zone()
     seen: set[str] = set()
 
-    def look(change: object) -> None:
+    def on_change(change: object) -> None:
         unit = world.unit
         if unit is not None:
             seen.update(
@@ -100,7 +100,7 @@ async def test_wrong_identifiers_never_reach_a_status(world: Harness, kind: Faul
                 for each in entry.provider.data["recordIDs"]
             )
 
-    world.units.subscribe(look)
+    world.units.subscribe(on_change)
     await world.publish(a("kept", "192.0.2.1", "192.0.2.2"))
     world.cloudflare.fail(kind, is_listing if where == "listing" else is_batch, times=3)
     world.cloudflare.fail(kind, lambda call: call.path == "/zones", times=1)
@@ -109,7 +109,7 @@ async def test_wrong_identifiers_never_reach_a_status(world: Harness, kind: Faul
     assert seen == {each["id"] for each in world.records()}
 
 
-async def test_a_throttled_account_is_left_alone_as_long_as_asked(world: Harness) -> None:
+async def test_record_is_programmed_after_throttling(world: Harness) -> None:
     await world.ready_zone()
     fault = world.cloudflare.fail(FaultKind.TOO_MANY, is_listing, times=1, retry_after_s=1)
     world.cloudflare.calls.clear()
@@ -118,7 +118,7 @@ async def test_a_throttled_account_is_left_alone_as_long_as_asked(world: Harness
     assert fault.times == 0
 
 
-async def test_a_record_that_is_listed_and_not_found_is_not_asked_for_all_the_time(world: Harness) -> None:
+async def test_update_backs_off_when_listed_record_is_not_found(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www", "192.0.2.1"))
     fault = world.cloudflare.fail(FaultKind.NOT_THERE, is_batch, times=10_000)
@@ -127,39 +127,39 @@ async def test_a_record_that_is_listed_and_not_found_is_not_asked_for_all_the_ti
     begun, clock = fault.times, asyncio.get_running_loop().time
     at = clock()
     await world.wait_until_async(lambda: _true(fault.times <= begun - 3))
-    assert clock() - at >= 2 * INTERVALS.rejection_retry_s, "it is tried again as late as what was refused"
+    assert clock() - at >= 2 * INTERVALS.rejection_retry_s, "retries must use the rejection backoff"
     assert world.record_has_reason("www", "False", "ProviderChangePending")
     fault.times = 0
     await world.wait_until(lambda: world.is_programmed("www"))
 
 
-async def test_a_pause_of_the_account_takes_nothing_away(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_resources_stay_programmed_while_rate_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "tests.controllers.providers.cloudflare.harness.RATE_LIMIT", RateLimitPolicy(10_000, 10_000, max_wait_s=0.1)
     )
     async with Harness(tmp_path) as world:
         await world.ready_zone()
         await world.publish(a("www"))
-        said: set[str] = set()
+        statuses: set[str] = set()
 
-        def look(_: object) -> None:
-            for about in (world.record_set("www"), world.zone):
-                condition = world.condition(about, "Programmed")
-                said.add(f"{condition.status}/{condition.reason}" if condition is not None else "nothing")
+        def on_change(_: object) -> None:
+            for obj in (world.record_set("www"), world.zone):
+                condition = world.condition(obj, "Programmed")
+                statuses.add(f"{condition.status}/{condition.reason}" if condition is not None else "nothing")
 
-        world.record_sets.subscribe(look)
-        world.zones.subscribe(look)
+        world.record_sets.subscribe(on_change)
+        world.zones.subscribe(on_change)
         fault = world.cloudflare.fail(FaultKind.TOO_MANY, is_listing, times=1, retry_after_s=1)
         await world.request_reconcile()
         await world.wait_until_async(lambda: _true(fault.times == 0))
         world.cloudflare.calls.clear()
         await world.wait_until_async(lambda: _true(any(map(is_listing, world.cloudflare.calls))))
         await world.wait_until_idle()
-        assert said <= {"True/Programmed"}
+        assert statuses <= {"True/Programmed"}
 
 
-async def test_a_refused_record_set_holds_nobody_up(world: Harness) -> None:
-    world.cloudflare.state.plan = "free"  # which has no tags
+async def test_rejected_record_set_does_not_block_others(world: Harness) -> None:
+    world.cloudflare.state.plan = "free"  # the free plan does not support tags
     await world.ready_zone()
     await world.stop_manager()
     names = [f"host{number}" for number in range(9)]
@@ -179,12 +179,12 @@ async def test_a_refused_record_set_holds_nobody_up(world: Harness) -> None:
 
 
 def posts(world: Harness, name: str) -> list[list[dict[str, Any]]]:
-    """The posts of each batch that has one for the name."""
+    """Return the posts of each batch that includes `name`."""
     bodies = [body.get("posts", []) for call, body in world.cloudflare.bodies if is_batch(call)]
     return [body for body in bodies if any(name in each["name"] for each in body)]
 
 
-async def test_a_refused_change_is_sent_again_alone_and_only_in_its_time(tmp_path: Path) -> None:
+async def test_rejected_change_is_retried_in_own_batch_after_backoff(tmp_path: Path) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
         world.cloudflare.state.plan = "free"
         await world.ready_zone()
@@ -202,10 +202,10 @@ async def test_a_refused_change_is_sent_again_alone_and_only_in_its_time(tmp_pat
         world.intervals = INTERVALS
         await world.start_manager()
         await world.wait_until_async(again)
-        assert all(len(each) == 1 for each in posts(world, "wrong")), "it is tried again alone"
+        assert all(len(each) == 1 for each in posts(world, "wrong")), "the retry must be in its own batch"
 
 
-async def test_what_cloudflare_keeps_otherwise_is_not_written_all_the_time(tmp_path: Path) -> None:
+async def test_record_normalized_by_cloudflare_is_not_rewritten_repeatedly(tmp_path: Path) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as world:
         world.cloudflare.state.alter = lambda record: record.update(comment=(record["comment"] or "").strip())
         await world.ready_zone()
@@ -218,7 +218,7 @@ async def test_what_cloudflare_keeps_otherwise_is_not_written_all_the_time(tmp_p
         assert sum(bool(body.get("patches")) for body in sent) <= 1
 
 
-async def test_a_full_zone_takes_what_fits(world: Harness) -> None:
+async def test_records_are_created_up_to_zone_quota(world: Harness) -> None:
     world.cloudflare.state.plan = "free"
     world.cloudflare.state.quotas["free"] = 6
     await world.ready_zone()
@@ -236,7 +236,7 @@ async def test_a_full_zone_takes_what_fits(world: Harness) -> None:
     await world.wait_until(lambda: sum(world.is_programmed(name) for name in names if name != gone) == 6)
 
 
-async def test_a_record_set_larger_than_a_batch_is_not_made_in_halves(world: Harness) -> None:
+async def test_record_set_over_batch_limit_is_rejected(world: Harness) -> None:
     world.cloudflare.state.plan = "free"
     world.cloudflare.state.quotas["free"] = 1000
     await world.ready_zone()
@@ -247,7 +247,7 @@ async def test_a_record_set_larger_than_a_batch_is_not_made_in_halves(world: Har
     assert {each["name"] for each in world.records()} == {f"largest.{DOMAIN}"}
 
 
-async def test_a_token_that_may_not_write_is_told_of(world: Harness) -> None:
+async def test_read_only_token_reports_access_denied(world: Harness) -> None:
     zone_id = await world.ready_zone()
     for token in world.cloudflare.state.tokens.values():
         token.may_write = False
@@ -259,7 +259,7 @@ async def test_a_token_that_may_not_write_is_told_of(world: Harness) -> None:
     assert len(world.records(zone_id)) == 1
 
 
-async def test_a_crash_between_creation_and_report_leaves_nothing_behind(world: Harness) -> None:
+async def test_crash_before_status_write_does_not_leak_records(world: Harness) -> None:
     await world.ready_zone()
     fault = world.cloudflare.fail(FaultKind.AFTER_HANG_UP, is_batch, times=1000)
     await world.apply(a("www", "192.0.2.1"))
@@ -273,7 +273,7 @@ async def test_a_crash_between_creation_and_report_leaves_nothing_behind(world: 
     assert world.records() == []
 
 
-async def test_a_record_that_a_listing_lacks_is_not_called_gone(world: Harness) -> None:
+async def test_deletion_removes_record_missing_from_listing(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
     world.cloudflare.state.unlisted |= set(world.record_ids("www"))
@@ -281,8 +281,7 @@ async def test_a_record_that_a_listing_lacks_is_not_called_gone(world: Harness) 
     assert world.records() == []
 
 
-async def test_records_that_listings_lack_are_asked_for_in_turns(world: Harness) -> None:
-    """Neither the account nor the others of the zone wait until all have been asked for."""
+async def test_lookups_of_unlisted_records_are_limited_per_reconcile(world: Harness) -> None:
     zone_id = await world.ready_zone()
     names = [f"h{number}" for number in range(4)]
     for number, name in enumerate(names):
@@ -303,10 +302,10 @@ async def test_records_that_listings_lack_are_asked_for_in_turns(world: Harness)
     assert {each["name"] for each in world.records()} == {f"new.{DOMAIN}"}
     paths = [call.path.partition("?")[0] for call in world.cloudflare.calls]
     first = paths.index(next(path for path in paths if path.endswith("/batch")))
-    assert sum("/dns_records/" in path for path in paths[:first]) == 30, "as many as fit in a look"
+    assert sum("/dns_records/" in path for path in paths[:first]) == 30, "only one RecordSet fits the lookup limit"
 
 
-async def test_a_record_that_a_listing_lacks_once_stays_ours(world: Harness) -> None:
+async def test_record_stays_owned_when_temporarily_unlisted(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www", "192.0.2.1"))
     world.cloudflare.state.unlisted |= set(world.record_ids("www"))

@@ -1,4 +1,4 @@
-"""Answers and failures of the API as the provider understands them."""
+"""Tests for response parsing and error handling in the Cloudflare client."""
 
 from __future__ import annotations
 
@@ -65,19 +65,21 @@ async def client(fake: FakeCloudflare) -> AsyncIterator[CloudflareClient]:
         (200, 10500, UnavailableError),
     ],
 )
-def test_a_refusal_means_what_its_code_says(status: int, code: int, error: type[CloudflareError]) -> None:
-    found = classify_error(status, [ApiErrorDetail(code, "said")] if code else [], 0.0, authenticating=False)
+def test_error_is_classified_by_status_and_code(status: int, code: int, error: type[CloudflareError]) -> None:
+    found = classify_error(status, [ApiErrorDetail(code, "detail")] if code else [], 0.0, authenticating=False)
     assert type(found) is error
     assert found.message.startswith("Cloudflare API rejected the request")
 
 
-def test_messages_are_bounded_and_hold_nothing_that_could_be_a_secret() -> None:
+def test_error_messages_are_truncated_and_redacted() -> None:
     assert len(sanitize_message("word " * 500)) <= 200
     assert sanitize_message("token v1.0-abcdefghijklmnopqrstuvwxyz0123456789 is\nwrong\x07") == "token … is wrong"
 
 
 @pytest.mark.parametrize("kind", [kind for kind in FaultKind if not (kind.takes_effect or kind.is_rejection)])
-async def test_no_answer_is_never_an_empty_one(client: CloudflareClient, fake: FakeCloudflare, kind: FaultKind) -> None:
+async def test_failed_response_raises_instead_of_returning_empty(
+    client: CloudflareClient, fake: FakeCloudflare, kind: FaultKind
+) -> None:
     fault = fake.fail(kind, times=100)
     calls: list[Callable[[], Awaitable[object]]] = [
         client.verify_token,
@@ -93,7 +95,9 @@ async def test_no_answer_is_never_an_empty_one(client: CloudflareClient, fake: F
     assert fault.times < 100
 
 
-async def test_every_page_is_read_and_has_to_fit(client: CloudflareClient, fake: FakeCloudflare) -> None:
+async def test_list_reads_all_pages_and_rejects_inconsistent_totals(
+    client: CloudflareClient, fake: FakeCloudflare
+) -> None:
     (account,) = fake.state.accounts
     zone_id = fake.state.add_zone(account, "example.com")
     for number in range(5):
@@ -113,7 +117,7 @@ async def test_every_page_is_read_and_has_to_fit(client: CloudflareClient, fake:
 
 
 @pytest.mark.parametrize("kind", [FaultKind.DUPLICATE_ID, FaultKind.MALFORMED_ID])
-async def test_wrong_identifiers_make_an_answer_worthless(
+async def test_response_with_invalid_ids_is_rejected(
     client: CloudflareClient, fake: FakeCloudflare, kind: FaultKind
 ) -> None:
     (account,) = fake.state.accounts
@@ -127,14 +131,12 @@ async def test_wrong_identifiers_make_an_answer_worthless(
         await client.list_records(zone_id)
 
 
-async def test_credentials_of_the_environment_are_not_sent(
-    fake: FakeCloudflare, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("CLOUDFLARE_API_KEY", "somebody's key")
-    monkeypatch.setenv("CLOUDFLARE_EMAIL", "somebody@example.com")
+async def test_environment_credentials_are_not_sent(fake: FakeCloudflare, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CLOUDFLARE_API_KEY", "ambient-key")
+    monkeypatch.setenv("CLOUDFLARE_EMAIL", "ambient@example.com")
     client = CloudflareClient(TOKEN, ApiEndpoint(fake.url), RateLimiter(DEFAULT_RATE_LIMIT))
     assert (await client.verify_token()).status == "active"
-    assert "somebody" not in repr(fake.headers[-1])
+    assert "ambient" not in repr(fake.headers[-1])
     await client.close()
 
 
@@ -147,10 +149,10 @@ async def test_long_pause_fails_without_sending_a_request(client: CloudflareClie
 
 
 @pytest.mark.parametrize("label", ["xn--ib9b", "xn--", "xn--abc-", "xn--99999999", "xn--a", "_xn--x", "xn--bcher-kva"])
-async def test_a_zone_is_found_by_any_name_that_dns_allows(
+async def test_zone_lookup_handles_unusual_punycode_labels(
     fake: FakeCloudflare, client: CloudflareClient, label: str
 ) -> None:
-    """One half of a surrogate pair, empty, plain ASCII, no Punycode, a control character, no prefix, and a word."""
+    """Cover a lone surrogate, empty and ASCII labels, invalid Punycode, a control character and a valid label."""
     (account,) = fake.state.accounts
     assert (await client.list_zones_by_name(f"{label}.example", account)).zones == ()
     assert all(parse_name(each) == f"{label}.example" for each in name_variants(f"{label}.example"))

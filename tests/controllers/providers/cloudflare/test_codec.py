@@ -1,4 +1,4 @@
-"""TXT contents are read whatever their form."""
+"""Tests for quoting and parsing TXT content."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_s
 
 
 @given(PRINTABLE, st.sampled_from(TextForm))
-def test_what_was_sent_is_recognised_in_every_form(text: str, form: TextForm) -> None:
+def test_txt_content_matches_in_every_response_format(text: str, form: TextForm) -> None:
     read_back = to_response({"type": "TXT", "content": quote_txt(text)}, form)["content"]
     assert text.encode() in parse_txt_candidates(read_back)
 
 
 @given(st.text(min_size=1, max_size=300))
-def test_any_text_survives_quoting(text: str) -> None:
+def test_txt_quoting_round_trips(text: str) -> None:
     assert parse_txt_candidates(quote_txt(text))[0] == text.encode()
 
 
 @pytest.mark.parametrize(
-    ("content", "said"),
+    ("content", "expected"),
     [
         ('"one" "two"', b"onetwo"),
         ("one two", b"one two"),
@@ -35,9 +35,9 @@ def test_any_text_survives_quoting(text: str) -> None:
         ('""', b""),
     ],
 )
-def test_forms_of_a_content(content: str, said: bytes) -> None:
-    assert parse_txt_candidates(content)[0] == said
+def test_txt_parser_handles_quotes_and_escapes(content: str, expected: bytes) -> None:
+    assert parse_txt_candidates(content)[0] == expected
 
 
-def test_long_texts_are_split_where_dns_needs_it() -> None:
+def test_long_txt_is_split_at_255_octets() -> None:
     assert quote_txt("a" * 256) == f'"{"a" * 255}" "a"'

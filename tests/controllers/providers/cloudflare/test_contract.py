@@ -1,4 +1,4 @@
-"""The Provider says what Cloudflare can hold: claims that it cannot hold are refused, all others pass."""
+"""Tests for RecordSet admission under the Cloudflare Provider."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def auto(owner: str, **options: Any) -> Object:
     return a(owner, ttl=None, options={"ttl": "Auto", **options})
 
 
-def test_the_provider_is_admitted() -> None:
+def test_provider_manifest_is_valid() -> None:
     assert validate_provider(provider_manifest()) == []
 
 
@@ -49,33 +49,33 @@ def test_the_provider_is_admitted() -> None:
         txt("www", "hello", ttl=86400),
     ],
 )
-def test_what_cloudflare_holds_is_admitted(contract: Contract, claim: Object) -> None:
+def test_supported_record_set_is_admitted(contract: Contract, claim: Object) -> None:
     assert validate_record_set(claim, None, contract, None) == []
 
 
 @pytest.mark.parametrize(
-    ("claim", "told"),
+    ("claim", "message"),
     [
         (a("www", ttl=None), "spec.ttl"),
-        (a("www", ttl=59), "60 to 86400"),
-        (a("www", ttl=86401), "60 to 86400"),
-        (a("www", options={"ttl": "Auto"}), "nothing beside options.ttl: Auto"),
+        (a("www", ttl=59), "between 60 and 86400"),
+        (a("www", ttl=86401), "between 60 and 86400"),
+        (a("www", options={"ttl": "Auto"}), "must not be set when options.ttl is Auto"),
         (a("www", ttl=None, options={"ttl": "Never"}), "spec.options.ttl"),
-        (a("www", options={"proxied": True}), "with options.ttl: Auto only"),
-        (txt("www", "x", ttl=None, options={"ttl": "Auto", "proxied": True}), "A, AAAA and CNAME only"),
+        (a("www", options={"proxied": True}), "requires options.ttl: Auto"),
+        (txt("www", "x", ttl=None, options={"ttl": "Auto", "proxied": True}), "requires type A, AAAA or CNAME"),
         (record_set("MX", "@", MX), "null MX"),
         (a("www", options={"comment": "x" * 101}), "spec.options.comment"),
         (a("www", options={"comment": "two\nlines"}), "spec.options.comment"),
         (a("www", options={"tags": ["cf-a:b"]}), "cf-"),
         (a("www", options={"tags": ["nothing"]}), "spec.options.tags[0]"),
         (a("www", options={"tags": [f"{'x' * 33}:b"]}), "spec.options.tags[0]"),
-        (a("www", options={"tags": ["a:b", "A:b"]}), "each tag once"),
+        (a("www", options={"tags": ["a:b", "A:b"]}), "must be unique"),
         (a("www", options={"tags": [f"t{number}:x" for number in range(21)]}), "spec.options.tags"),
         (a("www", options={"colour": "red"}), "spec.options.colour"),
         (a("www", adoption={"recordIDs": ["Z" * 32]}), "spec.adoption.recordIDs[0]"),
         (a("www", adoption={"recordIDs": []}), "spec.adoption.recordIDs"),
     ],
 )
-def test_what_cloudflare_does_not_hold_is_refused(contract: Contract, claim: Object, told: str) -> None:
-    faults = validate_record_set(claim, None, contract, None)
-    assert any(told in str(fault) for fault in faults), faults
+def test_unsupported_record_set_is_rejected(contract: Contract, claim: Object, message: str) -> None:
+    errors = validate_record_set(claim, None, contract, None)
+    assert any(message in str(error) for error in errors), errors

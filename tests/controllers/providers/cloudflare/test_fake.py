@@ -1,4 +1,4 @@
-"""The fake answers as Cloudflare's own SDK expects, and refuses as its API reference says."""
+"""Tests that the fake matches Cloudflare's SDK and API reference."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ async def new_zone(sdk: AsyncCloudflare, fake: FakeCloudflare) -> str:
     return zone.id
 
 
-async def test_the_sdk_reads_every_answer(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
+async def test_sdk_parses_all_responses(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
     verified = await sdk.user.tokens.verify()
     assert verified is not None
     assert verified.status == "active"
@@ -66,7 +66,7 @@ async def test_the_sdk_reads_every_answer(sdk: AsyncCloudflare, fake: FakeCloudf
         await sdk.zones.get(zone_id=zone_id)
 
 
-async def test_a_proxied_record_reads_back_with_ttl_1(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
+async def test_proxied_record_has_automatic_ttl(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
     zone_id = await new_zone(sdk, fake)
     done = await sdk.dns.records.batch(zone_id=zone_id, posts=RECORDS[1:2])  # type: ignore[arg-type] # as above
     assert done is not None
@@ -74,17 +74,17 @@ async def test_a_proxied_record_reads_back_with_ttl_1(sdk: AsyncCloudflare, fake
     assert (done.posts[0].ttl, done.posts[0].proxied) == (1, True)
 
 
-async def test_a_batch_takes_effect_as_a_whole_or_not_at_all(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
+async def test_batch_is_atomic(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
     zone_id = await new_zone(sdk, fake)
     kept = fake.state.add_record(zone_id, **RECORDS[0])
-    for refused in (RECORDS[0], {**RECORDS[2], "content": "192.0.2.1"}, {**RECORDS[2], "ttl": 30}):
-        posts: Any = [RECORDS[3], refused]
+    for invalid in (RECORDS[0], {**RECORDS[2], "content": "192.0.2.1"}, {**RECORDS[2], "ttl": 30}):
+        posts: Any = [RECORDS[3], invalid]
         with pytest.raises(cloudflare.BadRequestError):
             await sdk.dns.records.batch(zone_id=zone_id, posts=posts)
     assert list(fake.state.records[zone_id]) == [kept]
 
 
-async def test_deletes_come_before_posts(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
+async def test_batch_applies_deletes_before_posts(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
     zone_id = await new_zone(sdk, fake)
     address = fake.state.add_record(zone_id, **RECORDS[0])
     alias = {"type": "CNAME", "name": "www.example.com", "content": "example.net", "ttl": 60}
@@ -95,18 +95,18 @@ async def test_deletes_come_before_posts(sdk: AsyncCloudflare, fake: FakeCloudfl
     assert [each["type"] for each in fake.state.records[zone_id].values()] == ["CNAME"]
 
 
-async def test_a_free_plan_has_few_records_and_no_tags(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
+async def test_free_plan_limits_records_and_rejects_tags(sdk: AsyncCloudflare, fake: FakeCloudflare) -> None:
     fake.state.plan = "free"
     zone_id = await new_zone(sdk, fake)
     posts = [{**RECORDS[2], "name": f"host{number}.example.com"} for number in range(200)]
     await sdk.dns.records.batch(zone_id=zone_id, posts=posts)  # type: ignore[arg-type] # as above
-    for refused, code in ((RECORDS[3], 81045), (RECORDS[0], 9300)):
+    for invalid, code in ((RECORDS[3], 81045), (RECORDS[0], 9300)):
         with pytest.raises(cloudflare.BadRequestError) as rejection:
-            await sdk.dns.records.batch(zone_id=zone_id, posts=[refused])  # type: ignore[list-item] # as above
+            await sdk.dns.records.batch(zone_id=zone_id, posts=[invalid])  # type: ignore[list-item] # as above
         assert rejection.value.errors[0].code == code
 
 
-async def test_a_wrong_token_is_refused(fake: FakeCloudflare) -> None:
+async def test_invalid_token_is_rejected(fake: FakeCloudflare) -> None:
     async with AsyncCloudflare(api_token="wrong", base_url=fake.url, max_retries=0) as sdk:
         with pytest.raises(cloudflare.AuthenticationError) as rejection:
             await sdk.user.tokens.verify()

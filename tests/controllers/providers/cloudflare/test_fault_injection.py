@@ -1,4 +1,4 @@
-"""Random schedules of edits, faults, crashes and doings of others: all ends as declared, and what is theirs is never touched."""
+"""Property tests that random edits, faults and crashes converge without modifying unowned records."""
 
 from __future__ import annotations
 
@@ -26,8 +26,6 @@ LIMIT_S = 30.0
 
 @dataclass(frozen=True)
 class Step:
-    """One thing that happens."""
-
     verb: str
     owner: str = "www"
     kind: str = "A"
@@ -72,7 +70,7 @@ STEPS = st.one_of(
 )
 
 
-def chosen(where: str) -> Any:
+def call_filter(where: str) -> Any:
     def choose(call: Call) -> bool:
         match where:
             case "batch":
@@ -87,7 +85,7 @@ def chosen(where: str) -> Any:
 
 
 class Run:
-    """One schedule; `foreign` are the records of others as they were put there."""
+    """One run of a schedule. `foreign` holds the original content of unowned records."""
 
     def __init__(self, world: Harness) -> None:
         self.world = world
@@ -99,7 +97,7 @@ class Run:
             await self._do(step)
         self.world.cloudflare.faults.clear()
         await self.world.wait_until(lambda: self.world.has_reason(self.world.zone, "Programmed", "True", "Programmed"))
-        await self.world.request_reconcile()  # nobody tells us of what others did there
+        await self.world.request_reconcile()  # out-of-band changes do not trigger a reconcile
         await self.world.wait_until_async(self._converged, LIMIT_S)
         await self.world.wait_until_idle()
         writes = len(self.world.cloudflare.writes)
@@ -112,13 +110,13 @@ class Run:
         world = self.world
         match step.verb:
             case "apply":
-                with suppress(Conflict):  # it is on its way out
+                with suppress(Conflict):  # the RecordSet is terminating
                     await world.apply(claim(step))
             case "delete":
                 with suppress(NotFound):
                     await world.delete(RECORD_SETS, claim_name(step.kind, step.owner))
             case "fault":
-                world.cloudflare.fail(step.fault, chosen(step.where), times=step.times)
+                world.cloudflare.fail(step.fault, call_filter(step.where), times=step.times)
             case "foreign":
                 self._add_foreign(step)
             case "drift":
@@ -132,7 +130,7 @@ class Run:
                 await asyncio.sleep(0.05)
 
     def _drift(self, step: Step) -> None:
-        """Change a record that is known to be ours: one that nobody has on record yet is nobody's."""
+        """Modify a record whose ID is already in a RecordSet's status."""
         listed = [self.world.record_ids(each.meta.name) for _, each in self.world.record_sets.items()]
         managed = {each for ids in listed for each in ids}
         found = [each for zone in self.world.cloudflare.state.records.values() for each in zone.values()]
@@ -145,27 +143,27 @@ class Run:
         for zone_id, records in state.records.items():
             name = DOMAIN if step.owner == "@" else f"{step.owner}.{DOMAIN}"
             content = "198.51.100.1" if step.kind == "A" else '"theirs"'
-            there = [each for each in records.values() if each["name"] == name]
-            if any(each["type"] == "CNAME" for each in there) and step.kind == "A":
+            existing = [each for each in records.values() if each["name"] == name]
+            if any(each["type"] == "CNAME" for each in existing) and step.kind == "A":
                 return
-            if any(each["content"] == content for each in there):
+            if any(each["content"] == content for each in existing):
                 return
             found = state.add_record(zone_id, type=step.kind, name=name, content=content, ttl=300)
             self.foreign[found] = dict(records[found])
 
     async def _crash_at_the_next_write(self) -> None:
-        """Cut the manager off while a request of its is on the way, if there is one soon."""
-        came = asyncio.Event()
-        self.world.cloudflare.before_write = lambda _: came.set()
+        """Restart the manager during its next write, if one happens soon."""
+        write_started = asyncio.Event()
+        self.world.cloudflare.before_write = lambda _: write_started.set()
         with suppress(TimeoutError):
             async with asyncio.timeout(0.2):
-                await came.wait()
+                await write_started.wait()
         self.world.cloudflare.before_write = lambda _: None
         await self.world.stop_manager()
         await self.world.start_manager()
 
     async def _converged(self) -> bool:
-        """Say whether each claim is as declared or in a conflict that is one, and nothing else of ours is there."""
+        """Return whether every RecordSet is in sync or has a real conflict, and no records have leaked."""
         world = self.world
         listing = await world.client.list(RECORD_SETS, namespace=TEAM)
         claims = [obj for obj in listing.items if "deletionTimestamp" not in obj["metadata"]]
@@ -174,29 +172,29 @@ class Run:
         expected: set[str] = set()
         for obj in claims:
             ids = set((obj.get("status", {}).get("provider") or {}).get("data", {}).get("recordIDs", ()))
-            if not self._is_settled(obj, ids):
+            if not self._is_reconciled(obj, ids):
                 return False
             expected |= ids
         return {each["id"] for each in world.records()} == expected | self.foreign.keys()
 
-    def _is_settled(self, obj: Object, ids: set[str]) -> bool:
-        said = {
+    def _is_reconciled(self, obj: Object, ids: set[str]) -> bool:
+        conditions = {
             each["type"]: (each["status"], each["reason"])
             for each in obj.get("status", {}).get("conditions", ())
             if each["observedGeneration"] == obj["metadata"]["generation"]
         }
-        if said.get("Accepted") == ("False", "RecordSetConflict"):
+        if conditions.get("Accepted") == ("False", "RecordSetConflict"):
             return True
-        if said.get("Programmed") == ("False", "ProviderConflict"):
-            return self._is_in_the_way(obj)
-        return said.get("Programmed") == ("True", "Programmed") and self._holds(obj, ids)
+        if conditions.get("Programmed") == ("False", "ProviderConflict"):
+            return self._has_conflict(obj)
+        return conditions.get("Programmed") == ("True", "Programmed") and self._records_match(obj, ids)
 
-    def _is_in_the_way(self, obj: Object) -> bool:
+    def _has_conflict(self, obj: Object) -> bool:
         name = DOMAIN if obj["spec"]["name"] == "@" else f"{obj['spec']['name']}.{DOMAIN}"
         types = {each["type"] for each in self.foreign.values() if each["name"] == name}
         return obj["spec"]["type"] in types or (obj["spec"]["type"] == "CNAME" and "A" in types)
 
-    def _holds(self, obj: Object, ids: set[str]) -> bool:
+    def _records_match(self, obj: Object, ids: set[str]) -> bool:
         spec = obj["spec"]
         records = [each for each in self.world.records() if each["id"] in ids]
         body = spec[spec["type"].lower()]
@@ -213,7 +211,7 @@ class Run:
 
 
 QUICK = replace(INTERVALS, credential_retry_s=0.3)
-"""A fault may hit the check of the token, which is made again in minutes otherwise."""
+"""Shortens the token recheck interval, because a fault may hit the token check."""
 
 
 async def play(steps: Sequence[Step]) -> None:
@@ -227,13 +225,13 @@ SETTINGS: dict[str, Any] = {
     "deadline": None,
     "suppress_health_check": [HealthCheck.too_slow],
     "print_blob": True,
-    "phases": (Phase.explicit, Phase.reuse, Phase.generate),  # a run takes seconds, so a failure is told as it is
+    "phases": (Phase.explicit, Phase.reuse, Phase.generate),  # runs are too slow to shrink
 }
 
 
 @settings(max_examples=5, derandomize=True, **SETTINGS)
 @given(steps=SCHEDULES)
-def test_schedules_of_faults_converge(steps: list[Step]) -> None:
+def test_random_fault_schedules_converge(steps: list[Step]) -> None:
     asyncio.run(play(steps))
 
 
@@ -241,5 +239,5 @@ def test_schedules_of_faults_converge(steps: list[Step]) -> None:
 @pytest.mark.timeout(3600)
 @settings(max_examples=effort(20, full=300), **SETTINGS)
 @given(steps=SCHEDULES)
-def test_many_schedules_of_faults_converge(steps: list[Step]) -> None:
+def test_many_random_fault_schedules_converge(steps: list[Step]) -> None:
     asyncio.run(play(steps))

@@ -1,4 +1,4 @@
-"""An identity is ready when its token works and sees exactly one account; nobody learns the token."""
+"""Tests for CloudflareIdentity readiness and token confidentiality."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from tests.controllers.providers.cloudflare.harness import (
     zone_class,
 )
 
-Spoil = Callable[[FakeCloudflare], object]
+Mutation = Callable[[FakeCloudflare], object]
 
 
 async def until_ready(world: Harness, reason: str = "Ready") -> None:
@@ -39,7 +39,7 @@ async def until_ready(world: Harness, reason: str = "Ready") -> None:
     await world.wait_until(lambda: world.has_reason(world.identity, "Ready", status, reason))
 
 
-async def test_a_working_token_is_told_of_without_being_told(world: Harness) -> None:
+async def test_valid_token_reports_ready_with_account_details(world: Harness) -> None:
     world.cloudflare.state.tokens[TOKEN].expires_on = "2999-01-01T00:00:00Z"
     await world.apply(secret(f"{TOKEN}\n"))
     await world.apply(identity())
@@ -57,7 +57,7 @@ async def test_a_working_token_is_told_of_without_being_told(world: Harness) -> 
     await world.wait_for_event(IDENTITY, "Ready")
 
 
-async def test_a_check_is_not_repeated_by_its_own_status(world: Harness) -> None:
+async def test_status_write_does_not_repeat_token_check(world: Harness) -> None:
     await world.apply(secret())
     await world.apply(identity())
     await until_ready(world)
@@ -73,35 +73,35 @@ def expire(fake: FakeCloudflare) -> None:
     fake.state.tokens[TOKEN].expires_on = format_time(datetime.now(UTC) - timedelta(minutes=1))
 
 
-def forget(fake: FakeCloudflare) -> None:
+def revoke(fake: FakeCloudflare) -> None:
     del fake.state.tokens[TOKEN]
 
 
-def hide(fake: FakeCloudflare) -> None:
+def remove_account(fake: FakeCloudflare) -> None:
     fake.state.tokens[TOKEN].accounts.clear()
 
 
-def double(fake: FakeCloudflare) -> None:
+def add_second_account(fake: FakeCloudflare) -> None:
     fake.state.tokens[TOKEN].accounts.append(fake.state.add_account("Second"))
 
 
-def break_down(fake: FakeCloudflare) -> None:
+def cause_outage(fake: FakeCloudflare) -> None:
     fake.fail(FaultKind.BAD_GATEWAY_HTML, times=2)
 
 
 @pytest.mark.parametrize(
-    ("spoil", "reason"),
+    ("break_token", "reason"),
     [
         (disable, "AccessTokenInactive"),
         (expire, "AccessTokenInactive"),
-        (forget, "AccessTokenInvalid"),
-        (hide, "CloudflareAccountNotFound"),
-        (double, "CloudflareAccountAmbiguous"),
-        (break_down, "ProviderUnavailable"),
+        (revoke, "AccessTokenInvalid"),
+        (remove_account, "CloudflareAccountNotFound"),
+        (add_second_account, "CloudflareAccountAmbiguous"),
+        (cause_outage, "ProviderUnavailable"),
     ],
 )
-async def test_a_token_that_does_not_do_is_told_of(world: Harness, spoil: Spoil, reason: str) -> None:
-    spoil(world.cloudflare)
+async def test_unusable_token_reports_not_ready(world: Harness, break_token: Mutation, reason: str) -> None:
+    break_token(world.cloudflare)
     await world.set_up()
     await world.apply(a("www"))
     await until_ready(world, reason)
@@ -112,10 +112,10 @@ async def test_a_token_that_does_not_do_is_told_of(world: Harness, spoil: Spoil,
     await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
     assert world.has_reason(world.zone_class, "Accepted", "True", "Accepted")
     assert world.cloudflare.writes == []
-    assert await everything(world, TOKEN) == []
+    assert await objects_containing(world, TOKEN) == []
 
 
-async def test_secrets_that_come_later_and_change_are_followed(world: Harness) -> None:
+async def test_identity_tracks_secret_changes(world: Harness) -> None:
     await world.apply(identity())
     await until_ready(world, "SecretNotFound")
     await world.apply({**secret(), "data": {"other": "AA=="}})
@@ -133,7 +133,7 @@ async def test_secrets_that_come_later_and_change_are_followed(world: Harness) -
     assert found.status.account is None
 
 
-async def test_zones_go_on_with_a_new_token_and_rest_without_one(world: Harness) -> None:
+async def test_zone_uses_rotated_token_and_pauses_without_one(world: Harness) -> None:
     await world.ready_zone()
     world.cloudflare.state.add_token("second-token", world.account)
     await world.apply(secret("second-token"))
@@ -144,13 +144,13 @@ async def test_zones_go_on_with_a_new_token_and_rest_without_one(world: Harness)
     await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
     await world.delete(RECORD_SETS, "www")
     await world.wait_until_idle()
-    assert len(world.records()) == 1, "what cannot be reached is not called deleted"
+    assert len(world.records()) == 1, "deletion must wait for a working token"
     await world.apply(secret("second-token"))
     await world.wait_for_deletion(RECORD_SETS, "www")
     assert world.records() == []
 
 
-async def test_a_token_that_is_refused_later_is_checked_again(world: Harness) -> None:
+async def test_token_is_rechecked_after_api_rejects_it(world: Harness) -> None:
     await world.ready_zone()
     del world.cloudflare.state.tokens[TOKEN]
     await world.apply(a("www"))
@@ -158,7 +158,7 @@ async def test_a_token_that_is_refused_later_is_checked_again(world: Harness) ->
     await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderIdentityNotReady"))
 
 
-async def test_a_token_that_one_request_refuses_and_another_calls_active_is_not_checked_all_the_time(
+async def test_token_rechecks_are_rate_limited(
     tmp_path: Path,
 ) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=60.0)) as world:
@@ -172,7 +172,7 @@ async def test_a_token_that_one_request_refuses_and_another_calls_active_is_not_
         await world.wait_until(lambda: world.is_programmed("www"))
 
 
-async def test_an_outage_takes_no_working_identity_away(world: Harness) -> None:
+async def test_identity_stays_ready_during_outage(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
     await world.stop_manager()
@@ -183,7 +183,7 @@ async def test_an_outage_takes_no_working_identity_away(world: Harness) -> None:
     assert world.has_reason(world.identity, "Ready", "True", "Ready")
 
 
-async def test_a_class_waits_for_its_identity(world: Harness) -> None:
+async def test_zone_class_waits_for_identity(world: Harness) -> None:
     await world.apply(zone_class())
     await world.apply(zone())
     await world.wait_until(lambda: world.has_reason(world.zone_class, "Accepted", "Unknown", "IdentityNotResolved"))
@@ -197,7 +197,7 @@ async def test_a_class_waits_for_its_identity(world: Harness) -> None:
     await world.delete_and_wait(ZONES, ZONE)
 
 
-async def test_admission_names_every_fault_of_an_identity(world: Harness) -> None:
+async def test_admission_reports_all_identity_errors(world: Harness) -> None:
     with pytest.raises(KubeError) as rejection:
         await world.apply(identity("Not_A_Name", "no key"))
     for field in ("spec.accessToken.secretRef.name", "spec.accessToken.secretRef.key"):
@@ -212,7 +212,7 @@ async def test_admission_names_every_fault_of_an_identity(world: Harness) -> Non
     assert "reason" in rejection.value.message
 
 
-async def test_the_token_is_shown_nowhere(
+async def test_token_does_not_leak_to_objects_or_logs(
     world: Harness, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
 ) -> None:
     caplog.set_level("DEBUG")
@@ -225,13 +225,13 @@ async def test_the_token_is_shown_nowhere(
     await world.apply(a("two"))
     await until_ready(world, "AccessTokenInvalid")
     await world.wait_until_idle()
-    assert await everything(world, TOKEN) == []
-    shown = capfd.readouterr()
-    assert TOKEN not in shown.out + shown.err + caplog.text
+    assert await objects_containing(world, TOKEN) == []
+    output = capfd.readouterr()
+    assert TOKEN not in output.out + output.err + caplog.text
 
 
-async def everything(world: Harness, text: str) -> list[str]:
-    """The objects, Secrets apart, in which a text stands, plain or encoded."""
+async def objects_containing(world: Harness, text: str) -> list[str]:
+    """Return the objects other than Secrets that contain `text`, verbatim or in base64."""
     forms = (text, base64.b64encode(text.encode()).decode())
     objects = [(ref, obj) for ref in world.all_refs for obj in (await world.client.list(ref, namespace=TEAM)).items]
     return [f"{ref.kind} {obj['metadata']['name']}" for ref, obj in objects if any(form in repr(obj) for form in forms)]

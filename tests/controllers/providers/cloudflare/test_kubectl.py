@@ -1,4 +1,4 @@
-"""The whole product and the real kubectl: zones and records of every type from a manifest to Cloudflare and back to nothing."""
+"""End-to-end tests of the Cloudflare provider with kubectl."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ LIFECYCLES: list[tuple[Object, set[tuple[str, str]]]] = [
 
 @pytest.fixture(scope="module")
 def cloudflare() -> Iterator[FakeCloudflare]:
-    """The fake on a thread of its own, since the tests block on the programs they run."""
+    """Run the fake in its own thread, because the tests block on subprocesses."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="cloudflare", daemon=True)
     thread.start()
@@ -83,15 +83,15 @@ def wait(kubectl: Command, what: str, condition: str = "Programmed") -> None:
     kubectl.ok("wait", f"--for=condition={condition}", what, "--timeout=25s")
 
 
-def there(fake: FakeCloudflare, manifest: Object) -> set[tuple[str, str]]:
-    """Type and content of the records of a RecordSet's name and type."""
+def remote_records(fake: FakeCloudflare, manifest: Object) -> set[tuple[str, str]]:
+    """Return the type and content of the Cloudflare records for a RecordSet."""
     owner, kind = manifest["spec"]["name"], manifest["spec"]["type"]
     name = DOMAIN if owner == "@" else f"{owner}.{DOMAIN}"
     records: list[dict[str, Any]] = [each for zone in fake.state.records.values() for each in zone.values()]
     return {(each["type"], each["content"]) for each in records if (each["name"], each["type"]) == (name, kind)}
 
 
-def test_nine_lives_of_zones_and_records(kubectl: Command, cloudflare: FakeCloudflare) -> None:
+def test_zone_and_all_record_types_are_created_and_deleted(kubectl: Command, cloudflare: FakeCloudflare) -> None:
     apply(kubectl, secret(), identity(), zone_class({"zoneDeletionPolicy": "Delete"}), zone())
     wait(kubectl, "cloudflareidentity/identity", "Ready")
     wait(kubectl, "zoneclass/class", "Accepted")
@@ -102,7 +102,7 @@ def test_nine_lives_of_zones_and_records(kubectl: Command, cloudflare: FakeCloud
     for manifest, expected in LIFECYCLES:
         name = manifest["metadata"]["name"]
         wait(kubectl, f"recordset/{name}")
-        assert there(cloudflare, manifest) == expected
+        assert remote_records(cloudflare, manifest) == expected
         ids = kubectl.json("get", "recordset", name)["status"]["provider"]["data"]["recordIDs"]
         assert len(ids) == len(expected)
     (proxied,) = [each for each in cloudflare.state.records[zone_id(cloudflare)].values() if each["proxied"]]
@@ -117,7 +117,7 @@ def test_nine_lives_of_zones_and_records(kubectl: Command, cloudflare: FakeCloud
     apply(kubectl, a("last"))
     wait(kubectl, "recordset/last")
     assert len(cloudflare.calls) > calls
-    assert len(cloudflare.writes) == writes + 1, "a second pass writes nothing"
+    assert len(cloudflare.writes) == writes + 1, "only the new RecordSet should be written"
 
     assert "CloudflareRecordCreated" in kubectl.ok("events", "--for", "recordset/www")
     names = [manifest["metadata"]["name"] for manifest, _ in LIFECYCLES]
@@ -133,10 +133,10 @@ def zone_id(fake: FakeCloudflare) -> str:
     return found
 
 
-def test_mistakes_are_told_at_once(kubectl: Command) -> None:
+def test_apply_reports_all_validation_errors(kubectl: Command) -> None:
     wrong = record_set("A", "www", {"addresses": ["192.0.2.1"]}, ttl=30, options={"proxied": True, "comment": "a\nb"})
-    said = kubectl.fails("apply", "-f", "-", stdin=json.dumps(wrong))
-    for part in ("60 to 86400", "options.proxied", "options.comment"):
-        assert part in said
-    said = kubectl.fails("apply", "-f", "-", stdin=json.dumps(zone({"zoneID": "short"})))
-    assert "spec.adoption.zoneID" in said
+    stderr = kubectl.fails("apply", "-f", "-", stdin=json.dumps(wrong))
+    for part in ("between 60 and 86400", "options.proxied", "options.comment"):
+        assert part in stderr
+    stderr = kubectl.fails("apply", "-f", "-", stdin=json.dumps(zone({"zoneID": "short"})))
+    assert "spec.adoption.zoneID" in stderr

@@ -1,4 +1,4 @@
-"""In zones that several programs write to the zone itself tells who owns what, where a class asks for it."""
+"""Tests for record ownership tracking in Cloudflare zones."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ WWW = Fqdn(f"www.{DOMAIN}")
 
 
 class TestBackend(BackendContract):
-    """A zone at Cloudflare keeps the contract of backends."""
+    """The ownership backend contract, run against Cloudflare."""
 
     @pytest.fixture
     async def backend(self) -> AsyncIterator[Backend]:
@@ -61,7 +61,7 @@ async def backend_of(world: Harness) -> tuple[CloudflareBackend, CloudflareClien
     return CloudflareBackend(client, world.zone_id, Fqdn(DOMAIN)), client
 
 
-async def holder(world: Harness, owner: OwnerID = ME) -> OwnerKind:
+async def owner_kind_of(world: Harness, owner: OwnerID = ME) -> OwnerKind:
     backend, client = await backend_of(world)
     found = (await read_ownership(backend, owner)).lookup(WWW, MemberType.A)
     await client.close()
@@ -72,46 +72,44 @@ def addresses(world: Harness) -> set[str]:
     return {each["content"] for each in world.records() if each["type"] == "A"}
 
 
-async def test_claims_stand_in_the_zone_from_before_the_first_write_until_after_the_last_delete(world: Harness) -> None:
+async def test_ownership_is_published_before_write_and_removed_after_delete(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1", "192.0.2.2"))
-    assert await holder(world) is OwnerKind.SELF
+    assert await owner_kind_of(world) is OwnerKind.SELF
     posted = [body["posts"][0]["name"] for call, body in world.cloudflare.bodies if "posts" in body]
     assert posted.index(owner_state_name(Fqdn(DOMAIN), ME)) < posted.index(WWW)
     await world.publish(a("www", "192.0.2.2"))
     writes = len(world.cloudflare.writes)
     await world.request_reconcile()
-    assert len(world.cloudflare.writes) <= writes + 4, "the former claim may be taken back"
+    assert len(world.cloudflare.writes) <= writes + 4, "only the old ownership entry may be removed"
     await world.request_reconcile()
     settled = len(world.cloudflare.writes)
     await world.request_reconcile()
     assert len(world.cloudflare.writes) == settled
     await world.delete_and_wait(RECORD_SETS, "www")
     assert addresses(world) == set()
-    assert await holder(world) is OwnerKind.UNOWNED
+    assert await owner_kind_of(world) is OwnerKind.UNOWNED
 
 
-async def test_records_whose_status_was_lost_are_taken_back(world: Harness) -> None:
+async def test_owned_records_are_recovered_after_status_loss(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
     await world.wait_until_idle()
     await world.stop_manager()
     ids = world.record_ids("www")
-    whole = [{"op": "replace", "path": "/status/recordSets", "value": []}]
-    await world.client.patch_json(ZONE_UNITS, whole, namespace=TEAM, name=ZONE, subresource="status")
+    patch = [{"op": "replace", "path": "/status/recordSets", "value": []}]
+    await world.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name=ZONE, subresource="status")
     await world.start_manager()
     await world.request_reconcile()
     await world.wait_until(lambda: world.is_programmed("www") and world.record_ids("www") == ids)
 
 
-async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_else(
-    world: Harness, tmp_path: Path
-) -> None:
+async def test_new_cluster_recovers_only_its_own_records(world: Harness, tmp_path: Path) -> None:
     own = (a("www", "192.0.2.1", "192.0.2.2"), txt("text", "one", "x" * 300), cname("alias", "web.example.net"))
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     for each in own:
         await world.publish(each)
-    for name in ("theirs", "nobodys"):
+    for name in ("theirs", "unowned"):
         world.cloudflare.state.add_record(zone_id, type="A", name=f"{name}.{DOMAIN}", content="198.51.100.1", ttl=300)
     backend, client = await backend_of(world)
     await Publisher(backend, OTHER).add(
@@ -121,26 +119,26 @@ async def test_a_cluster_that_lost_every_status_takes_its_own_back_and_nothing_e
     await world.stop_manager()
     before = world.contents()
     (tmp_path / "again").mkdir()
-    async with Harness(tmp_path / "again") as again:
-        again.cloudflare.state = world.cloudflare.state
-        await again.set_up(parameters=PARAMETERS, adoption={"zoneID": zone_id})
-        for each in (*own, a("theirs", "198.51.100.1"), a("nobodys", "198.51.100.1")):
-            await again.apply(each)
+    async with Harness(tmp_path / "again") as restored:
+        restored.cloudflare.state = world.cloudflare.state
+        await restored.set_up(parameters=PARAMETERS, adoption={"zoneID": zone_id})
+        for each in (*own, a("theirs", "198.51.100.1"), a("unowned", "198.51.100.1")):
+            await restored.apply(each)
         for name in ("www", "text", "alias"):
-            await again.wait_until(lambda name=name: again.is_programmed(name))  # type: ignore[misc]  # mypy infers no default
-        for name in ("theirs", "nobodys"):
-            await again.wait_until(lambda name=name: again.record_has_reason(name, "False", "ProviderConflict"))  # type: ignore[misc]  # the same
-        conflict = again.condition(again.record_set("theirs"), "Programmed")
+            await restored.wait_until(lambda name=name: restored.is_programmed(name))  # type: ignore[misc]  # mypy cannot infer lambda defaults
+        for name in ("theirs", "unowned"):
+            await restored.wait_until(lambda name=name: restored.record_has_reason(name, "False", "ProviderConflict"))  # type: ignore[misc]
+        conflict = restored.condition(restored.record_set("theirs"), "Programmed")
         assert conflict is not None
         assert "belongs to 'elsewhere'" in conflict.message
-        assert again.contents() == before
-        for name in ("www", "text", "alias", "theirs", "nobodys"):
-            await again.delete_and_wait(RECORD_SETS, name)
-        left = {name for name, _, _ in again.contents() if not name.startswith("_d")}
-        assert left == {f"theirs.{DOMAIN}", f"nobodys.{DOMAIN}"}
+        assert restored.contents() == before
+        for name in ("www", "text", "alias", "theirs", "unowned"):
+            await restored.delete_and_wait(RECORD_SETS, name)
+        left = {name for name, _, _ in restored.contents() if not name.startswith("_d")}
+        assert left == {f"theirs.{DOMAIN}", f"unowned.{DOMAIN}"}
 
 
-async def test_what_others_claim_too_is_neither_deleted_nor_replaced(world: Harness) -> None:
+async def test_shared_ownership_blocks_replacement_and_zone_deletion(world: Harness) -> None:
     await world.ready_zone(parameters={**PARAMETERS, "zoneDeletionPolicy": "Delete"})
     await world.publish(a("www", "198.51.100.1"))
     backend, client = await backend_of(world)
@@ -163,7 +161,7 @@ async def test_what_others_claim_too_is_neither_deleted_nor_replaced(world: Harn
     await world.wait_for_deletion(ZONES, ZONE)
 
 
-async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(world: Harness) -> None:
+async def test_corrupt_ownership_manifest_blocks_only_deletions(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
     name = owner_state_name(Fqdn(DOMAIN), OTHER)
@@ -179,21 +177,21 @@ async def test_claims_that_cannot_be_told_freeze_deletions_and_nothing_else(worl
     assert addresses(world) == {"192.0.2.9"}
 
 
-async def test_faults_while_claiming_change_nothing_that_is_not_claimed(world: Harness) -> None:
+async def test_ownership_publication_recovers_from_api_faults(world: Harness) -> None:
     await world.ready_zone(parameters=PARAMETERS)
     for kind in (FaultKind.SERVER_ERROR, FaultKind.AFTER_HANG_UP, FaultKind.TOO_MANY, FaultKind.AFTER_SERVER_ERROR):
         world.cloudflare.fail(kind, lambda call: call.path.endswith("/batch"))
     await world.publish(a("www", "192.0.2.1"))
     assert addresses(world) == {"192.0.2.1"}
-    assert await holder(world) is OwnerKind.SELF
+    assert await owner_kind_of(world) is OwnerKind.SELF
 
 
-async def test_the_command_reads_a_zone(world: Harness) -> None:
+async def test_ownership_show_command_reads_cloudflare_zone(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters=PARAMETERS)
     await world.publish(a("www", "192.0.2.1"))
-    words = ("ownership", "show", "--cloudflare", zone_id, "--claims")
+    args = ("ownership", "show", "--cloudflare", zone_id, "--claims")
     cli = Cli({"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_BASE_URL": world.cloudflare.url})
-    shown = await asyncio.to_thread(cli.ok, *words)
-    assert shown.splitlines()[-1].split() == [WWW, "A", "team", "192.0.2.1"]
+    output = await asyncio.to_thread(cli.ok, *args)
+    assert output.splitlines()[-1].split() == [WWW, "A", "team", "192.0.2.1"]
     no_token = Cli({"CLOUDFLARE_API_TOKEN": ""})
-    assert "CLOUDFLARE_API_TOKEN" in await asyncio.to_thread(partial(no_token.fails, *words, code=2))
+    assert "CLOUDFLARE_API_TOKEN" in await asyncio.to_thread(partial(no_token.fails, *args, code=2))

@@ -1,4 +1,4 @@
-"""What is done for an item, from what it wants, what is known of it and what is there."""
+"""Tests for planning and batching Cloudflare record changes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ SETS = st.lists(st.sampled_from(ADDRESSES), min_size=1, max_size=6, unique=True)
 
 
 @given(SETS, SETS)
-def test_an_edit_changes_as_few_records_as_it_can(before: list[str], after: list[str]) -> None:
+def test_update_changes_minimum_number_of_records(before: list[str], after: list[str]) -> None:
     records = [record(number, content=each) for number, each in enumerate(before)]
     found = plan(a("www", *after), records, RecordSetState(tuple(each.id for each in records)))
     kept = len(set(before) & set(after))
@@ -67,53 +67,53 @@ def test_an_edit_changes_as_few_records_as_it_can(before: list[str], after: list
 
 
 @given(SETS, st.sets(st.integers(0, 5)))
-def test_records_that_are_not_ours_are_in_no_change(wanted: list[str], ours: set[int]) -> None:
+def test_unowned_records_are_never_changed(addresses: list[str], ours: set[int]) -> None:
     records = [record(number, content=each) for number, each in enumerate(ADDRESSES)]
     known = RecordSetState(tuple(record_id(number) for number in ours))
-    for leaving in (False, True):
-        change = plan(a("www", *wanted, deletionRequested=leaving), records, known).change
+    for deleting in (False, True):
+        change = plan(a("www", *addresses, deletionRequested=deleting), records, known).change
         touched = {*change.deletes, *(each for each, _ in change.patches)}
         assert touched <= {record_id(number) for number in ours}
-        if len(ours) < len(records) and not leaving:
-            assert not change, "records of others in the way stop everything"
+        if len(ours) < len(records) and not deleting:
+            assert not change, "unowned records must block the change"
 
 
-def test_an_adoption_takes_the_whole_set_as_it_is_and_nothing_else() -> None:
+def test_adoption_requires_complete_matching_record_set() -> None:
     adopting = a("www", "192.0.2.1", adoption={"recordIDs": [record_id(1)]})
     same, more, other = record(1, content="192.0.2.1"), record(2, content="192.0.2.2"), record(1, content="192.0.2.9")
     found = plan(adopting, [same])
     assert (found.adopted, found.owned_ids, bool(found.change)) == (True, (record_id(1),), False)
     for records in ([same, more], [other]):
-        refused = plan(adopting, records)
-        assert refused.condition is not None
-        assert (refused.condition.reason, refused.owned_ids, bool(refused.change)) == (
+        rejected = plan(adopting, records)
+        assert rejected.condition is not None
+        assert (rejected.condition.reason, rejected.owned_ids, bool(rejected.change)) == (
             "ExternalResourceMismatch",
             (),
             False,
         )
     healed = plan(adopting, [other], RecordSetState((record_id(1),)))
-    assert [each for each, _ in healed.change.patches] == [record_id(1)], "what is ours already is healed"
+    assert [each for each, _ in healed.change.patches] == [record_id(1)], "drift after adoption must be repaired"
 
 
-def test_a_cname_is_patched_and_not_replaced() -> None:
+def test_cname_is_patched_in_place() -> None:
     found = plan(cname("www", "b.test"), [record(1, "CNAME", content="a.test")], RecordSetState((record_id(1),)))
     ((patched, body),) = found.change.patches
     assert (patched, body["content"]) == (record_id(1), "b.test")
     assert found.change.size == 1
 
 
-def test_a_cname_makes_room_for_addresses_in_one_request() -> None:
+def test_cname_is_replaced_by_address_in_one_batch() -> None:
     records = [record(1, "CNAME", content="a.test")]
-    leaving = plan(cname("www", "a.test", deletionRequested=True), records, RecordSetState((record_id(1),)))
-    coming = plan(a("www"), records)
-    (request,) = build_batches(reject_type_conflicts([coming, leaving], observed(*records)), limit=200)
+    deleting = plan(cname("www", "a.test", deletionRequested=True), records, RecordSetState((record_id(1),)))
+    creating = plan(a("www"), records)
+    (request,) = build_batches(reject_type_conflicts([creating, deleting], observed(*records)), limit=200)
     assert (request.change.deletes, len(request.change.posts)) == ((record_id(1),), 1)
     assert [part.change.deletes for part in split_batch(request)] == [(record_id(1),), ()], (
-        "refused, the room is made first"
+        "a split batch must delete first"
     )
 
 
-def test_a_request_never_holds_a_part_of_an_item() -> None:
+def test_record_set_is_never_split_across_batches() -> None:
     plans = [plan(a(f"host{number}", *ADDRESSES[:3])) for number in range(10)]
     requests = list(build_batches(plans, limit=7))
     assert [request.size for request in requests] == [6, 6, 6, 6, 6]
@@ -125,24 +125,24 @@ def test_a_request_never_holds_a_part_of_an_item() -> None:
     assert split_batch(parts[0]) == ()
 
 
-def test_a_second_record_set_of_a_name_takes_nothing_over() -> None:
+def test_duplicate_record_set_cannot_adopt_records() -> None:
     records = [record(1)]
     first = plan(a("www", claim="first"), records, RecordSetState((record_id(1),)))
     second = plan(a("www", claim="second", adoption={"recordIDs": [record_id(1)]}), records)
     assert second.adopted
-    _, refused = reject_duplicates([first, second])
-    assert refused.condition is not None
-    assert refused.condition.reason == "ProviderConflict"
-    assert (refused.owned_ids, refused.adopted) == ((), False)
+    _, rejected = reject_duplicates([first, second])
+    assert rejected.condition is not None
+    assert rejected.condition.reason == "ProviderConflict"
+    assert (rejected.owned_ids, rejected.adopted) == ((), False)
 
 
-def test_what_was_noted_and_came_is_ours() -> None:
+def test_records_matching_creation_intent_are_owned() -> None:
     desired = a("www", "192.0.2.1", "192.0.2.2")
     assert desired.desired is not None
-    prints = tuple(map(desired.desired.fingerprint, desired.desired.records))
-    known = RecordSetState((), RecordIntent(NOW, NOW, prints))
-    came = [record(1), record(2, content="192.0.2.2")]
-    assert plan(desired, came, known).owned_ids == (record_id(1), record_id(2))
+    fingerprints = tuple(map(desired.desired.fingerprint, desired.desired.records))
+    known = RecordSetState((), RecordIntent(NOW, NOW, fingerprints))
+    created = [record(1), record(2, content="192.0.2.2")]
+    assert plan(desired, created, known).owned_ids == (record_id(1), record_id(2))
     others = [record(3, content="198.51.100.1"), record(4, ttl=60), record(5, created_on="2026-11-30T11:00:00Z")]
     for other in others:
         found = plan(desired, [other], known)
@@ -151,15 +151,15 @@ def test_what_was_noted_and_came_is_ours() -> None:
         assert found.condition.reason == "ProviderConflict"
 
 
-def test_a_deletion_waits_for_what_may_still_come() -> None:
-    leaving = a("www", deletionRequested=True)
+def test_deletion_waits_for_unconfirmed_create() -> None:
+    deleting = a("www", deletionRequested=True)
     known = RecordSetState((), RecordIntent(NOW, NOW, ("0" * 16,)))
-    assert not plan(leaving, [], known).deleted
-    assert plan(leaving, [], known, at=NOW + GRACE + timedelta(seconds=1)).deleted
-    assert plan(leaving).deleted
+    assert not plan(deleting, [], known).deleted
+    assert plan(deleting, [], known, at=NOW + GRACE + timedelta(seconds=1)).deleted
+    assert plan(deleting).deleted
 
 
-def test_what_is_not_allowed_any_more_is_left_as_it_is() -> None:
+def test_disallowed_record_set_can_only_be_deleted() -> None:
     found = plan(a("www", "192.0.2.9", allowed=False), [record(1)], RecordSetState((record_id(1),)))
     assert found.condition is not None
     assert found.condition.reason == "ProviderChangeDeferred"
@@ -168,19 +168,19 @@ def test_what_is_not_allowed_any_more_is_left_as_it_is() -> None:
     assert gone.change.deletes == (record_id(1),)
 
 
-def test_a_faulty_item_is_told_of_and_deleted_on_request() -> None:
+def test_invalid_record_set_reports_error_and_can_be_deleted() -> None:
     found = plan(a("www", ttl=30), [record(1)], RecordSetState((record_id(1),)))
     assert found.condition is not None
-    assert "spec.ttl: found 30, allowed are 60 to 86400" in found.condition.message
+    assert "spec.ttl: must be between 60 and 86400 unless options.ttl is Auto, got 30" in found.condition.message
     null = item("MX", "@", {"records": [{"preference": 0, "exchange": "."}]})
     assert "null MX" in null.error
     twice = a("www", options={"tags": ["Team:a", "team:a"]})
-    assert "twice" in twice.error
-    leaving = plan(a("www", ttl=30, deletionRequested=True), [record(1)], RecordSetState((record_id(1),)))
-    assert leaving.change.deletes == (record_id(1),)
+    assert "must be unique" in twice.error
+    deleting = plan(a("www", ttl=30, deletionRequested=True), [record(1)], RecordSetState((record_id(1),)))
+    assert deleting.change.deletes == (record_id(1),)
 
 
-def test_what_is_told_of_many_faults_fits_in_a_condition() -> None:
+def test_long_validation_message_is_truncated() -> None:
     wrong = a("www", options={"tags": [f"{number}-{'x' * 50}" for number in range(500)]})
     found = plan(wrong)
     assert found.condition is not None
@@ -190,18 +190,18 @@ def test_what_is_told_of_many_faults_fits_in_a_condition() -> None:
     )
 
 
-def test_notes_survive_a_round_trip() -> None:
+def test_intents_round_trip_through_provider_state() -> None:
     key = ObjectKey("team", "www")
-    notes = Intents().with_zone(NOW).with_records(key, NOW, ["a", "b"]).with_records(key, NOW + GRACE, ["b", "c"])
-    again = parse_intents(notes.dump())
-    assert again == notes
+    intents = Intents().with_zone(NOW).with_records(key, NOW, ["a", "b"]).with_records(key, NOW + GRACE, ["b", "c"])
+    again = parse_intents(intents.dump())
+    assert again == intents
     assert again.records[key] == RecordIntent(NOW, NOW + GRACE, ("a", "b", "c"))
     assert parse_intents(again.with_zone(None).without([key]).dump()) == Intents()
     assert parse_intents({"creatingZone": {"since": "then"}, "creatingRecords": [{"since": 3}]}) == Intents()
 
 
-class RefusingClient:
-    """An empty zone that takes nothing; `code` is that of its refusals."""
+class RejectingClient:
+    """A client for an empty zone that rejects every batch with `code`."""
 
     def __init__(self, code: int) -> None:
         self.code = code
@@ -215,63 +215,63 @@ class RefusingClient:
         raise RejectedError("Cloudflare API rejected the request", code=self.code)
 
 
-async def refusals_in(hours: int, code: int, memory: ZoneCache) -> int:
-    """How often records are sent that are refused each time, when a look is made each half minute."""
-    client, fact = (
-        RefusingClient(code),
+async def count_attempts(hours: int, code: int, cache: ZoneCache) -> int:
+    """Count the batches sent when reconciling every 30 seconds for `hours`."""
+    client, remote_zone = (
+        RejectingClient(code),
         CloudflareZone(record_id(1), "example.com", "active", "full", record_id(2), (), 200, NOW),
     )
 
-    async def note(_: Intents) -> None:
+    async def save_intents(_: Intents) -> None:
         return
 
     for number in range(hours * 120):
-        work = RecordSetSyncer(
+        syncer = RecordSetSyncer(
             cast(CloudflareClient, client),
             ObjectKey("team", "zone"),
-            fact,
-            memory,
+            remote_zone,
+            cache,
             Intervals(),
-            cast(ProviderEvents, None),  # nothing is done that could be told of
-            note,
+            cast(ProviderEvents, None),  # no change succeeds, so no Events are emitted
+            save_intents,
             1000.0 + number * 30.0,
         )
-        await work.sync([a("www")], [], Intents())
+        await syncer.sync([a("www")], [], Intents())
     return client.batches
 
 
-async def test_what_is_refused_again_and_again_is_sent_less_and_less() -> None:
-    memory = ZoneCache()
-    assert await refusals_in(2, 9003, memory) <= 14, "after 1, 2, 4, 8 and 12 minutes, and each 12 minutes then"
-    memory.reset_backoff("now")
-    assert await refusals_in(1, 9003, memory) >= 5, "a request for a look has it tried at once"
-    assert await refusals_in(1, QUOTA_CODE, ZoneCache()) == 60, "what wants room alone is asked for steadily"
+async def test_rejected_change_backs_off_exponentially() -> None:
+    cache = ZoneCache()
+    assert await count_attempts(2, 9003, cache) <= 14, "expected delays of 1, 2, 4, 8 and then 12 minutes"
+    cache.reset_backoff("now")
+    assert await count_attempts(1, 9003, cache) >= 5, "a reconcile request must trigger a retry"
+    assert await count_attempts(1, QUOTA_CODE, ZoneCache()) == 60, "quota errors must be retried at a fixed interval"
 
 
-class CrowdedClient:
-    """A zone that has room for some more records."""
+class QuotaClient:
+    """A client for a zone with a limited remaining record quota."""
 
-    def __init__(self, room: int) -> None:
-        self.room = room
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
         self.batches: list[Change] = []
 
     async def submit_batch(self, zone_id: str, change: Change) -> tuple[CloudflareRecord, ...]:
         self.batches.append(change)
-        left = self.room + len(change.deletes) - len(change.posts)
+        left = self.capacity + len(change.deletes) - len(change.posts)
         if left < 0:
             raise RejectedError("Cloudflare API rejected the request", code=QUOTA_CODE)
-        self.room = left
+        self.capacity = left
         return tuple(
             record(len(self.batches) * 100 + number, name=each["name"]) for number, each in enumerate(change.posts)
         )
 
 
-async def note_nothing(_: Intents) -> None:
+async def discard_intents(_: Intents) -> None:
     return
 
 
-async def submitted(client: CrowdedClient, requests: Iterable[BatchRequest]) -> BatchSubmitter:
-    submission = BatchSubmitter(cast(CloudflareClient, client), record_id(1), NOW, Intents(), note_nothing)
+async def submitted(client: QuotaClient, requests: Iterable[BatchRequest]) -> BatchSubmitter:
+    submission = BatchSubmitter(cast(CloudflareClient, client), record_id(1), NOW, Intents(), discard_intents)
     await submission.run(requests)
     return submission
 
@@ -280,27 +280,27 @@ def names_done(submission: BatchSubmitter) -> set[str]:
     return {key.name for key, outcome in submission.outcomes.items() if outcome.applied}
 
 
-def large_ones(number: int) -> list[ItemPlan]:
+def large_plans(number: int) -> list[ItemPlan]:
     return [plan(a(f"a{each}", *(f"192.0.2.{octet}" for octet in range(4)))) for each in range(number)]
 
 
-async def test_what_a_zone_has_no_room_for_does_not_hold_up_what_is_smaller() -> None:
+async def test_record_set_over_quota_does_not_block_smaller_ones() -> None:
     small = [plan(a(f"b{each}")) for each in range(20)]
-    client = CrowdedClient(1)
-    submission = await submitted(client, build_batches([], 200, isolated=[*large_ones(20), *small]))
+    client = QuotaClient(1)
+    submission = await submitted(client, build_batches([], 200, isolated=[*large_plans(20), *small]))
     assert names_done(submission) == {"b0-a"}
-    assert len(client.batches) == 3, "one of each size tells of the others, and one had room"
+    assert len(client.batches) == 3, "expected one rejection per size and one success"
     assert {outcome for outcome in submission.outcomes.values() if outcome.rejected} == {submission.quota_result}
-    client = CrowdedClient(1)
-    assert names_done(await submitted(client, build_batches([*large_ones(20), *small], 200))) == {"b0-a"}
+    client = QuotaClient(1)
+    assert names_done(await submitted(client, build_batches([*large_plans(20), *small], 200))) == {"b0-a"}
     assert len(client.batches) <= 14
 
 
-async def test_a_full_zone_lets_go_of_what_is_deleted_at_once() -> None:
-    there = record(1, name="gone.example.com")
-    leaving = plan(a("gone", deletionRequested=True), [there], RecordSetState((there.id,)))
-    client = CrowdedClient(0)
-    assert names_done(await submitted(client, build_batches([*large_ones(4), leaving], 200))) == {"gone-a"}
+async def test_deletion_proceeds_when_zone_is_at_quota() -> None:
+    current = record(1, name="gone.example.com")
+    deleting = plan(a("gone", deletionRequested=True), [current], RecordSetState((current.id,)))
+    client = QuotaClient(0)
+    assert names_done(await submitted(client, build_batches([*large_plans(4), deleting], 200))) == {"gone-a"}
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""RecordSets become records at Cloudflare, follow their edits, and go; what others have there stays."""
+"""Tests for creating, updating and deleting Cloudflare records."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def test_txt_quoting_in_responses_is_not_drift(world: Harness) -> None:
         assert world.is_programmed("apex")
 
 
-async def test_a_cname_stays_the_same_record(world: Harness) -> None:
+async def test_cname_update_keeps_record_id(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(cname("alias", "one.example.net"))
     ids = world.record_ids("alias")
@@ -31,7 +31,7 @@ async def test_a_cname_stays_the_same_record(world: Harness) -> None:
     assert (record["content"], record["ttl"], record["proxied"]) == ("two.example.net", 1, True)
 
 
-async def test_a_proxied_record_reads_back_with_an_automatic_ttl(world: Harness) -> None:
+async def test_automatic_ttl_of_proxied_record_is_not_drift(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www", ttl=None, options={"ttl": "Auto", "proxied": True}))
     (record,) = world.records()
@@ -44,20 +44,20 @@ async def test_a_proxied_record_reads_back_with_an_automatic_ttl(world: Harness)
     assert (record["ttl"], record["proxied"]) == (120, False)
 
 
-async def test_comments_and_tags_that_nobody_declares_belong_to_others(world: Harness) -> None:
+async def test_undeclared_comments_and_tags_are_preserved(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
     (record,) = world.records()
-    record.update(comment="by hand", tags=["owner:somebody"])
+    record.update(comment="by hand", tags=["owner:other"])
     writes = len(world.cloudflare.writes)
     await world.request_reconcile()
     assert len(world.cloudflare.writes) == writes
     await world.publish(a("www", "192.0.2.9"))
     (record,) = world.records()
-    assert (record["content"], record["comment"], record["tags"]) == ("192.0.2.9", "by hand", ["owner:somebody"])
+    assert (record["content"], record["comment"], record["tags"]) == ("192.0.2.9", "by hand", ["owner:other"])
 
 
-async def test_comments_and_tags_are_kept_as_declared(world: Harness) -> None:
+async def test_declared_comments_and_tags_are_enforced(world: Harness) -> None:
     await world.ready_zone()
     options: Object = {"comment": "declared", "tags": ["Team:DNS", "env:prod"]}
     await world.publish(a("www", options=options))
@@ -73,7 +73,7 @@ async def test_comments_and_tags_are_kept_as_declared(world: Harness) -> None:
     assert (record["comment"], record["tags"]) == (None, [])
 
 
-async def test_a_type_that_somebody_changed_is_changed_back_in_one_batch(world: Harness) -> None:
+async def test_record_type_drift_is_repaired_in_one_batch(world: Harness) -> None:
     zone_id = await world.ready_zone()
     await world.publish(cname("www", "example.net"))
     (record,) = world.records()
@@ -85,7 +85,7 @@ async def test_a_type_that_somebody_changed_is_changed_back_in_one_batch(world: 
     assert len(world.cloudflare.writes) == 1
 
 
-async def test_a_record_of_others_beside_ours_is_a_conflict_and_stays(world: Harness) -> None:
+async def test_unowned_record_causes_conflict_and_is_preserved(world: Harness) -> None:
     zone_id = await world.ready_zone()
     await world.publish(a("www", "192.0.2.1"))
     foreign = world.cloudflare.state.add_record(
@@ -97,7 +97,7 @@ async def test_a_record_of_others_beside_ours_is_a_conflict_and_stays(world: Har
     assert [each["id"] for each in world.records()] == [foreign]
 
 
-async def test_the_apex_may_be_an_alias_beside_texts_and_mail(world: Harness) -> None:
+async def test_apex_cname_coexists_with_txt_and_mx(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(cname("@", "example.net"))
     await world.publish(txt("@", "v=spf1 -all", name="spf"))
@@ -110,7 +110,7 @@ async def test_the_apex_may_be_an_alias_beside_texts_and_mail(world: Harness) ->
     )
 
 
-async def test_changes_are_told_as_events(world: Harness) -> None:
+async def test_record_changes_emit_events(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www", "192.0.2.1"))
     await world.publish(a("www", "192.0.2.2", "192.0.2.3"))
@@ -120,7 +120,7 @@ async def test_changes_are_told_as_events(world: Harness) -> None:
         assert (event["involvedObject"]["kind"], event["related"]["kind"]) == ("RecordSet", "Zone")
 
 
-async def test_a_large_zone_takes_few_requests(world: Harness) -> None:
+async def test_large_zone_is_synced_in_batches(world: Harness) -> None:
     await world.ready_zone()
     await world.stop_manager()
     world.cloudflare.calls.clear()
@@ -136,7 +136,7 @@ async def test_a_large_zone_takes_few_requests(world: Harness) -> None:
     assert len(world.cloudflare.writes) == writes
 
 
-async def test_a_zone_that_is_not_looked_at_again_makes_no_requests(world: Harness) -> None:
+async def test_label_change_makes_no_api_requests(world: Harness) -> None:
     await world.ready_zone()
     await world.publish(a("www"))
     await world.wait_until_idle()

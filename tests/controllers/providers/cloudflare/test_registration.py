@@ -1,4 +1,4 @@
-"""The provider costs nothing where it is not enabled: neither its SDK nor a look at Secrets."""
+"""Tests that the Cloudflare SDK and Secret watch are needed only when the provider is enabled."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 
 
-def surroundings() -> ProviderContext:
+def provider_context() -> ProviderContext:
     client = Client(ClientConfig("http://127.0.0.1:9"), field_manager="test")
     informers = SharedInformers(
         Informer(client, PROVIDERS, parse_provider),
@@ -35,27 +35,27 @@ def surroundings() -> ProviderContext:
     return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
-def test_secrets_are_watched_by_this_provider_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    followed: list[str] = []
+def test_only_cloudflare_provider_watches_secrets(monkeypatch: pytest.MonkeyPatch) -> None:
+    watched: list[str] = []
     make = Informer.__init__
 
-    def noted(self: Informer[Any], client: Client, ref: ResourceRef, *arguments: Any, **more: Any) -> None:
-        followed.append(ref.kind)
+    def recording_init(self: Informer[Any], client: Client, ref: ResourceRef, *arguments: Any, **more: Any) -> None:
+        watched.append(ref.kind)
         make(self, client, ref, *arguments, **more)
 
-    monkeypatch.setattr(Informer, "__init__", noted)
+    monkeypatch.setattr(Informer, "__init__", recording_init)
     for each in REGISTRATIONS:
-        given = surroundings()
-        followed.clear()
-        each.enable(ProviderOptions("system", each.binding)).attach(given)
-        assert ("Secret" in followed) is (each is CLOUDFLARE), each.name
+        context = provider_context()
+        watched.clear()
+        each.enable(ProviderOptions("system", each.binding)).attach(context)
+        assert ("Secret" in watched) is (each is CLOUDFLARE), each.name
 
 
-def test_knowing_the_provider_needs_no_sdk() -> None:
+def test_registry_import_does_not_load_sdk() -> None:
     program = "import sys, controllers.registry; sys.exit('cloudflare' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
 
 
-def test_the_manager_runs_it_unless_told_otherwise() -> None:
+def test_provider_is_enabled_by_default() -> None:
     assert (CLOUDFLARE.enabled, CLOUDFLARE.binding) == (True, BINDING)
     assert BINDING.controller_name == "cloudflare.dns.appthrust.io/controller"

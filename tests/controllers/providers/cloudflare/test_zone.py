@@ -1,4 +1,4 @@
-"""Zones are created, adopted, observed, kept or deleted at Cloudflare; one of the same name is never taken for ours."""
+"""Tests for creating, adopting and deleting Cloudflare zones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.controllers.providers.cloudflare.harness import (
 )
 
 
-async def test_a_zone_is_created_and_told_of(world: Harness) -> None:
+async def test_zone_is_created_and_reported_in_status(world: Harness) -> None:
     zone_id = await world.ready_zone()
     found = world.zone
     assert found is not None
@@ -29,7 +29,7 @@ async def test_a_zone_is_created_and_told_of(world: Harness) -> None:
     assert world.has_reason(found, "Accepted", "True", "Accepted")
 
 
-async def test_another_zone_of_the_name_is_never_deleted(world: Harness) -> None:
+async def test_unowned_zone_with_same_name_is_not_deleted(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
     del world.cloudflare.state.zones[zone_id], world.cloudflare.state.records[zone_id]
     other = world.cloudflare.state.add_zone(world.account, DOMAIN)
@@ -40,9 +40,7 @@ async def test_another_zone_of_the_name_is_never_deleted(world: Harness) -> None
 
 
 @pytest.mark.parametrize("adopts", [False, True], ids=["created", "adopted"])
-async def test_an_internationalised_domain_is_the_zone_that_cloudflare_tells_in_unicode(
-    world: Harness, adopts: bool
-) -> None:
+async def test_punycode_domain_matches_unicode_zone_name(world: Harness, adopts: bool) -> None:
     domain = "xn--bcher-kva.example.com"
     adoption = {"zoneID": world.cloudflare.state.add_zone(world.account, domain)} if adopts else None
     await world.set_up(domain=domain, adoption=adoption)
@@ -53,7 +51,7 @@ async def test_an_internationalised_domain_is_the_zone_that_cloudflare_tells_in_
     assert [each["name"] for each in world.cloudflare.state.records[zone_id].values()] == [f"www.{domain}"]
 
 
-async def test_an_internationalised_domain_that_is_there_is_a_conflict(world: Harness) -> None:
+async def test_existing_unicode_zone_is_a_conflict(world: Harness) -> None:
     world.cloudflare.state.add_zone(world.account, "bücher.example.com")
     await world.set_up(domain="xn--bcher-kva.example.com")
     await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderConflict"))
@@ -61,7 +59,7 @@ async def test_an_internationalised_domain_that_is_there_is_a_conflict(world: Ha
 
 
 @pytest.mark.parametrize("fault", ["type", "moved"])
-async def test_a_zone_that_is_another_one_is_not_adopted(world: Harness, fault: str) -> None:
+async def test_partial_or_moved_zone_is_not_adopted(world: Harness, fault: str) -> None:
     zone_id = world.cloudflare.state.add_zone(
         world.account,
         DOMAIN,
@@ -76,7 +74,7 @@ async def test_a_zone_that_is_another_one_is_not_adopted(world: Harness, fault: 
     assert world.cloudflare.writes == []
 
 
-async def test_a_zone_in_another_account_is_not_called_gone(world: Harness) -> None:
+async def test_zone_deletion_waits_when_token_is_for_another_account(world: Harness) -> None:
     zone_id = await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
     world.cloudflare.state.add_token("another-token", world.cloudflare.state.add_account("Other"))
     fault = world.cloudflare.fail(FaultKind.NOT_THERE, lambda call: zone_id in call.path, times=10_000)
@@ -93,7 +91,7 @@ async def test_a_zone_in_another_account_is_not_called_gone(world: Harness) -> N
     assert world.cloudflare.state.zones == {}
 
 
-async def test_a_page_that_is_not_the_apis_makes_no_zone_missing(world: Harness) -> None:
+async def test_html_404_is_not_treated_as_missing_zone(world: Harness) -> None:
     await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
     await world.publish(a("www"))
     fault = world.cloudflare.fail(FaultKind.NOT_FOUND_HTML, lambda call: call.path.startswith("/zones"), times=10_000)
@@ -110,7 +108,7 @@ async def test_a_page_that_is_not_the_apis_makes_no_zone_missing(world: Harness)
     assert world.cloudflare.state.zones == {}
 
 
-async def test_a_zone_of_another_account_is_not_adopted(world: Harness) -> None:
+async def test_zone_in_another_account_is_not_adopted(world: Harness) -> None:
     other = world.cloudflare.state.add_account("Other")
     zone_id = world.cloudflare.state.add_zone(other, DOMAIN)
     await world.set_up(adoption={"zoneID": zone_id})
@@ -121,7 +119,7 @@ async def test_a_zone_of_another_account_is_not_adopted(world: Harness) -> None:
 @pytest.mark.parametrize(
     ("state", "reason"), [("initializing", "ProviderChangePending"), ("moved", "ProviderConflict")]
 )
-async def test_records_wait_for_a_zone_that_is_not_working(world: Harness, state: str, reason: str) -> None:
+async def test_records_wait_until_zone_is_usable(world: Harness, state: str, reason: str) -> None:
     zone_id = await world.ready_zone()
     await world.publish(a("kept"))
     world.cloudflare.state.zones[zone_id]["status"] = state
@@ -135,14 +133,14 @@ async def test_records_wait_for_a_zone_that_is_not_working(world: Harness, state
     await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "True", "Programmed"))
 
 
-async def test_a_zone_whose_creation_was_not_answered_is_recognised(world: Harness) -> None:
+async def test_created_zone_is_recovered_after_lost_response(world: Harness) -> None:
     fault = world.cloudflare.fail(FaultKind.AFTER_HANG_UP, lambda call: (call.method, call.path) == ("POST", "/zones"))
     await world.ready_zone()
     assert fault.times == 0
     assert len(world.cloudflare.state.zones) == 1
 
 
-async def test_a_zone_that_could_not_be_deleted_is_tried_again(world: Harness) -> None:
+async def test_failed_zone_deletion_is_retried(world: Harness) -> None:
     await world.ready_zone(parameters={"zoneDeletionPolicy": "Delete"})
     world.cloudflare.fail(FaultKind.SERVER_ERROR, lambda call: call.method == "DELETE", times=2)
     await world.delete(ZONES, ZONE)
@@ -150,7 +148,7 @@ async def test_a_zone_that_could_not_be_deleted_is_tried_again(world: Harness) -
     assert world.cloudflare.state.zones == {}
 
 
-async def test_parameters_that_say_nothing_known_are_refused(world: Harness) -> None:
+async def test_unknown_deletion_policy_is_rejected(world: Harness) -> None:
     with pytest.raises(KubeError, match="zoneDeletionPolicy"):
         await world.apply(zone_class({"zoneDeletionPolicy": "Sometimes"}))
 

@@ -1,4 +1,4 @@
-"""The product on the embedded API with the external provider, and a zone whose servers a test runs."""
+"""Test harness that runs the manager with the external provider against the embedded API server."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ POLL_INTERVAL_S: Final = 0.05
 
 
 class Harness:
-    """Use as an asynchronous context manager. `now` is the wall clock of the provider, `elapsed_s` the clock that nobody puts."""
+    """An async context manager for one test environment. `now` and `elapsed_s` are the wall and monotonic clocks."""
 
     def __init__(self, folder: Path, config: ExternalConfig | None = None, exchange: DnsClient | None = None) -> None:
         self.api: ApiServer
@@ -67,7 +67,7 @@ class Harness:
         return self
 
     async def restart(self) -> None:
-        """End the manager and begin another one, which remembers nothing."""
+        """Replace the manager with a new one that has no in-memory state."""
         await self._stop()
         provider = EnabledProvider(self._attach)
         await self._run(Manager(self._manager_client, ManagerConfig("external", SYSTEM_NAMESPACE, (provider,))))
@@ -84,7 +84,6 @@ class Harness:
         await self._stack.aclose()
 
     async def manager_access(self) -> ClientConfig:
-        """How the manager reaches the API."""
         return manager_access_for(self.api)
 
     def _attach(self, context: ProviderContext) -> AttachedProvider:
@@ -95,7 +94,7 @@ class Harness:
         return AttachedProvider(lambda: lead(own, prober, self._config))
 
     async def zone(self, *servers: object, **parameters: Any) -> None:
-        """Create a class with these servers, and a Zone."""
+        """Create a ZoneClass with these name servers, and a Zone that uses it."""
         named = {"nameServers": [str(each) for each in servers]} if servers else {}
         spec = {"provider": PROVIDER, "controllerName": BINDING.controller_name}
         await self.create(
@@ -128,27 +127,27 @@ class Harness:
         return await self.client.get(ref, name=name, namespace=NAMESPACE)
 
     async def request_reconcile(self) -> None:
-        """Have the zone's servers asked at once."""
+        """Trigger an immediate probe of the zone."""
         self._requests += 1
         await self.patch(ZONES, "shop", {"metadata": {"annotations": {RECONCILE_REQUEST: str(self._requests)}}})
 
     async def next_round(self) -> None:
-        """Return when a round has ended that began after this call."""
-        begun = self._prober.begun
+        """Trigger a probe round and wait for it to finish."""
+        started = self._prober.started
         await self.request_reconcile()
 
         async def ended() -> bool:
-            return self._prober.ended > begun
+            return self._prober.ended > started
 
         await self.wait_until(ended)
 
     def advance_time(self, seconds: float) -> None:
-        """Let time pass, by both clocks of the provider."""
+        """Advance both the wall clock and the monotonic clock."""
         self.advance_wall_clock(seconds)
         self.elapsed_s += seconds
 
     def advance_wall_clock(self, seconds: float) -> None:
-        """Put the wall clock of the provider, as a host does whose clock was wrong."""
+        """Step only the wall clock, as an NTP correction would."""
         self.now += timedelta(seconds=seconds)
 
     async def condition(self, ref: ResourceRef, name: str, kind: str = "Programmed") -> dict[str, Any]:
@@ -156,31 +155,31 @@ class Harness:
         return next((each for each in found if each["type"] == kind), {})
 
     async def wait_for_condition(
-        self, ref: ResourceRef, name: str, status: str, reason: str, kind: str = "Programmed", *, asking: bool = False
+        self, ref: ResourceRef, name: str, status: str, reason: str, kind: str = "Programmed", *, reprobe: bool = False
     ) -> str:
-        """Wait for a condition and return its message; while `asking`, have the servers asked over and over."""
+        """Wait for a condition and return its message. With `reprobe`, keep triggering probes."""
 
         async def has_reason() -> bool:
             found = await self.condition(ref, name, kind)
             if (found.get("status"), found.get("reason")) == (status, reason):
                 return True
-            if asking:
+            if reprobe:
                 await self.request_reconcile()
-                await asyncio.sleep(0.2)  # a round takes its time
+                await asyncio.sleep(0.2)  # allow the probe to finish
             return False
 
         try:
             await self.wait_until(has_reason)
         except TimeoutError:
             found = await self.condition(ref, name, kind)
-            raise AssertionError(f"{ref.kind} {name} {kind}: wanted {status}/{reason}, found {found}") from None
+            raise AssertionError(f"{ref.kind} {name} {kind}: expected {status}/{reason}, got {found}") from None
         return str((await self.condition(ref, name, kind)).get("message", ""))
 
-    async def wait_for_message(self, ref: ResourceRef, name: str, kind: str, beginning: str) -> None:
-        """Wait until a condition's message begins like this."""
+    async def wait_for_message(self, ref: ResourceRef, name: str, kind: str, prefix: str) -> None:
+        """Wait until a condition's message starts with `prefix`."""
 
         async def begins() -> bool:
-            return str((await self.condition(ref, name, kind)).get("message", "")).startswith(beginning)
+            return str((await self.condition(ref, name, kind)).get("message", "")).startswith(prefix)
 
         await self.wait_until(begins)
 
@@ -195,21 +194,20 @@ class Harness:
         await self.wait_until(gone)
 
     async def wait_until(self, condition: Callable[[], Awaitable[bool]]) -> None:
-        """Return once the condition holds."""
         async with asyncio.timeout(TIMEOUT_S):
-            while not await condition():  # noqa: ASYNC110 - only the API knows
+            while not await condition():  # noqa: ASYNC110 - polls the API server
                 await asyncio.sleep(POLL_INTERVAL_S)
 
 
 class _CountingProber(Prober):
-    """Counts rounds: `begun` those that were begun, `ended` the number of the last one that has ended."""
+    """A prober that tracks the sequence numbers of the last started and finished rounds."""
 
-    begun = 0
+    started = 0
     ended = 0
 
     async def probe(self, plan: ProbePlan) -> ProbeRound:
-        self.begun += 1
-        number = self.begun
+        self.started += 1
+        number = self.started
         found = await super().probe(plan)
         self.ended = number
         return found

@@ -1,4 +1,4 @@
-"""What answers mean for a record set: by type, by server, and in which order objections count."""
+"""Tests for comparing DNS answers with desired records."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ def item(kind: str, body: dict[str, Any], name: str = "www") -> UnitRecordSet:
     )
 
 
-def wanted(kind: str, body: dict[str, Any]) -> DesiredRecordSet:
+def desired_records(kind: str, body: dict[str, Any]) -> DesiredRecordSet:
     return build_desired(item(kind, body), DOMAIN)
 
 
 def served(kind: str, *texts: str, ttl: int = 300) -> Answer:
-    """A server's answer with these records, as dnspython reads it from a message."""
+    """Build an answer by round-tripping these records through a DNS message."""
     query = dns.message.make_query("www.shop.test", kind)
     reply = dns.message.make_response(query)
     reply.flags |= 0x0400
@@ -69,8 +69,8 @@ SAME: list[tuple[str, dict[str, Any], list[str]]] = [
 
 
 @pytest.mark.parametrize(("kind", "body", "texts"), SAME)
-def test_records_are_compared_by_what_they_say(kind: str, body: dict[str, Any], texts: list[str]) -> None:
-    found = compare_records(wanted(kind, body), [("ns1", served(kind, *texts))], require_all=True)
+def test_equivalent_records_match(kind: str, body: dict[str, Any], texts: list[str]) -> None:
+    found = compare_records(desired_records(kind, body), [("ns1", served(kind, *texts))], require_all=True)
     assert (found.programmed.status, found.programmed.reason, found.missing) == ("True", "Programmed", False)
 
 
@@ -86,8 +86,8 @@ def test_records_are_compared_by_what_they_say(kind: str, body: dict[str, Any], 
         ("CAA", {"records": [{"flags": 0, "tag": "issue", "value": "ca.test"}]}, ['128 issue "ca.test"']),
     ],
 )
-def test_other_records_are_a_mismatch(kind: str, body: dict[str, Any], texts: list[str]) -> None:
-    found = compare_records(wanted(kind, body), [("ns1", served(kind, *texts))], require_all=True)
+def test_different_records_report_mismatch(kind: str, body: dict[str, Any], texts: list[str]) -> None:
+    found = compare_records(desired_records(kind, body), [("ns1", served(kind, *texts))], require_all=True)
     assert (found.programmed.status, found.programmed.reason, found.missing) == (
         "False",
         "ExternalResourceMismatch",
@@ -96,18 +96,16 @@ def test_other_records_are_a_mismatch(kind: str, body: dict[str, Any], texts: li
 
 
 @pytest.mark.parametrize(("kind", "body", "texts"), SAME)
-def test_pending_lines_are_a_zone_file_that_gives_the_records(
-    kind: str, body: dict[str, Any], texts: list[str]
-) -> None:
-    want = wanted(kind, body)
-    lines = lines_to_set(want, [])
+def test_pending_lines_parse_to_desired_records(kind: str, body: dict[str, Any], texts: list[str]) -> None:
+    desired = desired_records(kind, body)
+    lines = lines_to_set(desired, [])
     read = [dns.rrset.from_text(*line.split(" ", 4)[:2], *line.split(" ", 4)[2:]) for line in lines]  # type: ignore[arg-type] # a TTL
     assert {each.ttl for each in read} == {300}
     merged = served(kind, *(each[0].to_text() for each in read))
-    assert merged.values == want.values
+    assert merged.values == desired.values
 
 
-WWW = wanted("A", {"addresses": ["192.0.2.1"]})
+WWW = desired_records("A", {"addresses": ["192.0.2.1"]})
 GOOD = served("A", "192.0.2.1")
 OTHER = served("A", "192.0.2.9")
 ALIAS = Answer(AnswerKind.ALIAS, "NOERROR", frozenset(), 60, ("other.test",))
@@ -136,15 +134,13 @@ LAME, FAILED = Answer(AnswerKind.LAME, "REFUSED"), Answer(AnswerKind.FAILED, "SE
         ([LAME, TIMED_OUT], "False", "ProviderConflict"),
     ],
 )
-def test_what_is_known_to_be_wrong_counts_before_what_is_not_known(
-    answers: list[Answer], status: str, reason: str
-) -> None:
+def test_wrong_answers_take_precedence_over_missing_answers(answers: list[Answer], status: str, reason: str) -> None:
     reported = [(f"ns{number}", answer) for number, answer in enumerate(answers)]
     found = compare_records(WWW, reported, require_all=True).programmed
     assert (found.status, found.reason) == (status, reason)
 
 
-def test_one_server_is_enough_when_the_class_says_so() -> None:
+def test_one_matching_server_suffices_without_require_all() -> None:
     reported = [("ns1", GOOD), ("ns2", OTHER), ("ns3", TIMED_OUT)]
     assert compare_records(WWW, reported, require_all=False).programmed.accepted
     assert compare_records(WWW, reported[1:], require_all=False).programmed.reason == "ExternalResourceMismatch"
@@ -162,13 +158,13 @@ def test_one_server_is_enough_when_the_class_says_so() -> None:
         ([], False),
     ],
 )
-def test_a_deletion_is_done_when_every_server_has_said_so(answers: list[Answer], stopped: bool) -> None:
+def test_deletion_completes_when_all_servers_confirm(answers: list[Answer], stopped: bool) -> None:
     reported = [(f"ns{number}", answer) for number, answer in enumerate(answers)]
     assert (check_removed(WWW, reported) is None) is stopped
 
 
 @pytest.mark.parametrize("kind", ["TXT", "CAA"])
-def test_what_a_server_says_cannot_put_a_line_into_a_zone_file_or_move_a_cursor(kind: str) -> None:
+def test_control_characters_in_answers_are_escaped(kind: str) -> None:
     evil = b"x\nevil IN A 192.0.2.66\r\x1b[2J\x00\xff"
     escaped = "".join(f"\\{octet:03}" for octet in evil)
     texts = {"TXT": f'"{escaped}"', "CAA": f'0 issue "{escaped}"'}
@@ -176,29 +172,37 @@ def test_what_a_server_says_cannot_put_a_line_into_a_zone_file_or_move_a_cursor(
         "TXT": {"values": ["good"]},
         "CAA": {"records": [{"flags": 0, "tag": "issue", "value": "ca.test"}]},
     }
-    want, answer = wanted(kind, bodies[kind]), served(kind, texts[kind])
-    message = compare_records(want, [("ns1", answer)], require_all=True).programmed.message
-    reported = [message, *lines_to_set(want, [answer])]
+    desired, answer = desired_records(kind, bodies[kind]), served(kind, texts[kind])
+    message = compare_records(desired, [("ns1", answer)], require_all=True).programmed.message
+    reported = [message, *lines_to_set(desired, [answer])]
     assert "evil IN A" in reported[0]
     assert all(line.isprintable() and line.isascii() for line in reported)
 
 
 def test_messages_and_lines_are_bounded() -> None:
     values = [f"{number:04}" + "x" * 3990 for number in range(100)]
-    want = wanted("TXT", {"values": values})
+    desired = desired_records("TXT", {"values": values})
     reported = [(f"ns{number}.a-server-with-a-rather-long-name.example", OTHER) for number in range(64)]
-    assert len(compare_records(want, reported, require_all=True).programmed.message) <= 2048
-    lines = lines_to_set(want, [OTHER] * 64)
+    assert len(compare_records(desired, reported, require_all=True).programmed.message) <= 2048
+    lines = lines_to_set(desired, [OTHER] * 64)
     assert sum(map(len, lines)) < 30_000
     assert any(line.startswith("; and ") for line in lines)
     many = served("TXT", *(f'"{number:03}{"y" * 200}"' for number in range(200)))
-    surplus = lines_to_set(wanted("TXT", {"values": ["good"]}), [many])
+    surplus = lines_to_set(desired_records("TXT", {"values": ["good"]}), [many])
     assert len(surplus) == 18
     assert surplus[-1] == "; remove: 184 more records of TXT at www.shop.test."
     assert sum(map(len, surplus)) < 6_000
 
 
-def test_the_star_of_a_wildcard_is_asked_for_as_a_name_nobody_has() -> None:
+def test_truncated_removal_hint_ends_with_ellipsis() -> None:
+    answer = served("TXT", '"short"', f'"{"y" * 255}"')
+    _, short, long = lines_to_set(desired_records("TXT", {"values": ["good"]}), [answer])
+    assert short == '; remove: www.shop.test. TXT "short"'
+    assert long.endswith("y…")
+    assert len(long.removeprefix("; remove: ")) == 256
+
+
+def test_wildcard_is_queried_with_probe_label() -> None:
     assert build_question("*", 1, DOMAIN, "x1").name == "x1.shop.test"
     assert build_question("*.app", 1, DOMAIN, "x1").name == "x1.app.shop.test"
     assert build_question("@", 1, DOMAIN, "x1").name == "shop.test"

@@ -1,4 +1,4 @@
-"""Zones whose servers are found by walking the delegation, which others change as well."""
+"""Tests for zones whose name servers are discovered from the delegation."""
 
 from __future__ import annotations
 
@@ -9,25 +9,27 @@ from controllers.providers.external.config import ExternalConfig
 from tests.controllers.probe.reference_servers import free_port, run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 
-ABOVE, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
+PARENT, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
 
 
-def above(*names: str) -> str:
+def parent_records(*names: str) -> str:
     glue = {"ns1": FIRST, "ns2": SECOND}
-    lines = [f"ns1 IN A {ABOVE}", f"ns2 IN A {ABOVE}"]
+    lines = [f"ns1 IN A {PARENT}", f"ns2 IN A {PARENT}"]
     for name in names:
         lines += [f"shop IN NS {name}.shop", f"{name}.shop IN A {glue[name]}"]
     return "\n".join(lines) + "\n"
 
 
-async def test_servers_are_found_anew_in_each_round(tmp_path: Path) -> None:
-    port = free_port(ABOVE, FIRST, SECOND)
+async def test_name_servers_are_rediscovered_on_each_probe(tmp_path: Path) -> None:
+    port = free_port(PARENT, FIRST, SECOND)
     www = "www IN A 192.0.2.1\n"
     one = f"ns1 IN A {FIRST}\n{www}"
     two = f"ns1 IN A {FIRST}\nns2 IN A {SECOND}\n"
     config = ExternalConfig(port=port, queries_per_s=1000.0)
     async with (
-        run_reference_server("nsd", tmp_path / "above", {"test": zone_text("test", above())}, ABOVE, port) as parent,
+        run_reference_server(
+            "nsd", tmp_path / "above", {"test": zone_text("test", parent_records())}, PARENT, port
+        ) as parent,
         run_reference_server(
             "knot", tmp_path / "one", {DOMAIN: zone_text(DOMAIN, one, names=("ns1",))}, FIRST, port
         ) as first,
@@ -38,24 +40,24 @@ async def test_servers_are_found_anew_in_each_round(tmp_path: Path) -> None:
         await world.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
         message = await world.wait_for_condition(ZONES, "shop", "False", "ExternalResourceNotFound")
         assert (
-            message == f"No name server of {DOMAIN} is found. Seen besides: no name server of test delegates {DOMAIN}."
+            message == f"No name servers were found for {DOMAIN}. Warnings: no name server of test delegates {DOMAIN}."
         )
         await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
 
-        await parent.edit("test", zone_text("test", above("ns1"), 2), 2)
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
+        await parent.edit("test", zone_text("test", parent_records("ns1"), 2), 2)
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
         assert (await world.get(ZONES, "shop"))["status"]["nameServers"] == [f"ns1.{DOMAIN}"]
 
-        # The zone takes in a second server, which lacks the record, before the zone above delegates to it.
+        # Add a second server to the apex NS set. It lacks the record and is not yet in the parent's delegation.
         await first.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", asking=True)
-        assert message == f"Want 192.0.2.1; not there on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
-        await world.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers speak for the zone.")
+        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", reprobe=True)
+        assert message == f"Expected 192.0.2.1; not found on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
+        await world.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers are authoritative for the zone.")
         reported = (await world.condition(ZONES, "shop"))["message"]
         assert f"the apex NS records include ns2.{DOMAIN}, which the parent zone does not delegate to" in reported
-        await parent.edit("test", zone_text("test", above("ns1", "ns2"), 3), 3)
+        await parent.edit("test", zone_text("test", parent_records("ns1", "ns2"), 3), 3)
         await second.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
+        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
         status = (await world.get(ZONES, "shop"))["status"]
         assert status["nameServers"] == [f"ns1.{DOMAIN}", f"ns2.{DOMAIN}"]
         assert [each["server"] for each in status["provider"]["data"]["servers"]] == status["nameServers"]

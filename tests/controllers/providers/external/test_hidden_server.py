@@ -1,4 +1,4 @@
-"""Withdrawals from zones with servers that are easily missed: named by one server only, silent, or without an address."""
+"""Tests for withdrawals from zones with undelegated, unreachable or unresolvable name servers."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from tests.controllers.probe.fake_network import RESOLVER, build_network
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 
 ONE, TWO, THREE, ADDRESS = "192.0.2.11", "192.0.2.12", "192.0.2.13", "192.0.2.1"
-ABOVE = f"shop NS ns1.shop\nshop NS ns2.shop\nns1.shop A {ONE}\nns2.shop A {TWO}\n"
+PARENT = f"shop NS ns1.shop\nshop NS ns2.shop\nns1.shop A {ONE}\nns2.shop A {TWO}\n"
 HOSTS = f"ns1 A {ONE}\nns2 A {TWO}\nns3 A {THREE}\nwww A 192.0.2.2\n"
-BUSY = f"old A {ADDRESS}\n"
+WITH_ADDRESS = f"old A {ADDRESS}\n"
 
 
 def apex(*names: str) -> str:
     return "".join(f"@ NS {name}\n" for name in names) + HOSTS
 
 
-async def test_an_address_is_not_free_before_every_server_that_anybody_names_is_free_of_it(tmp_path: Path) -> None:
+async def test_withdrawal_checks_servers_from_every_ns_set(tmp_path: Path) -> None:
     both, all_three = apex("ns1", "ns2"), apex("ns1", "ns2", "ns3")
-    world_of_dns = build_network(ABOVE, {ONE: both, TWO: all_three, THREE: all_three + BUSY})
-    async with Harness(tmp_path, ExternalConfig(queries_per_s=1000.0), world_of_dns) as world:
+    network = build_network(PARENT, {ONE: both, TWO: all_three, THREE: all_three + WITH_ADDRESS})
+    async with Harness(tmp_path, ExternalConfig(queries_per_s=1000.0), network) as world:
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
             await world.next_round()
@@ -31,17 +31,17 @@ async def test_an_address_is_not_free_before_every_server_that_anybody_names_is_
 
         await world.zone(resolvers=[str(RESOLVER)])
         await world.withdrawal("old", "old", ADDRESS)
-        # The one server that gives it is named by the second server only, and by no delegation.
+        # Only ns3 serves the address, and only ns2's apex NS set lists ns3.
         message = await until("False", "StillPublished")
-        assert message == f"1 of 3 servers give {ADDRESS} for old: ns3.{DOMAIN}."
+        assert message == f"1 of 3 servers still serve {ADDRESS} for old: ns3.{DOMAIN}."
 
-        silent = world_of_dns.hosts.pop(THREE)
+        offline = network.hosts.pop(THREE)
         assert f"ns3.{DOMAIN} TIMEOUT" in await until("Unknown", "DNSProbeFailed")
         world.advance_time(4000)
         await until("Unknown", "DNSProbeFailed")
 
-        # It has gone from the apex, and a server without an address has come.
-        world_of_dns.serve(TWO, DOMAIN, apex("ns1", "ns2", "gone.example."))
+        # Replace ns3 with a server that has no address.
+        network.serve(TWO, DOMAIN, apex("ns1", "ns2", "gone.example."))
         await world.next_round()
         reported = "1 of 3 servers gave no answer: gone.example NOADDRESS. NOADDRESS: the server has no address."
         await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", reported)
@@ -49,14 +49,14 @@ async def test_an_address_is_not_free_before_every_server_that_anybody_names_is_
         await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
         await world.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
-        world_of_dns.serve(TWO, DOMAIN, both)
+        network.serve(TWO, DOMAIN, both)
         await until("Unknown", "Reconciling")
         await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
         world.advance_time(301)
         await until("True", "Verified")
 
-        # The former server comes back, named by one server, with the address.
-        world_of_dns.hosts[THREE] = silent
-        world_of_dns.serve(ONE, DOMAIN, all_three)
+        # ns3 returns in ns1's apex NS set, still serving the address.
+        network.hosts[THREE] = offline
+        network.serve(ONE, DOMAIN, all_three)
         await until("False", "StillPublished")
         await until("False", "NotWithdrawn", "Ready")

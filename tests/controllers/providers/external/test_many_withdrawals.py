@@ -1,4 +1,4 @@
-"""As many withdrawals as a ledger holds, and one more."""
+"""Tests for the limit on withdrawals per zone."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n* IN A 192.0.2.1\n"
 
 
 @pytest.mark.parametrize("limit", [8, pytest.param(MAX_WITHDRAWALS, marks=pytest.mark.slow)])
-async def test_one_too_many_refuses_the_inventory_and_loses_none(
+async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: int
 ) -> None:
     monkeypatch.setattr("controllers.core.withdrawal.inventory.MAX_WITHDRAWALS", limit)

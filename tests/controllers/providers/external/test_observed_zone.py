@@ -1,4 +1,4 @@
-"""Zones that NSD, Knot and BIND serve for somebody else: their edits show in conditions, and nothing else does."""
+"""Tests that conditions track external zones served by NSD, Knot and BIND."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ child IN NS NS.elsewhere.test.
 )
 
 
-async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> None:
+async def test_conditions_track_external_zone_edits(tmp_path: Path) -> None:
     zones = {DOMAIN: zone_text(DOMAIN, EMPTY)}
     async with (
         run_reference_server("nsd", tmp_path / "nsd", zones) as nsd,
@@ -50,7 +50,7 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
         assert status["nameServers"] == [f"ns1.{DOMAIN}", f"ns2.{DOMAIN}"]
         assert [each["serial"] for each in status["provider"]["data"]["servers"]] == [1, 1, 1]
 
-        # A person pastes the lines, as they are shown, into the zone of one server, and then into all.
+        # Paste the pending lines into one server's zone, then update the others.
         pasted = EMPTY
         for name in names:
             lines = (await world.get(RECORD_SETS, name))["status"]["provider"]["data"]["pending"]
@@ -62,14 +62,14 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
         for peer in (knot, bind):
             await peer.edit(DOMAIN, zone_text(DOMAIN, RECORDS, 2), 2)
         for name in names:
-            message = await world.wait_for_condition(RECORD_SETS, name, "True", "Programmed", asking=True)
+            message = await world.wait_for_condition(RECORD_SETS, name, "True", "Programmed", reprobe=True)
             assert message == "3 of 3 servers answer with the records."
             assert (await world.get(RECORD_SETS, name))["status"]["provider"]["data"] == {"pending": []}
 
-        # One of them is edited to something else, and an alias takes the place of a name.
+        # On one server, change an address and then replace the record set with a CNAME.
         await bind.edit(DOMAIN, zone_text(DOMAIN, RECORDS.replace("www IN A 192.0.2.2", "www IN A 192.0.2.9"), 3), 3)
-        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceMismatch", asking=True)
-        assert message == f"Want 192.0.2.1, 192.0.2.2; got from 1 of 3 servers: {bind.address} 192.0.2.1, 192.0.2.9."
+        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceMismatch", reprobe=True)
+        assert message == f"Expected 192.0.2.1, 192.0.2.2; 1 of 3 servers differ: {bind.address} 192.0.2.1, 192.0.2.9."
         assert (await world.get(RECORD_SETS, "www"))["status"]["provider"]["data"]["pending"][-1] == (
             f"; remove: www.{DOMAIN}. A 192.0.2.9"
         )
@@ -82,25 +82,25 @@ async def test_conditions_follow_what_others_do_to_a_zone(tmp_path: Path) -> Non
 
         await world.wait_until(mentions_alias)
 
-        # Other TTLs are told and are no mismatch.
+        # A different TTL is reported but is not a mismatch.
         slow = RECORDS.replace("www IN A", "www 60 IN A")
         await bind.edit(DOMAIN, zone_text(DOMAIN, slow, 5), 5)
-        message = await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", asking=True)
-        assert message == f"3 of 3 servers answer with the records. TTL: want 300, got {bind.address} 60."
+        message = await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        assert message == f"3 of 3 servers answer with the records. TTL: expected 300, got {bind.address} 60."
 
 
-async def test_lame_silent_and_stale_servers_are_told_apart(tmp_path: Path) -> None:
+async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "good", {DOMAIN: zone_text(DOMAIN, RECORDS, 2)}) as good,
         run_reference_server("knot", tmp_path / "lame", {"other.test": zone_text("other.test", EMPTY)}) as lame,
         run_reference_server("bind", tmp_path / "stale", {DOMAIN: zone_text(DOMAIN, EMPTY, 1)}) as stale,
         Harness(tmp_path) as world,
     ):
-        with blackhole_server() as silent:
-            await world.zone(good.address, silent)
+        with blackhole_server() as unreachable:
+            await world.zone(good.address, unreachable)
             await world.record("www", "www", "A", {"addresses": ["192.0.2.1", "192.0.2.2"]})
             message = await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
-            assert message == f"No word from 1 of 2 servers: {silent} TIMEOUT."
+            assert message == f"No answer from 1 of 2 servers: {unreachable} TIMEOUT."
             await world.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
             async def servers_are(*servers: object) -> None:
@@ -108,20 +108,22 @@ async def test_lame_silent_and_stale_servers_are_told_apart(tmp_path: Path) -> N
                     ZONE_CLASSES, "external", {"spec": {"parameters": {"nameServers": [str(each) for each in servers]}}}
                 )
 
-            await servers_are(silent)
+            await servers_are(unreachable)
             message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
-            assert message == f"No server answers: {silent} TIMEOUT."
+            assert message == f"No server answers: {unreachable} TIMEOUT."
             await servers_are(good.address, lame.address)
             message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderConflict")
-            assert message == f"Not authoritative: 1 of 2 servers: {lame.address} REFUSED."
+            assert message == f"1 of 2 servers are not authoritative: {lame.address} REFUSED."
             await world.wait_for_condition(ZONES, "shop", "False", "ProviderConflict")
             await servers_are(good.address, stale.address)
             message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound")
-            assert message == f"Want 192.0.2.1, 192.0.2.2; not there on 1 of 2 servers: {stale.address} NXDOMAIN."
+            assert message == f"Expected 192.0.2.1, 192.0.2.2; not found on 1 of 2 servers: {stale.address} NXDOMAIN."
             message = await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
-            assert message == f"2 of 2 servers speak for the zone. Serials differ: {good.address} 2, {stale.address} 1."
+            assert message == (
+                f"2 of 2 servers are authoritative for the zone. Serials differ: {good.address} 2, {stale.address} 1."
+            )
             parameters = {
-                "nameServers": [str(good.address), str(stale.address), str(silent)],
+                "nameServers": [str(good.address), str(stale.address), str(unreachable)],
                 "requireAllServers": False,
             }
             await world.patch(ZONE_CLASSES, "external", {"spec": {"parameters": parameters}})
@@ -129,7 +131,7 @@ async def test_lame_silent_and_stale_servers_are_told_apart(tmp_path: Path) -> N
             assert message == "1 of 3 servers answer with the records."
 
 
-async def test_a_deleted_record_set_waits_until_nobody_serves_it_and_nothing_else_is_done(tmp_path: Path) -> None:
+async def test_record_set_deletion_follows_deletion_policy(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as one,
         run_reference_server("bind", tmp_path / "bind", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as other,
@@ -141,7 +143,9 @@ async def test_a_deleted_record_set_waits_until_nobody_serves_it_and_nothing_els
         await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
         await world.delete(RECORD_SETS, "www")
         message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderChangePending")
-        assert message == f"2 of 2 servers still serve it: {one.address}, {other.address}. Remove it from the zone."
+        assert message == (
+            f"2 of 2 servers still serve the record set: {one.address}, {other.address}. Remove it from the zone."
+        )
         pending = (await world.get(RECORD_SETS, "www"))["status"]["provider"]["data"]["pending"]
         assert pending == [f"; remove: www.{DOMAIN}. 300 IN A 192.0.2.1", f"; remove: www.{DOMAIN}. 300 IN A 192.0.2.2"]
         await one.edit(DOMAIN, zone_text(DOMAIN, EMPTY, 2), 2)
@@ -154,13 +158,13 @@ async def test_a_deleted_record_set_waits_until_nobody_serves_it_and_nothing_els
         await world.wait_until(one_is_left)
         # A server that does not answer might still serve it.
         await other.stop()
-        await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", asking=True)
+        await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable", reprobe=True)
         await other.start()
         await other.edit(DOMAIN, zone_text(DOMAIN, EMPTY, 2), 2)
         await world.request_reconcile()
         await world.wait_for_deletion(RECORD_SETS, "www")
 
-        # With the other policy nobody looks.
+        # The Forget policy does not wait.
         parameters = {"deletionPolicy": "Forget"}
         await world.patch(ZONE_CLASSES, "external", {"spec": {"parameters": parameters}})
         await one.edit(DOMAIN, zone_text(DOMAIN, RECORDS, 3), 3)

@@ -1,4 +1,4 @@
-"""Parameters of external classes: what they mean, and every fault at once."""
+"""Tests for external ZoneClass parameters."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ def zone_class(parameters: dict[str, Any] | None, **spec: Any) -> ZoneClass:
 
 
 @pytest.mark.parametrize("parameters", [None, {}])
-def test_without_parameters_everything_is_discovered(parameters: dict[str, Any] | None) -> None:
+def test_empty_parameters_use_defaults(parameters: dict[str, Any] | None) -> None:
     assert evaluate_parameters(zone_class(parameters)) == ProbeSettings()
 
 
-def test_parameters_are_read() -> None:
+def test_parameters_are_parsed() -> None:
     found = evaluate_parameters(
         zone_class(
             {
@@ -55,7 +55,7 @@ def test_parameters_are_read() -> None:
     )
 
 
-def test_every_fault_is_told_with_its_field() -> None:
+def test_all_errors_are_reported_with_field_paths() -> None:
     found = evaluate_parameters(
         zone_class(
             {
@@ -79,7 +79,7 @@ def test_every_fault_is_told_with_its_field() -> None:
 
 
 @pytest.mark.parametrize("parameters", [{"nameServer": []}, {"probeInterval": 60}, {"deletionPolicy": "Delete"}])
-def test_a_shape_that_means_nothing_is_refused_here_and_at_admission(parameters: dict[str, Any]) -> None:
+def test_schema_violation_is_rejected_by_controller_and_admission(parameters: dict[str, Any]) -> None:
     found = evaluate_parameters(zone_class(parameters))
     assert isinstance(found, ConditionResult)
     assert found.reason == "InvalidParameters"
@@ -87,18 +87,18 @@ def test_a_shape_that_means_nothing_is_refused_here_and_at_admission(parameters:
     assert list(CONTRACT.validate_payload(ClaimKind.ZONE_CLASS, "parameters", spec))  # type: ignore[union-attr] # it compiles
 
 
-def test_a_class_with_an_identity_is_refused() -> None:
+def test_identity_ref_is_rejected() -> None:
     found = evaluate_parameters(zone_class({}, identityRef={"name": "me"}))
     assert isinstance(found, ConditionResult)
     assert found.reason == "InvalidIdentityRef"
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("60s", 60), ("5m", 300), ("1h", 3600), ("1h30m", 5400), ("0s", 0)])
-def test_durations(text: str, seconds: int) -> None:
+def test_duration_is_parsed_to_seconds(text: str, seconds: int) -> None:
     assert parse_duration(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["", "60", "s", "1.5s", "-1s", "30s1m", "1d", " 1s"])
-def test_what_is_no_duration(text: str) -> None:
+def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match="a duration"):
         parse_duration(text)

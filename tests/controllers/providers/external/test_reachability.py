@@ -1,4 +1,4 @@
-"""What the provider touches: it sends queries and nothing else to name servers, and never asks the API about a Secret."""
+"""Tests that the external provider sends only DNS queries and never reads Secrets."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tools.control_plane import binary_dir
 
 REQUEST_LINE = re.compile(rb"(?:^|\r\n\r\n|\})(GET|POST|PUT|PATCH|DELETE|HEAD) (\S+) HTTP/1\.1\r\n")
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\nwww IN A 192.0.2.1\n"
-# What the manager may do, as RBAC would grant it: core's own writes, and the provider's on ledgers and classes.
+# The resources that RBAC allows the manager to write.
 WRITES = {
     "zones",
     "zones/status",
@@ -43,8 +43,8 @@ WRITES = {
 }
 
 
-class RecordingWorld(Harness):
-    """A World whose manager reaches the API through a wire that notes every request."""
+class RecordingHarness(Harness):
+    """A harness that records the manager's API requests through a TCP proxy."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -53,20 +53,20 @@ class RecordingWorld(Harness):
     async def manager_access(self) -> ClientConfig:
         at = urlsplit(self.api.url)
         server = await asyncio.start_server(
-            lambda r, w: self._carry(r, w, str(at.hostname), int(at.port or 80)), "127.0.0.1", 0
+            lambda r, w: self._forward(r, w, str(at.hostname), int(at.port or 80)), "127.0.0.1", 0
         )
         self._stack.push_async_callback(_close, server)
         host, port = server.sockets[0].getsockname()[:2]
         return ClientConfig(f"http://{host}:{port}")
 
-    async def _carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, host: str, port: int) -> None:
+    async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, host: str, port: int) -> None:
         theirs, ours = await asyncio.open_connection(host, port)
-        await asyncio.gather(self._pump(reader, ours, note=True), self._pump(theirs, writer, note=False))
+        await asyncio.gather(self._pump(reader, ours, record=True), self._pump(theirs, writer, record=False))
 
-    async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, note: bool) -> None:
+    async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, record: bool) -> None:
         try:
             while octets := await reader.read(65536):
-                if note:
+                if record:
                     for method, path in REQUEST_LINE.findall(octets):
                         self.requests.add((method.decode(), path.decode().partition("?")[0]))
                 writer.write(octets)
@@ -81,44 +81,44 @@ async def _close(server: asyncio.Server) -> None:
     server.close()
 
 
-class _Wire(asyncio.DatagramProtocol):
-    """Passes questions on to a name server and answers back, and notes both who asked and what."""
+class _DnsProxy(asyncio.DatagramProtocol):
+    """A UDP proxy that records each DNS query and its source port."""
 
     def __init__(self, target: Address) -> None:
         self._target = target
         self.seen: list[tuple[int, dns.message.Message]] = []
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.DatagramTransport, transport)  # asyncio's own is no subclass of it
-        self._askers: dict[int, tuple[str, int]] = {}
+        self._transport = cast(asyncio.DatagramTransport, transport)  # asyncio's transport is not a subclass
+        self._clients: dict[int, tuple[str, int]] = {}
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         message = dns.message.from_wire(data)
         if addr == (self._target.host, self._target.port):
-            self._transport.sendto(data, self._askers[message.id])
+            self._transport.sendto(data, self._clients[message.id])
         else:
             self.seen.append((addr[1], message))
-            self._askers[message.id] = addr
+            self._clients[message.id] = addr
             self._transport.sendto(data, (self._target.host, self._target.port))
 
 
 @asynccontextmanager
-async def wire_to(target: Address) -> AsyncIterator[tuple[Address, _Wire]]:
+async def dns_proxy(target: Address) -> AsyncIterator[tuple[Address, _DnsProxy]]:
     loop = asyncio.get_running_loop()
-    transport, wire = await loop.create_datagram_endpoint(lambda: _Wire(target), local_addr=("127.0.0.1", 0))
+    transport, proxy = await loop.create_datagram_endpoint(lambda: _DnsProxy(target), local_addr=("127.0.0.1", 0))
     host, port = transport.get_extra_info("sockname")[:2]
     try:
-        yield Address(host, port), wire
+        yield Address(host, port), proxy
     finally:
         transport.close()
 
 
-@pytest.mark.skipif(binary_dir() is not None, reason="a real API speaks TLS, which no wire can be tapped for")
-async def test_only_queries_go_to_servers_and_no_secret_is_read(tmp_path: Path) -> None:
+@pytest.mark.skipif(binary_dir() is not None, reason="the proxy cannot inspect a real API server's TLS traffic")
+async def test_provider_sends_only_queries_and_reads_no_secrets(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BODY)}) as peer,
-        wire_to(peer.address) as (address, wire),
-        RecordingWorld(tmp_path) as world,
+        dns_proxy(peer.address) as (address, proxy),
+        RecordingHarness(tmp_path) as world,
     ):
         await world.zone(address)
         await world.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
@@ -126,25 +126,25 @@ async def test_only_queries_go_to_servers_and_no_secret_is_read(tmp_path: Path) 
         await world.withdrawal("old", "old", "192.0.2.9")
         await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
         await world.wait_for_condition(RECORD_SETS, "missing", "False", "ExternalResourceNotFound")
-        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers gives the address")
+        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address")
         await world.delete(RECORD_SETS, "missing")
         await world.wait_for_deletion(RECORD_SETS, "missing")
         await world.request_reconcile()
         await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
         await peer.edit(DOMAIN, zone_text(DOMAIN, BODY, 2), 2)
 
-    asked = {
-        (str(each.name), dns.rdatatype.to_text(each.rdtype)) for _, message in wire.seen for each in message.question
+    queried = {
+        (str(each.name), dns.rdatatype.to_text(each.rdtype)) for _, message in proxy.seen for each in message.question
     }
-    assert {(f"www.{DOMAIN}.", "A"), (f"missing.{DOMAIN}.", "TXT"), (f"old.{DOMAIN}.", "A")} <= asked
-    for _, message in wire.seen:
+    assert {(f"www.{DOMAIN}.", "A"), (f"missing.{DOMAIN}.", "TXT"), (f"old.{DOMAIN}.", "A")} <= queried
+    for _, message in proxy.seen:
         assert message.opcode() == dns.opcode.QUERY
         assert not message.flags & dns.flags.RD
         assert (message.edns, message.payload) == (0, 1232)
         assert not message.answer
         assert not message.authority
-    assert len({message.id for _, message in wire.seen}) > len(wire.seen) * 0.9
-    assert len({port for port, _ in wire.seen}) > len(wire.seen) * 0.5
+    assert len({message.id for _, message in proxy.seen}) > len(proxy.seen) * 0.9
+    assert len({port for port, _ in proxy.seen}) > len(proxy.seen) * 0.5
 
     assert ("GET", "/apis/dns.appthrust.io/v1alpha1/zoneunits") in world.requests
     assert not [path for _, path in world.requests if "secrets" in path]
@@ -152,7 +152,7 @@ async def test_only_queries_go_to_servers_and_no_secret_is_read(tmp_path: Path) 
     assert written <= WRITES, written - WRITES
 
 
-def test_the_provider_is_off_unless_it_is_switched_on_and_brings_no_identity() -> None:
+def test_provider_is_disabled_by_default_and_has_no_identity() -> None:
     assert EXTERNAL.enabled is False
     assert EXTERNAL.name == "external"
     assert EXTERNAL.kinds == ()
@@ -163,7 +163,7 @@ def test_the_provider_is_off_unless_it_is_switched_on_and_brings_no_identity() -
 
 
 def _resource(path: str) -> str:
-    """The resource of an API path, with its subresource."""
+    """Extract the resource and subresource from an API path."""
     parts = path.strip("/").split("/")
     parts = parts[2:] if parts[0] == "api" else parts[3:]
     parts = parts[2:] if parts[0] == "namespaces" and len(parts) > 2 else parts

@@ -1,4 +1,4 @@
-"""Which round counts for what, and what a record set is told when nobody looks."""
+"""Tests for deriving Zone and RecordSet status from probe rounds."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def probed(plan: ProbePlan) -> ProbeResult:
     ],
     ids=lambda each: str(next(iter(each.items()))),
 )
-def test_a_round_over_another_zone_other_servers_or_under_another_class_proves_nothing(
+def test_probe_with_different_zone_servers_or_class_is_not_evidence(
     difference: dict[str, object],
 ) -> None:
     assert is_valid_evidence(probed(replace(PLAN, records=(ProbeRecord("www", 1),), interval_s=10.0)), PLAN)
@@ -87,30 +87,30 @@ def items(item: UnitRecordSet = NO_BODY, **change: object) -> list[list[BasicIte
     return [[BasicItem(item.model_copy(update=change), item.key)]]
 
 
-def test_a_deletion_that_nobody_looks_at_is_done_whatever_the_record_set_holds() -> None:
-    look = ReconcileContext(DOMAIN, ProbeSettings(deletion_policy=DeletionPolicy.FORGET), None)
-    ((result,),) = build_item_results(look, items(deletion_requested=True))
+def test_forget_policy_completes_deletion_of_invalid_record_set() -> None:
+    ctx = ReconcileContext(DOMAIN, ProbeSettings(deletion_policy=DeletionPolicy.FORGET), None)
+    ((result,),) = build_item_results(ctx, items(deletion_requested=True))
     assert result.deleted
-    ((kept,),) = build_item_results(look, items())
+    ((kept,),) = build_item_results(ctx, items())
     assert not kept.deleted
     ((observed,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), None), items(deletion_requested=True))
     assert not observed.deleted
 
 
-def a_round(*servers: Server, ns: Answer, names: frozenset[str] | None = None) -> ProbeRound:
+def build_round(*servers: Server, ns: Answer, names: frozenset[str] | None = None) -> ProbeRound:
     answers = {ONE: {SOA: Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns. h. 5 0 0 0 0"})), NS: ns}}
     www = Question(f"www.{DOMAIN}", dns.rdatatype.A)
     answers[ONE][www] = Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1"}), 300)
     return ProbeRound(DOMAIN, servers, answers, questions=frozenset({SOA, NS, www}), names=names)
 
 
-def test_a_server_that_nobody_could_ask_is_not_known_to_have_the_records() -> None:
+def test_server_without_address_makes_status_unknown() -> None:
     ns = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.example"}))
-    found = a_round(Server("ns1.example", (ONE,)), Server("gone.example", ()), ns=ns)
+    found = build_round(Server("ns1.example", (ONE,)), Server("gone.example", ()), ns=ns)
     www = UnitRecordSet.model_validate({**NO_BODY.dump(), "ttl": 300, "a": {"addresses": ["192.0.2.1"]}})
     ((result,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), found), items(www))
     assert (result.programmed.status, result.programmed.reason) == ("Unknown", "ProviderUnavailable")
-    assert result.programmed.message == "No word from 1 of 2 servers: gone.example NOADDRESS."
+    assert result.programmed.message == "No answer from 1 of 2 servers: gone.example NOADDRESS."
     condition = evaluate_zone_authority(found)
     assert (condition.status, condition.reason) == ("Unknown", "ProviderUnavailable")
     data = build_zone_result(ReconcileContext(DOMAIN, ProbeSettings(), found)).data
@@ -121,7 +121,7 @@ def test_a_server_that_nobody_could_ask_is_not_known_to_have_the_records() -> No
     ]
 
 
-def test_glue_is_given_with_a_delegation_and_is_served_until_it_is_not() -> None:
+def test_glue_in_referral_counts_as_served() -> None:
     desired = DesiredRecordSet(Fqdn("ns.lab.shop.test"), RecordType.A, frozenset({"192.0.2.53"}), 60, ())
     referral = Answer(AnswerKind.REFERRAL, "NOERROR", frozenset({"ns.lab.shop.test"}), 300, cut="lab.shop.test")
     with_glue = replace(referral, glue=frozenset({"192.0.2.53"}))
@@ -131,10 +131,10 @@ def test_glue_is_given_with_a_delegation_and_is_served_until_it_is_not() -> None
     assert check_removed(desired, [("ns1", referral)]) is None
 
 
-def test_another_ttl_is_told_of_those_who_have_the_records_and_tell_it() -> None:
+def test_ttl_difference_is_reported_only_for_matching_answers() -> None:
     values = frozenset({"192.0.2.1"})
     desired = DesiredRecordSet(Fqdn("www.shop.test"), RecordType.A, values, 60, ())
-    told = [
+    reported = [
         ("ns1", Answer(AnswerKind.DATA, "NOERROR", values, 60)),
         ("ns2", Answer(AnswerKind.DATA, "NOERROR", values, 300)),
         ("ns3", Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.9"}), 300)),
@@ -143,15 +143,16 @@ def test_another_ttl_is_told_of_those_who_have_the_records_and_tell_it() -> None
             Answer(AnswerKind.REFERRAL, "NOERROR", frozenset({"ns.shop.test"}), 300, cut="www.shop.test", glue=values),
         ),
     ]
-    said = compare_records(desired, told, require_all=False).programmed.message
-    assert said == "3 of 4 servers answer with the records. TTL: want 60, got ns2 300."
+    message = compare_records(desired, reported, require_all=False).programmed.message
+    assert message == "3 of 4 servers answer with the records. TTL: expected 60, got ns2 300."
 
 
-def test_name_servers_that_the_class_leaves_out_are_told() -> None:
+def test_apex_servers_missing_from_zone_class_are_reported() -> None:
     ns = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.example", "ns2.example"}))
-    found = a_round(Server("ns1.example", (ONE,)), ns=ns, names=frozenset({"ns1.example"}))
+    found = build_round(Server("ns1.example", (ONE,)), ns=ns, names=frozenset({"ns1.example"}))
     assert evaluate_zone_authority(found).message == (
-        "1 of 1 servers speak for the zone. Seen besides: the apex names ns2.example, which nobody asks."
+        "1 of 1 servers are authoritative for the zone. "
+        "Warnings: the apex NS set includes servers that are not queried: ns2.example."
     )
 
 
@@ -164,37 +165,37 @@ def test_name_servers_that_the_class_leaves_out_are_told() -> None:
         (TIMED_OUT, "ProviderUnavailable"),
     ],
 )
-def test_a_server_without_the_zone_is_told_from_one_that_is_silent(answer: Answer, reason: str) -> None:
+def test_lame_and_unreachable_servers_have_distinct_reasons(answer: Answer, reason: str) -> None:
     found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {SOA: answer}}, questions=frozenset({SOA}))
     assert evaluate_zone_authority(found).reason == reason
 
 
 @pytest.mark.parametrize(("denied", "reason"), [(True, "ExternalResourceNotFound"), (False, "ProviderUnavailable")])
-def test_a_zone_without_servers_is_not_there_when_the_zone_above_says_so(denied: bool, reason: str) -> None:
+def test_zone_is_not_found_only_when_parent_denies_it(denied: bool, reason: str) -> None:
     assert evaluate_zone_authority(ProbeRound(DOMAIN, (), {}, denied=denied)).reason == reason
 
 
-def test_name_servers_whose_names_no_zone_can_have_are_not_told() -> None:
+def test_invalid_name_server_names_are_omitted() -> None:
     names = Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns1.test", "n\\032s.test", "under_score.test"}))
     found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {NS: names}}, questions=frozenset({NS}))
     assert apex_name_servers(found) == ("ns1.test",)
 
 
-def test_lines_are_told_for_what_is_missing_and_stay_while_that_is_not_known() -> None:
+def test_pending_lines_are_kept_when_probe_is_inconclusive() -> None:
     www = NO_BODY.model_copy(update={"a": ABody(addresses=("192.0.2.1",))})
     question = build_question("www", www.type.code, DOMAIN, "")
 
-    def told(answer: Answer, **change: object) -> object:
+    def reported(answer: Answer, **change: object) -> object:
         found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {question: answer}}, questions=frozenset({question}))
         ((result,),) = build_item_results(ReconcileContext(DOMAIN, ProbeSettings(), found), items(www, **change))
         return result.data
 
     line = {"pending": ["www.shop.test. 300 IN A 192.0.2.1"]}
-    assert told(Answer(AnswerKind.NO_NAME, "NXDOMAIN")) == line
-    assert told(Answer(AnswerKind.NO_DATA, "NOERROR"), allowed=False) is None
-    assert told(Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1"}), 300)) == {"pending": []}
-    assert told(TIMED_OUT) is None
-    assert told(Answer(AnswerKind.LAME, "REFUSED")) is None
+    assert reported(Answer(AnswerKind.NO_NAME, "NXDOMAIN")) == line
+    assert reported(Answer(AnswerKind.NO_DATA, "NOERROR"), allowed=False) is None
+    assert reported(Answer(AnswerKind.DATA, "NOERROR", frozenset({"192.0.2.1"}), 300)) == {"pending": []}
+    assert reported(TIMED_OUT) is None
+    assert reported(Answer(AnswerKind.LAME, "REFUSED")) is None
 
 
 SPEC = {
@@ -208,7 +209,7 @@ SPEC = {
 }
 
 
-def test_what_is_asked_follows_claims_that_are_allowed_and_whoever_asks_for_a_look() -> None:
+def test_probe_plan_tracks_allowed_withdrawals_and_reconcile_requests() -> None:
     allowed, refused = ({**WITHDRAWAL, "claimName": name, "claimUID": name} for name in ("allowed", "refused"))
     withdrawals = [{**allowed, "allowed": True}, {**refused, "name": "secret", "allowed": False}]
 
@@ -225,17 +226,17 @@ def test_what_is_asked_follows_claims_that_are_allowed_and_whoever_asks_for_a_lo
 
 
 class FakeScheduler:
-    """Gives a round that was made for another plan, `made` of the one that is asked for; notes what is forgotten."""
+    """A scheduler that returns a probe round for the requested plan with `overrides` applied."""
 
-    def __init__(self, **made: Any) -> None:
-        self.made, self.forgotten = made, list[ObjectKey]()
+    def __init__(self, **overrides: Any) -> None:
+        self.overrides, self.forgotten = overrides, list[ObjectKey]()
 
     def request(self, zone: ObjectKey, plan: ProbePlan) -> ProbeResult:
         answers = {
             ONE: {each: Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns. h. 5 0 0 0 0"})) for each in (SOA, NS)}
         }
         return ProbeResult(
-            replace(plan, **self.made),
+            replace(plan, **self.overrides),
             ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), answers, questions=frozenset({SOA, NS})),
         )
 
@@ -244,8 +245,6 @@ class FakeScheduler:
 
 
 class FakeContext:
-    """Stands for a context and its surroundings."""
-
     binding = BINDING
 
     def wall_clock(self) -> datetime:
@@ -253,7 +252,7 @@ class FakeContext:
 
 
 class FakeReporter:
-    """Stands for a Reporter; `told` is why the zone is programmed or not."""
+    """A StatusReporter stub that records the zone's Programmed reasons."""
 
     def __init__(self) -> None:
         self.reasons: list[str] = []
@@ -261,8 +260,7 @@ class FakeReporter:
     def get_status(self, part: ZoneUnit) -> ZoneUnitStatus:
         return part.status
 
-    def requeue_after(self, *_: object) -> None:
-        """Never: there is one look."""
+    def requeue_after(self, *_: object) -> None: ...
 
     forget_zone = requeue_after
 
@@ -277,10 +275,10 @@ class FakeReporter:
 
 
 async def reconcile_once(
-    scheduler: FakeScheduler, monkeypatch: pytest.MonkeyPatch, *, deleting: bool = False, **of_class: Any
+    scheduler: FakeScheduler, monkeypatch: pytest.MonkeyPatch, *, deleting: bool = False, **class_spec: Any
 ) -> str | None:
-    """Look at a zone of a class once; returns why it is programmed or not, None when that is not told."""
-    spec = {"provider": SPEC["provider"], "controllerName": BINDING.controller_name, **of_class}
+    """Reconcile a zone and return its Programmed reason, or None if no status was reported."""
+    spec = {"provider": SPEC["provider"], "controllerName": BINDING.controller_name, **class_spec}
     zone_class = parse_zone_class({"metadata": meta("team", "outside"), "spec": spec})
     metadata = meta("team", "shop", **({"deletionTimestamp": NOW} if deleting else {}))
     view = ZoneUnitView(
@@ -293,11 +291,11 @@ async def reconcile_once(
     monkeypatch.setattr(controller, "gather_zone_unit", lambda *_: view)
     reports = FakeReporter()
     monkeypatch.setattr(controller, "StatusReporter", lambda _: reports)
-    await ZoneUnitReconciler(None, FakeContext(), scheduler).reconcile(view.key)  # type: ignore[arg-type] # as much of them as is used
+    await ZoneUnitReconciler(None, FakeContext(), scheduler).reconcile(view.key)  # type: ignore[arg-type]  # partial fakes
     return reports.reasons[0] if reports.reasons else None
 
 
-async def test_a_round_over_other_servers_is_not_believed(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_probe_of_different_servers_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
     assert await reconcile_once(FakeScheduler(stamp="older"), monkeypatch) == Reason.PROGRAMMED
     assert await reconcile_once(FakeScheduler(resolvers=(Address("192.0.2.53"),)), monkeypatch) == Reason.RECONCILING
 
@@ -305,7 +303,7 @@ async def test_a_round_over_other_servers_is_not_believed(monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     "end", [{"deleting": True}, {"controllerName": "other.example/x"}, {"parameters": {"probeInterval": "never"}}]
 )
-async def test_a_zone_that_is_not_to_be_observed_is_asked_about_no_more(
+async def test_probing_stops_when_zone_is_deleted_unmanaged_or_invalid(
     end: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     scheduler = FakeScheduler()
@@ -315,6 +313,6 @@ async def test_a_zone_that_is_not_to_be_observed_is_asked_about_no_more(
     assert scheduler.forgotten == [ObjectKey("team", "shop")]
 
 
-def test_without_an_answer_the_name_servers_that_are_known_stay() -> None:
+def test_known_name_servers_are_kept_when_probe_times_out() -> None:
     found = ProbeRound(DOMAIN, (Server("ns1", (ONE,)),), {ONE: {NS: TIMED_OUT}}, questions=frozenset({NS}))
     assert build_zone_result(ReconcileContext(DOMAIN, ProbeSettings(), found)).name_servers is None

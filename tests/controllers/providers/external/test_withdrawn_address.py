@@ -1,4 +1,4 @@
-"""Withdrawals from zones that others edit: an address is free only when every server has been clean twice, a TTL apart."""
+"""Tests for verifying withdrawals in external zones."""
 
 from __future__ import annotations
 
@@ -13,18 +13,18 @@ from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harn
 
 ADDRESS = "192.0.2.1"
 BASE = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n"
-BUSY = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A {ADDRESS}\nother IN A {ADDRESS}\n"
-FREE = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A 192.0.2.2\nother IN A {ADDRESS}\n"
+WITH_ADDRESS = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A {ADDRESS}\nother IN A {ADDRESS}\n"
+WITHOUT_ADDRESS = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A 192.0.2.2\nother IN A {ADDRESS}\n"
 
 
-def said(world: Harness, name: str, kind: str) -> Any:
+def withdrawal_condition(world: Harness, name: str, kind: str) -> Any:
     return world.condition(RECORD_WITHDRAWALS, name, kind)
 
 
-async def test_verified_needs_two_clean_rounds_of_every_server_a_ttl_apart(tmp_path: Path) -> None:
+async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Path) -> None:
     async with (
-        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BUSY)}) as one,
-        run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, BUSY)}) as other,
+        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
+        run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as other,
         Harness(tmp_path) as world,
     ):
 
@@ -35,28 +35,28 @@ async def test_verified_needs_two_clean_rounds_of_every_server_a_ttl_apart(tmp_p
         await world.withdrawal("old", "www", ADDRESS)
         await until("True", "Accepted", "Accepted")
         message = await until("False", "StillPublished")
-        assert message == f"2 of 2 servers give {ADDRESS} for www: {one.address}, {other.address}."
+        assert message == f"2 of 2 servers still serve {ADDRESS} for www: {one.address}, {other.address}."
         await until("False", "NotWithdrawn", "Ready")
         evidence = (await world.get(RECORD_WITHDRAWALS, "old"))["status"]["provider"]["data"]
         assert [each["rcode"] for each in evidence["servers"]] == ["NOERROR", "NOERROR"]
         assert evidence["serial"] == 1
 
-        # One server is free of it, and for a long time: that proves nothing.
-        await one.edit(DOMAIN, zone_text(DOMAIN, FREE, 2), 2)
+        # Removing the address from one server is not enough, however much time passes.
+        await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         world.advance_time(3600)
         await world.next_round()
         message = await until("False", "StillPublished")
         await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "1 of 2 servers")
 
-        # Both are, once. The alias was seen with 600 s and what it leads to with 900 s.
-        await other.edit(DOMAIN, zone_text(DOMAIN, FREE, 2), 2)
+        # The wait is the largest TTL in the chain: 600 s for the CNAME and 900 s for its target.
+        await other.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         await world.next_round()
         await until("Unknown", "Reconciling")
         await until("False", "NotWithdrawn", "Ready")
         world.advance_time(890)
         await world.next_round()
         await until("Unknown", "Reconciling")
-        # A server that does not answer is not a server that is free of it.
+        # An unreachable server cannot confirm the withdrawal.
         await other.stop()
         world.advance_time(20)
         await world.next_round()
@@ -65,37 +65,37 @@ async def test_verified_needs_two_clean_rounds_of_every_server_a_ttl_apart(tmp_p
         await other.start()
         await world.next_round()
         message = await until("True", "Verified")
-        assert message == "None of 2 servers gives the address, in two looks 900 s apart or more."
+        assert message == "None of 2 servers returned the address in two probes at least 900 s apart."
         await until("True", "Withdrawn", "Ready")
 
-        # The name comes back to the address: the claim says so at once.
-        await one.edit(DOMAIN, zone_text(DOMAIN, BUSY, 3), 3)
+        # Republishing the address revokes the verification immediately.
+        await one.edit(DOMAIN, zone_text(DOMAIN, WITH_ADDRESS, 3), 3)
         await world.next_round()
         await until("False", "StillPublished")
         await until("False", "NotWithdrawn", "Ready")
 
 
-async def test_half_a_proof_begins_again_with_the_manager_and_a_whole_one_stays(tmp_path: Path) -> None:
+async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> None:
     async with (
-        run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, BUSY)}) as one,
+        run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
         Harness(tmp_path) as world,
     ):
         await world.zone(one.address)
         await world.withdrawal("old", "app", ADDRESS)
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
-        await one.edit(DOMAIN, zone_text(DOMAIN, FREE, 2), 2)
+        await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         await world.next_round()
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         world.advance_time(901)
         await world.restart()
-        # Nobody has counted the seconds while the manager was away; the TTL that the address was seen with is remembered.
+        # The restart resets the timer but keeps the observed TTL.
         await world.next_round()
         await world.wait_for_message(
-            RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers gives the address; it is"
+            RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address; waiting"
         )
         world.advance_time(890)
         await world.next_round()
-        assert (await said(world, "old", "Withdrawn"))["reason"] == "Reconciling"
+        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "Reconciling"
         world.advance_time(20)
         await world.next_round()
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
@@ -104,9 +104,9 @@ async def test_half_a_proof_begins_again_with_the_manager_and_a_whole_one_stays(
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
-async def test_a_wall_clock_that_is_put_forward_is_no_time_that_passed(tmp_path: Path) -> None:
+async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> None:
     async with (
-        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, FREE)}) as one,
+        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,
         Harness(tmp_path) as world,
     ):
         await world.zone(one.address)
@@ -115,16 +115,16 @@ async def test_a_wall_clock_that_is_put_forward_is_no_time_that_passed(tmp_path:
         world.advance_wall_clock(7200)
         world.advance_time(59)
         await world.next_round()
-        assert (await said(world, "old", "Withdrawn"))["reason"] == "Reconciling"
+        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "Reconciling"
         world.advance_wall_clock(-14_400)
         world.advance_time(2)
         await world.next_round()
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
-async def test_a_waiver_releases_and_its_end_takes_the_release_back(tmp_path: Path) -> None:
+async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -> None:
     async with (
-        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BUSY)}) as one,
+        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
         Harness(tmp_path) as world,
     ):
         await world.zone(one.address)
@@ -135,30 +135,30 @@ async def test_a_waiver_releases_and_its_end_takes_the_release_back(tmp_path: Pa
             "claimRef": {"name": "old", "uid": claim.meta.uid},
             "specDigest": spec_digest(claim),
             "address": ADDRESS,
-            "reason": "Nobody reaches the other server any more.",
+            "reason": "The other server is permanently unreachable.",
             "reservationRef": {"group": "ipam.example.com", "kind": "IPReservation", "name": "edge", "uid": "r-1"},
         }
         await world.create(RECORD_WITHDRAWAL_WAIVERS, "wrong", {**spec, "specDigest": "sha256:" + "0" * 64})
         await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "wrong", "False", "InvalidWaiver", "Accepted")
-        assert (await said(world, "old", "Ready"))["status"] == "False"
+        assert (await withdrawal_condition(world, "old", "Ready"))["status"] == "False"
         await world.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
         await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "True", "Accepted", "Accepted")
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
         await world.wait_for_condition(
             RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "OverrideAccepted"
         )
-        assert (await said(world, "old", "Withdrawn"))["reason"] == "StillPublished"
+        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "StillPublished"
         await world.delete(RECORD_WITHDRAWAL_WAIVERS, "release")
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotWithdrawn", "Ready")
-        assert await said(world, "old", "OverrideAccepted") == {}
+        assert await withdrawal_condition(world, "old", "OverrideAccepted") == {}
 
-        # The Zone waits until a person archives the claim; the waiver is told that its claim has gone.
+        # Zone deletion waits for the withdrawal to be deleted, which then invalidates the waiver.
         await world.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
         await world.delete(ZONES, "shop")
         message = await world.wait_for_condition(ZONES, "shop", "False", "ProviderChangePending")
         assert message == (f"Waiting for 1 RecordWithdrawals to be archived and deleted manually: {NAMESPACE}/old.")
-        await one.edit(DOMAIN, zone_text(DOMAIN, FREE, 2), 2)
+        await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
         await world.request_reconcile()
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         await world.delete(RECORD_WITHDRAWALS, "old")
@@ -166,13 +166,13 @@ async def test_a_waiver_releases_and_its_end_takes_the_release_back(tmp_path: Pa
         await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
 
 
-async def test_wildcards_aliases_and_silent_servers_count(tmp_path: Path) -> None:
+async def test_withdrawal_handles_wildcards_cnames_and_unreachable_servers(tmp_path: Path) -> None:
     body = BASE + f"*.app IN A {ADDRESS}\nloop IN CNAME loop2\nloop2 IN CNAME loop\nout IN CNAME www.elsewhere.test.\n"
     async with (
         run_reference_server("bind", tmp_path / "bind", {DOMAIN: zone_text(DOMAIN, body)}) as one,
         Harness(tmp_path) as world,
     ):
-        with blackhole_server() as silent:
+        with blackhole_server() as unreachable:
             await world.zone(one.address)
             await world.withdrawal("made", "shop1.app", ADDRESS)
             await world.withdrawal("out", "out", ADDRESS)
@@ -189,14 +189,14 @@ async def test_wildcards_aliases_and_silent_servers_count(tmp_path: Path) -> Non
             await world.patch(ZONES, "shop", {"spec": {"allowedRecordSets": [grant]}})
             await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "True", "Accepted", "Accepted")
             await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
-            class_patch = {"spec": {"parameters": {"nameServers": [str(one.address), str(silent)]}}}
+            class_patch = {"spec": {"parameters": {"nameServers": [str(one.address), str(unreachable)]}}}
             await world.patch(ZONE_CLASSES, "external", class_patch)
             await world.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "DNSProbeFailed", "Withdrawn")
-            # What one server gives is known, whatever another one does not say.
+            # A server that returns the address takes precedence over one that times out.
             await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
 
 
-async def test_a_provider_version_without_withdrawals_is_unsupported(tmp_path: Path) -> None:
+async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path) -> None:
     async with Harness(tmp_path) as world:
         await world.zone("127.0.0.1:9")
         provider = await world.client.get(PROVIDERS, name="external.dns.appthrust.io")
@@ -205,5 +205,5 @@ async def test_a_provider_version_without_withdrawals_is_unsupported(tmp_path: P
         await world.withdrawal("old", "www", ADDRESS)
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "UnsupportedProvider", "Accepted")
         message = await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
-        assert message == "Nothing is observed, since the claim is not accepted."
+        assert message == "Name servers are not queried because the claim is not accepted."
         await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")

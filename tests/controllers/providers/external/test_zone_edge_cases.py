@@ -1,4 +1,4 @@
-"""What NSD, Knot and BIND say of zones with everything in them, and what that means for record sets and withdrawals: the same for all."""
+"""Tests that unusual zone content gives the same results with NSD, Knot and BIND."""
 
 from __future__ import annotations
 
@@ -23,24 +23,24 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 ZONE = Fqdn("shop.test")
-HERE = "192.0.2.1"
+ADDRESS = "192.0.2.1"
 MANY = "".join(f"many 300 IN A 192.0.2.{number}\n" for number in range(1, 101))
-CHAIN = "".join(f"a{number} IN CNAME a{number + 1}\n" for number in range(8)) + f"a8 900 IN A {HERE}\n"
+CHAIN = "".join(f"a{number} IN CNAME a{number + 1}\n" for number in range(8)) + f"a8 900 IN A {ADDRESS}\n"
 BODY = rf"""ns1 IN A 127.0.0.1
 ns2 IN A 127.0.0.1
-WWW 300 IN A {HERE}
-*.app 60 IN A {HERE}
+WWW 300 IN A {ADDRESS}
+*.app 60 IN A {ADDRESS}
 *.alias 60 IN CNAME www
 upper IN CNAME WWW.Shop.TEST.
 loop IN CNAME loop2
 loop2 IN CNAME loop
 old IN DNAME new
-x.new 600 IN A {HERE}
+x.new 600 IN A {ADDRESS}
 old2 IN DNAME new.elsewhere.test.
 dot IN CNAME weird\.label
-weird\.label 77 IN A {HERE}
+weird\.label 77 IN A {ADDRESS}
 oct IN CNAME \000\255x
-\000\255x 78 IN A {HERE}
+\000\255x 78 IN A {ADDRESS}
 outside IN CNAME fake\.shop.test.
 txt IN TXT "one" "" "two" "three"
 mail IN MX 10 MX.Shop.TEST.
@@ -53,7 +53,7 @@ dangling IN CNAME nothing
 wildchain IN CNAME foo.app
 six IN AAAA 2001:DB8::1
 {CHAIN}{MANY}"""
-GAVE = {
+SERVED_TTLS = {
     "www": 300,
     "foo.app": 60,
     "*.app": 60,
@@ -67,8 +67,8 @@ GAVE = {
     "wildchain": 300,
     "many": 300,
 }
-NOT = {
-    "nobody": "NXDOMAIN",
+NOT_SERVED = {
+    "absent": "NXDOMAIN",
     "y.old": "NXDOMAIN",
     "z.old2": "NOERROR",
     "old": "NOERROR",
@@ -81,7 +81,7 @@ NOT = {
 UNKNOWN = {"child": "REFERRAL", "host.child": "REFERRAL", "tochild": "REFERRAL"}
 
 
-def withdrawal(name: str, address: str = HERE) -> UnitWithdrawal:
+def withdrawal(name: str, address: str = ADDRESS) -> UnitWithdrawal:
     claim = {"claimNamespace": "team", "claimName": "old", "claimUID": name, "claimGeneration": 1}
     kind = "AAAA" if ":" in address else "A"
     return UnitWithdrawal.model_validate({**claim, "name": name, "type": kind, "address": address})
@@ -92,12 +92,12 @@ def record(name: str, kind: str, body: dict[str, Any], ttl: int = 300) -> UnitRe
     return UnitRecordSet.model_validate({**claim, "name": name, "type": kind, "ttl": ttl, kind.lower(): body})
 
 
-async def look(servers: tuple[Address, ...], *subjects: ProbeRecord) -> ProbeRound:
-    plan = ProbePlan(ZONE, subjects, name_servers=servers, timeout_s=2.0)
+async def run_probe(servers: tuple[Address, ...], *records: ProbeRecord) -> ProbeRound:
+    plan = ProbePlan(ZONE, records, name_servers=servers, timeout_s=2.0)
     return await Prober(NetworkDnsClient(KeyedRateLimiter(RateLimitPolicy(1000.0))), 53).probe(plan)
 
 
-def word(found: ProbeRound, item: UnitWithdrawal) -> ServerObservation:
+def observe(found: ProbeRound, item: UnitWithdrawal) -> ServerObservation:
     observation = build_observation(item, found)
     assert observation is not None
     (only,) = observation.servers
@@ -105,21 +105,23 @@ def word(found: ProbeRound, item: UnitWithdrawal) -> ServerObservation:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_every_way_to_an_address_is_seen(kind: str, tmp_path: Path) -> None:
-    items = {name: withdrawal(name) for name in (*GAVE, *NOT, *UNKNOWN, "loop")}
+async def test_address_is_found_through_cnames_dnames_and_wildcards(kind: str, tmp_path: Path) -> None:
+    items = {name: withdrawal(name) for name in (*SERVED_TTLS, *NOT_SERVED, *UNKNOWN, "loop")}
     async with run_reference_server(kind, tmp_path / kind, {ZONE: zone_text(ZONE, BODY)}) as peer:
-        found = await look((peer.address,), *map(probe_key_for, items.values()))
-    words = {name: word(found, item) for name, item in items.items()}
-    assert {name: words[name].ttl_s for name in words if words[name].serves_address} == GAVE
-    assert {name: words[name].rcode for name in words if words[name].answered and not words[name].serves_address} == NOT
-    silent = {name: words[name].rcode for name in words if not words[name].answered}
-    # BIND fails where others give the circle as it is.
-    assert silent.pop("loop") in ("CHAIN", "SERVFAIL")
-    assert silent == UNKNOWN
+        found = await run_probe((peer.address,), *map(probe_key_for, items.values()))
+    observed = {name: observe(found, item) for name, item in items.items()}
+    assert {name: observed[name].ttl_s for name in observed if observed[name].serves_address} == SERVED_TTLS
+    assert {
+        name: observed[name].rcode for name in observed if observed[name].answered and not observed[name].serves_address
+    } == NOT_SERVED
+    unanswered = {name: observed[name].rcode for name in observed if not observed[name].answered}
+    # BIND returns SERVFAIL for a CNAME loop; the others return the chain.
+    assert unanswered.pop("loop") in ("CHAIN", "SERVFAIL")
+    assert unanswered == UNKNOWN
 
 
 SAME = [
-    record("www", "A", {"addresses": [HERE]}),
+    record("www", "A", {"addresses": [ADDRESS]}),
     record("txt", "TXT", {"values": ["onetwothree"]}),
     record(
         "mail",
@@ -129,31 +131,31 @@ SAME = [
     record("upper", "CNAME", {"target": "www.shop.test"}),
     record("child", "NS", {"nameServers": ["ns.child.shop.test"]}),
     record("six", "AAAA", {"addresses": ["2001:db8:0::1"]}),
-    record("*.app", "A", {"addresses": [HERE]}, ttl=3600),
+    record("*.app", "A", {"addresses": [ADDRESS]}, ttl=3600),
     record("many", "A", {"addresses": [f"192.0.2.{number}" for number in range(1, 101)]}),
 ]
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_record_sets_are_recognised_however_servers_write_them(kind: str, tmp_path: Path) -> None:
-    subjects = [ProbeRecord(item.name, item.type.code) for item in SAME]
+async def test_record_sets_match_on_all_server_implementations(kind: str, tmp_path: Path) -> None:
+    records = [ProbeRecord(item.name, item.type.code) for item in SAME]
     async with run_reference_server(kind, tmp_path / kind, {ZONE: zone_text(ZONE, BODY)}) as peer:
-        found = await look((peer.address,), *subjects, ProbeRecord("www", RecordType.TXT.code))
+        found = await run_probe((peer.address,), *records, ProbeRecord("www", RecordType.TXT.code))
     for item in SAME:
         reported = found.answers_for(build_question(item.name, item.type.code, ZONE, found.label))
         condition = compare_records(build_desired(item, ZONE), reported, require_all=True).programmed
         assert condition.accepted, (item.name, condition)
-        assert ("TTL: want 3600, got" in condition.message) is (item.ttl == 3600)
+        assert ("TTL: expected 3600, got" in condition.message) is (item.ttl == 3600)
 
 
-async def test_a_server_that_has_the_zone_above_instead_speaks_for_no_name_in_it(tmp_path: Path) -> None:
+async def test_server_with_only_parent_zone_is_lame(tmp_path: Path) -> None:
     async with run_reference_server(
         "nsd", tmp_path / "nsd", {"test": zone_text("test", "ns1 A 127.0.0.1\nns2 A 127.0.0.1\n")}
     ) as peer:
-        found = await look((peer.address,), probe_key_for(withdrawal("www")))
-    # It answers with authority that there is no such name: in another zone.
-    assert word(found, withdrawal("www")) == ServerObservation(str(peer.address), "LAME", answered=False)
-    item = record("www", "A", {"addresses": [HERE]})
+        found = await run_probe((peer.address,), probe_key_for(withdrawal("www")))
+    # The server returns an authoritative NXDOMAIN, but from the parent zone.
+    assert observe(found, withdrawal("www")) == ServerObservation(str(peer.address), "LAME", answered=False)
+    item = record("www", "A", {"addresses": [ADDRESS]})
     reported = found.answers_for(build_question("www", item.type.code, ZONE, found.label))
     assert (
         compare_records(build_desired(item, ZONE), reported, require_all=True).programmed.reason == "ProviderConflict"
@@ -162,11 +164,11 @@ async def test_a_server_that_has_the_zone_above_instead_speaks_for_no_name_in_it
 
 
 @pytest.mark.parametrize("kind", ["nsd", "knot"])
-async def test_a_server_that_has_ipv6_only_is_asked_there(kind: str, tmp_path: Path) -> None:
+async def test_ipv6_only_server_is_queried(kind: str, tmp_path: Path) -> None:
     async with run_reference_server(kind, tmp_path / kind, {ZONE: zone_text(ZONE, BODY)}, host="::1") as peer:
-        found = await look(
+        found = await run_probe(
             (peer.address,), probe_key_for(withdrawal("www")), probe_key_for(withdrawal("six", "2001:db8::1"))
         )
-    assert word(found, withdrawal("www")).serves_address
-    assert word(found, withdrawal("six", "2001:db8::1")).serves_address
+    assert observe(found, withdrawal("www")).serves_address
+    assert observe(found, withdrawal("six", "2001:db8::1")).serves_address
     assert [name for name, _ in found.apex(dns.rdatatype.SOA)] == [f"[::1]:{peer.address.port}"]

@@ -1,4 +1,4 @@
-"""Small builders of ledgers, classes and reports for the pure tests."""
+"""Builders of ZoneUnits, ZoneClasses and server reports for unit tests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
 
 
 def unit(*items: dict[str, Any], name: str = "zone", part: int = 0, **more: Any) -> ZoneUnit:
-    """One part of a ledger; `more` goes into metadata, `spec` and `status` into theirs."""
+    """Build a ZoneUnit part. Extra arguments other than `spec` and `status` become metadata."""
     spec = {
         "provider": PROVIDER,
         "zone": {
@@ -55,7 +55,7 @@ def single_item(item: dict[str, Any]) -> DesiredRecordSet:
 
 
 def zone_class(**spec: Any) -> ZoneClass:
-    """A class that can be followed, unless said otherwise."""
+    """Build a valid ZoneClass with optional spec overrides."""
     body = {
         "provider": PROVIDER,
         "controllerName": "hosted.dns.appthrust.io/controller",
@@ -71,7 +71,7 @@ def header() -> ZoneHeader:
 
 
 def report(name: str, digest: str, *, generation: int = 1, state: str = "Serving", message: str = "") -> dict[str, Any]:
-    """What one name server says."""
+    """Build an entry of a HostedZone's `status.servers`."""
     return {
         "name": name,
         "observedGeneration": generation,
@@ -86,7 +86,6 @@ def report(name: str, digest: str, *, generation: int = 1, state: str = "Serving
 def manifest(
     *reports: dict[str, Any], digest: str = "sha256:" + "0" * 64, generation: int = 1, **spec: Any
 ) -> ManifestObject:
-    """A published manifest with what the servers say of it."""
     found = parse_hosted_object(
         {
             "metadata": {"namespace": TEAM, "name": "zone", "uid": "uid-manifest", "generation": generation},

@@ -1,4 +1,4 @@
-"""One embedded API with the provider on it for each test."""
+"""Fixtures for the hosted provider tests."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""A name server as the provider sees one: it follows HostedZones and applies its own entry to their status.
-
-Holds snapshots to the rules that the real server holds them to, but answers no query.
-"""
+"""A fake name server that validates HostedZone snapshots and reports status but does not answer queries."""
 
 from __future__ import annotations
 
@@ -21,8 +18,6 @@ from zonemodel.snapshot import Snapshot, SnapshotError, assemble
 
 @dataclass(frozen=True)
 class ObservedZone:
-    """One HostedZone with everything in it."""
-
     generation: int
     spec: HostedZoneSpec
 
@@ -33,7 +28,7 @@ def parse_observed_zone(obj: Mapping[str, Any]) -> ObservedZone:
 
 @dataclass
 class FakeNameServer:
-    """Serves every HostedZone unless paused; `refusal` is what it says of snapshots that it is to reject."""
+    """A server that loads every HostedZone unless paused. Set `rejection` to reject snapshots with that message."""
 
     client: Client
     name: str
@@ -63,7 +58,7 @@ class FakeNameServer:
         self._wake.set()
 
     def records(self, key: ObjectKey) -> dict[tuple[str, str], Any]:
-        """What is served of a zone, by owner name and type."""
+        """Return a zone's loaded record sets by name and type."""
         snapshot = self.served.get(key)
         return {(each.name, each.type): each for each in snapshot.record_sets} if snapshot is not None else {}
 
@@ -122,7 +117,7 @@ class FakeNameServer:
 
 
 async def publish_endpoints(client: Client, namespace: str, service: str, ready: Mapping[str, bool]) -> None:
-    """Write the EndpointSlice of the server Service: name of each server and whether it is ready."""
+    """Write the server Service's EndpointSlice. `ready` maps server names to readiness."""
     endpoints = [
         {
             "addresses": [f"192.0.2.{number}"],

@@ -1,4 +1,4 @@
-"""The embedded API with the provider's controllers and name servers on it, and core played by the test."""
+"""Test harness with the hosted controllers and fake name servers. Tests write ZoneUnits in place of core."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def item(
     ttl: int | None = 60,
     **more: Any,
 ) -> dict[str, Any]:
-    """An A record set as it stands in the ledger."""
+    """Build a ZoneUnit item of type A."""
     found = {
         "recordSetNamespace": TEAM,
         "recordSetName": claim or name,
@@ -68,7 +68,7 @@ def item(
 
 
 class Harness:
-    """Use as an asynchronous context manager."""
+    """An async context manager for one test environment."""
 
     unit_ref = ZONE_UNITS
     hosted_ref = HOSTED_ZONES
@@ -94,7 +94,7 @@ class Harness:
         await self._stack.aclose()
 
     async def start_manager(self, name: str = "manager") -> None:
-        """Run the controllers with empty memory, as after a restart; a second name gives a second manager."""
+        """Start the controllers with no in-memory state. Use another `name` to run a second manager."""
         client = self.client
         self.informers = SharedInformers(
             providers=Informer(client, PROVIDERS, parse_provider),
@@ -122,18 +122,16 @@ class Harness:
         await asyncio.gather(task, return_exceptions=True)
 
     async def start_servers(self, *names: str, ready: bool = True) -> None:
-        """Start name servers and announce them as the live ones."""
+        """Start name servers and publish their endpoints."""
         for name in names:
             server = self.servers[name] = FakeNameServer(self.client, name)
             self._tasks[name] = asyncio.create_task(server.run())
         await self.publish_endpoints(**dict.fromkeys(self.servers, ready))
 
     async def publish_endpoints(self, **ready: bool) -> None:
-        """Say which name servers are ready."""
         await publish_endpoints(self.client, SYSTEM, self.config.server_service, ready)
 
     async def zone_class(self, name: str = "hosted", **spec: Any) -> None:
-        """Create a class in the team's namespace."""
         body = {
             "apiVersion": ZONE_CLASSES.api_version,
             "kind": ZONE_CLASSES.kind,
@@ -160,7 +158,7 @@ class Harness:
         parts: tuple[int, ...] = (),
         generation: int = 1,
     ) -> None:
-        """Create one part of a ledger, as core does."""
+        """Create a ZoneUnit part."""
         body = {
             "apiVersion": ZONE_UNITS.api_version,
             "kind": ZONE_UNITS.kind,
@@ -207,7 +205,7 @@ class Harness:
         return find_condition(unit.status.zone.conditions, kind) if unit is not None and unit.status.zone else None
 
     def entry(self, unit: str, claim: str) -> UnitRecordSetStatus | None:
-        """The result for one claim."""
+        """Return a RecordSet's entry in the ZoneUnit status."""
         found = self.cached_unit(unit)
         entries = found.status.record_sets if found is not None else ()
         return next((entry for entry in entries if entry.record_set_name == claim), None)
@@ -229,7 +227,7 @@ class Harness:
         return unit is not None and unit.status.observed_generation == unit.meta.generation
 
     async def hosted(self, name: str) -> dict[str, Any] | None:
-        """The manifest as the API has it."""
+        """Fetch a HostedZone, or return None if it does not exist."""
         try:
             return await self.client.get(HOSTED_ZONES, namespace=TEAM, name=name)
         except NotFound:
@@ -240,25 +238,25 @@ class Harness:
         return {obj["metadata"]["name"] for obj in found.items if "page" in obj["spec"]}
 
     async def events(self, name: str) -> set[str]:
-        """Reasons of the events about an object."""
+        """Return the reasons of an object's Events."""
         found = await self.client.list(EVENTS, namespace=TEAM)
         return {obj["reason"] for obj in found.items if obj["involvedObject"]["name"] == name}
 
     async def wait_until(self, condition: Callable[[], bool], wait_s: float = TIMEOUT_S) -> None:
-        """Return once the condition holds; it is asked whenever a cache has changed."""
+        """Wait for a predicate, checking it after each informer event."""
         async with asyncio.timeout(wait_s):
             while not condition():
                 self._changed.clear()
                 await self._changed.wait()
 
     async def wait_until_async(self, condition: Callable[[], Awaitable[bool]], wait_s: float = TIMEOUT_S) -> None:
-        """Return once a condition on the API itself holds."""
+        """Poll an async predicate until it is true."""
         async with asyncio.timeout(wait_s):
             while not await condition():
                 await self._wait_for_change(POLL_INTERVAL_S)
 
     async def wait_until_idle(self) -> None:
-        """Return once no cache has changed for longer than anything is held back."""
+        """Wait until the informers have been idle for longer than the pending status delay."""
         while await self._wait_for_change(4 * INTERVALS.pending_s):
             pass
 
@@ -296,7 +294,7 @@ async def _install(client: Client) -> None:
     for name in (SYSTEM, TEAM):
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
     async with asyncio.timeout(TIMEOUT_S):
-        while not await _are_served(client):  # noqa: ASYNC110 - only the API knows
+        while not await _are_served(client):  # noqa: ASYNC110 - polls the API server
             await asyncio.sleep(POLL_INTERVAL_S)
     await client.create(PROVIDERS, provider_manifest())
 
@@ -311,5 +309,5 @@ async def _are_served(client: Client) -> bool:
 
 
 def keys(found: Mapping[tuple[str, str], Any]) -> set[str]:
-    """Owner names of served records."""
+    """Return the owner names of served record sets."""
     return {name for name, _ in found}

@@ -1,4 +1,4 @@
-"""Classes that are written in another served version of the Provider: their parameters are judged by it and converted."""
+"""Tests for ZoneClasses that use a Provider version other than the storage version."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def accepted(world: Harness) -> Condition | None:
 
 
 async def add_version(world: Harness, to_storage: dict[str, Any]) -> None:
-    """Let the Provider serve v1alpha0 too, whose parameters are a list of names."""
+    """Add a served version v1alpha0 whose parameters are a list of server names."""
     (version,) = provider_manifest()["spec"]["versions"]
     names = {"type": "array", "maxItems": 16, "items": {"type": "string", "maxLength": 253}}
     older = {
@@ -47,7 +47,7 @@ async def add_version(world: Harness, to_storage: dict[str, Any]) -> None:
     await world.client.patch_merge(PROVIDERS, spec, name=world.config.binding.provider_name)
 
 
-async def test_parameters_are_converted_by_expression(world: Harness) -> None:
+async def test_parameters_are_converted_by_cel(world: Harness) -> None:
     await add_version(world, {"cel": TO_STORAGE})
     await world.start_servers("ns-a")
     await world.zone_class(**OLDER)
@@ -57,7 +57,7 @@ async def test_parameters_are_converted_by_expression(world: Harness) -> None:
 
 
 @pytest.mark.parametrize(
-    ("parameters", "expression", "words"),
+    ("parameters", "expression", "expected"),
     [
         ({"servers": ["ns1.dns.test"]}, TO_STORAGE, "Two servers at least."),
         ({"servers": "ns1.dns.test"}, TO_STORAGE, "spec.parameters.servers"),
@@ -69,15 +69,15 @@ async def test_parameters_are_converted_by_expression(world: Harness) -> None:
         (SERVERS, "{'parameters': {'nameServers': [{'name': 'Ns.dns.test'}]}}", "nameServers[0].name"),
     ],
 )
-async def test_parameters_that_cannot_be_had_in_the_storage_version_are_invalid(
-    world: Harness, parameters: dict[str, Any], expression: str, words: str
+async def test_unconvertible_parameters_are_invalid(
+    world: Harness, parameters: dict[str, Any], expression: str, expected: str
 ) -> None:
     await add_version(world, {"cel": expression})
     await world.zone_class(**{**OLDER, "parameters": parameters})
     await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
     found = accepted(world)
     assert found is not None
-    assert words in found.message
+    assert expected in found.message
 
 
 async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Path) -> None:
@@ -110,14 +110,14 @@ async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Pat
         await world.wait_until(lambda: world.is_programmed("example", "www"))
 
 
-async def test_a_refusal_of_the_webhook_makes_parameters_invalid(world: Harness, tmp_path: Path) -> None:
+async def test_webhook_rejection_makes_parameters_invalid(world: Harness, tmp_path: Path) -> None:
     (tmp_path / "tls").mkdir()
     async with ConversionServer(CertificateAuthority(), tmp_path / "tls") as webhook:
 
-        async def refuse(request: web.Request) -> web.StreamResponse:
+        async def reject(request: web.Request) -> web.StreamResponse:
             return web.json_response(failure(await uid_of(request), retryable=False, message="too old"))
 
-        webhook.handler = refuse
+        webhook.handler = reject
         await add_version(world, {"webhook": webhook.declaration()})
         await world.zone_class(**OLDER)
         await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))

@@ -1,4 +1,4 @@
-"""What a snapshot holds: free items as they are written, all others as they were last served."""
+"""Tests for selecting the content of a snapshot."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ assert OLD is not None
 
 
 @pytest.mark.parametrize(
-    ("written", "served_before", "frozen", "fate", "address"),
+    ("spec", "served_before", "frozen", "disposition", "address"),
     [
         (item("www", "192.0.2.2"), True, False, Disposition.SERVED, "192.0.2.2"),
         (item("www", "192.0.2.2"), False, False, Disposition.SERVED, "192.0.2.2"),
@@ -40,14 +40,14 @@ assert OLD is not None
         (item("www", deletionRequested=True), True, True, Disposition.DELETING, None),
     ],
 )
-def test_fate_of_one_item(
-    written: dict[str, Any], served_before: bool, frozen: bool, fate: Disposition, address: str | None
+def test_item_state_determines_disposition_and_served_address(
+    spec: dict[str, Any], served_before: bool, frozen: bool, disposition: Disposition, address: str | None
 ) -> None:
     assert OLD is not None
-    content = build_content([build_items(written)], {WWW: OLD} if served_before else {}, frozen)
-    assert content.dispositions == ((fate,),)
-    line = content.entries.get(WWW)
-    body = line.record.a if line is not None else None
+    content = build_content([build_items(spec)], {WWW: OLD} if served_before else {}, frozen)
+    assert content.dispositions == ((disposition,),)
+    entry = content.entries.get(WWW)
+    body = entry.record.a if entry is not None else None
     assert (body.addresses[0] if body is not None else None) == address
 
 
@@ -60,7 +60,7 @@ def alias(target: str, **more: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("written", "fate"),
+    ("spec", "disposition"),
     [
         (alias("new.test"), Disposition.CNAME_AT_NAME_SERVER),
         (alias("old.test"), Disposition.CNAME_AT_NAME_SERVER),
@@ -69,13 +69,13 @@ def alias(target: str, **more: Any) -> dict[str, Any]:
         (item("ns2", type="CNAME", cname={"target": "new.test"}), Disposition.SERVED),
     ],
 )
-def test_alias_does_not_come_where_a_name_server_has_its_addresses(written: dict[str, Any], fate: Disposition) -> None:
-    content = build_content([build_items(written)], {}, False, HOSTS)
-    assert content.dispositions == ((fate,),)
+def test_cname_at_name_server_name_is_not_published(spec: dict[str, Any], disposition: Disposition) -> None:
+    content = build_content([build_items(spec)], {}, False, HOSTS)
+    assert content.dispositions == ((disposition,),)
     assert ALIAS not in content.entries
 
 
-def test_alias_that_was_served_before_a_name_server_came_stays_as_it_was() -> None:
+def test_published_cname_is_kept_when_name_server_takes_its_name() -> None:
     old = single_item(alias("old.test")).entry
     assert old is not None
     items = build_items(alias("new.test"))
@@ -85,7 +85,7 @@ def test_alias_that_was_served_before_a_name_server_came_stays_as_it_was() -> No
     assert content.entries == {ALIAS: old}
 
 
-def test_of_two_items_with_one_identity_the_first_is_served() -> None:
+def test_first_of_duplicate_record_sets_is_served() -> None:
     content = build_content(
         [build_items(item("www", claim="a")), build_items(item("www", "192.0.2.9", claim="b"))], {}, False
     )
@@ -93,18 +93,18 @@ def test_of_two_items_with_one_identity_the_first_is_served() -> None:
     assert content.entries == {WWW: OLD}
 
 
-def test_item_that_leaves_makes_room_for_another_of_its_identity() -> None:
+def test_terminating_record_set_does_not_block_its_replacement() -> None:
     items = build_items(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
     assert build_content([items], {}, False).dispositions == ((Disposition.DELETING, Disposition.SERVED),)
 
 
-def test_record_that_no_item_holds_any_more_leaves_the_snapshot() -> None:
+def test_record_without_zone_unit_item_is_removed() -> None:
     assert OLD is not None
     assert build_content([build_items()], {WWW: OLD}, True).entries == {}
 
 
 @pytest.mark.parametrize(
-    ("written", "frozen", "needed"),
+    ("spec", "frozen", "needed"),
     [
         (item("www"), False, False),
         (item("www"), True, True),
@@ -113,14 +113,14 @@ def test_record_that_no_item_holds_any_more_leaves_the_snapshot() -> None:
         (item("www", allowed=False, deletionRequested=True), False, False),
     ],
 )
-def test_what_was_served_before_matters_only_where_something_is_held(
-    written: dict[str, Any], frozen: bool, needed: bool
+def test_previous_snapshot_is_needed_only_when_updates_are_blocked(
+    spec: dict[str, Any], frozen: bool, needed: bool
 ) -> None:
-    assert needs_base([build_items(written)], frozen) is needed
+    assert needs_base([build_items(spec)], frozen) is needed
 
 
 @pytest.mark.parametrize(
-    ("written", "fault"),
+    ("spec", "message"),
     [
         (item("www", type="MX"), "mx is missing"),
         (item("www", "1.2.3"), "a: Expected 4 octets in '1.2.3'"),
@@ -128,17 +128,17 @@ def test_what_was_served_before_matters_only_where_something_is_held(
         (item(".".join(["w" * 62] * 4)), "octets in wire format"),
         (
             item("www", type="TXT", txt={"values": [f"{n:02}{'x' * 3998}" for n in range(17)]}),
-            "txt: takes 68476 octets in a message, allowed are 65253",
+            "txt: must fit in 65253 octets of a DNS message, got 68476",
         ),
     ],
 )
-def test_item_without_a_wire_form_says_why(written: dict[str, Any], fault: str) -> None:
-    found = single_item(written)
+def test_unencodable_record_set_reports_error(spec: dict[str, Any], message: str) -> None:
+    found = single_item(spec)
     assert found.entry is None
-    assert fault in found.error
+    assert message in found.error
 
 
-def test_only_the_body_of_the_type_is_served_and_ttl_has_a_default() -> None:
-    line = single_item(item("www", ttl=None, txt={"values": ["x"]})).entry
-    assert line is not None
-    assert line.record.dump() == {"name": "www", "type": "A", "ttl": DEFAULT_TTL_S, "a": {"addresses": ["192.0.2.1"]}}
+def test_entry_drops_other_types_and_defaults_ttl() -> None:
+    entry = single_item(item("www", ttl=None, txt={"values": ["x"]})).entry
+    assert entry is not None
+    assert entry.record.dump() == {"name": "www", "type": "A", "ttl": DEFAULT_TTL_S, "a": {"addresses": ["192.0.2.1"]}}

@@ -1,4 +1,4 @@
-"""The Provider object."""
+"""Tests for the hosted Provider manifest."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def schemas() -> Iterator[tuple[str, Mapping[str, Any]]]:
             yield f"{kind}.{name}", payload["openAPIV3Schema"]
 
 
-def test_one_served_storage_version_without_an_identity() -> None:
+def test_provider_has_served_storage_version_and_no_identity() -> None:
     provider = parse_provider(provider_manifest())
     version = storage_version(provider)
     assert provider.meta.name == "hosted.dns.appthrust.io"
@@ -55,10 +55,10 @@ def test_every_property_is_described() -> None:
         if schema.get("items", {}).get("type") == "object":
             yield from undescribed(f"{path}[]", schema["items"])
 
-    assert [fault for name, schema in schemas() for fault in undescribed(name, schema)] == []
+    assert [missing for name, schema in schemas() for missing in undescribed(name, schema)] == []
 
 
-def test_payloads_that_the_provider_has_no_use_for_have_no_fields() -> None:
+def test_unused_payload_schemas_are_empty() -> None:
     found = dict(schemas())
     for name in ("zone.adoption", "recordSet.options", "recordSet.adoption"):
         assert found[name]["properties"] == {}

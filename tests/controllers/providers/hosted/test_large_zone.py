@@ -1,4 +1,4 @@
-"""Zones past one object: pages of the snapshot and parts of the ledger."""
+"""Tests for zones with several snapshot pages or ZoneUnit parts."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
 
 ZONE = ObjectKey(TEAM, "zone")
-WORDS = "word " * 110
+FILLER = "word " * 110
 
 
 def text(number: int, *, generation: int = 1) -> dict[str, Any]:
-    """A TXT record set of about 600 octets."""
-    found = item(f"t{number}", generation=generation, type="TXT", txt={"values": [f"{number}.{generation} {WORDS}"]})
+    """Build a TXT item of about 600 octets."""
+    found = item(f"t{number}", generation=generation, type="TXT", txt={"values": [f"{number}.{generation} {FILLER}"]})
     del found["a"]
     return found
 
@@ -26,7 +26,7 @@ async def published(world: Harness, items: list[dict[str, Any]]) -> None:
     await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_edit_writes_only_the_page_that_it_touches_and_the_old_page_goes(world: Harness) -> None:
+async def test_edit_replaces_only_affected_page(world: Harness) -> None:
     items = [text(number) for number in range(600)]
     await published(world, items)
     before = await world.pages()
@@ -35,10 +35,10 @@ async def test_edit_writes_only_the_page_that_it_touches_and_the_old_page_goes(w
     await world.edit("zone", items)
     await world.wait_until(lambda: world.is_programmed("zone", "t7", generation=2))
 
-    async def is_tidy() -> bool:
+    async def old_pages_deleted() -> bool:
         return len(await world.pages()) == 2
 
-    await world.wait_until_async(is_tidy)
+    await world.wait_until_async(old_pages_deleted)
     after = await world.pages()
     assert len(after & before) == 1
     hosted = await world.hosted("zone")
@@ -50,7 +50,7 @@ async def test_edit_writes_only_the_page_that_it_touches_and_the_old_page_goes(w
     assert served["t7", "TXT"].txt.values[0].startswith("7.2 ")
 
 
-async def test_page_stays_while_a_live_server_may_need_it(world: Harness) -> None:
+async def test_old_page_is_kept_while_a_server_lags(world: Harness) -> None:
     items = [text(number) for number in range(200)]
     await published(world, items)
     before = await world.pages()
@@ -62,13 +62,13 @@ async def test_page_stays_while_a_live_server_may_need_it(world: Harness) -> Non
     world.servers["ns-b"].resume()
     await world.wait_until(lambda: world.is_programmed("zone", "t0", generation=2))
 
-    async def is_tidy() -> bool:
+    async def old_pages_deleted() -> bool:
         return not before & await world.pages()
 
-    await world.wait_until_async(is_tidy)
+    await world.wait_until_async(old_pages_deleted)
 
 
-async def test_page_deleted_by_hand_is_written_again(world: Harness) -> None:
+async def test_deleted_page_is_recreated(world: Harness) -> None:
     await published(world, [text(number) for number in range(200)])
     (page,) = await world.pages()
     serials = list(world.servers["ns-a"].serials)
@@ -93,7 +93,7 @@ async def test_restart_of_a_paged_zone_writes_nothing(world: Harness) -> None:
     assert await world.pages() == pages
 
 
-async def test_zone_that_shrinks_stands_inline_again(world: Harness) -> None:
+async def test_shrunk_zone_is_stored_inline(world: Harness) -> None:
     await published(world, [text(number) for number in range(200)])
     await world.edit("zone", [text(number) for number in range(20)])
 
@@ -105,23 +105,23 @@ async def test_zone_that_shrinks_stands_inline_again(world: Harness) -> None:
     assert len(world.servers["ns-a"].records(ZONE)) == 20
 
 
-async def test_zone_is_published_from_all_parts_and_results_stand_in_the_part_of_the_item(world: Harness) -> None:
+async def test_multi_part_zone_is_published_with_status_per_part(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [item("www")], parts=(1,))
     await world.wait_until_idle()
-    assert await world.hosted("zone") is None, "part 1 is not there, so the content is not known"
+    assert await world.hosted("zone") is None, "publication must wait for part 1"
 
     await world.unit("zone", [item("mail")], part=1)
     await world.wait_until(lambda: world.is_programmed("zone", "www") and world.is_programmed("zone.part-1", "mail"))
     assert keys(world.servers["ns-a"].records(ZONE)) == {"www", "mail"}
-    further = world.cached_unit("zone.part-1")
-    assert further is not None
-    assert further.status.zone is None
+    second_part = world.cached_unit("zone.part-1")
+    assert second_part is not None
+    assert second_part.status.zone is None
     assert world.entry("zone", "mail") is None
 
 
-async def test_part_that_has_become_empty_is_let_go(world: Harness) -> None:
+async def test_empty_part_is_finalized(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [item("www")], parts=(1,))
@@ -136,7 +136,7 @@ async def test_part_that_has_become_empty_is_let_go(world: Harness) -> None:
     assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
 
 
-async def test_deleting_a_zone_of_several_parts_releases_each(world: Harness) -> None:
+async def test_zone_deletion_finalizes_all_parts(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [text(number) for number in range(200)], parts=(1,))

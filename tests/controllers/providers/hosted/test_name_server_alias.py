@@ -1,4 +1,4 @@
-"""An alias at the name of a name server is the fault of one record set; the zone goes on without it."""
+"""Tests for a CNAME that conflicts with an in-zone name server."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def alias(generation: int = 1) -> dict[str, Any]:
     return item("ns1", claim="alias", type="CNAME", cname=body, a=None, generation=generation)
 
 
-async def test_new_alias_is_left_out_and_other_edits_are_served(world: Harness) -> None:
+async def test_conflicting_cname_is_rejected_without_blocking_zone(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class(parameters=INSIDE)
     await world.unit("zone", [item("www"), alias()])
@@ -30,7 +30,7 @@ async def test_new_alias_is_left_out_and_other_edits_are_served(world: Harness) 
     assert world.has_reason(world.zone_condition("zone"), "True", "Programmed")
 
 
-async def test_alias_that_the_class_comes_upon_stays_served_and_the_address_waits_for_it(world: Harness) -> None:
+async def test_existing_cname_defers_name_server_addresses(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [item("www"), alias()])

@@ -1,4 +1,4 @@
-"""The patterns in the Provider's schema: admission refuses plain nonsense by its field, and never what the rules accept."""
+"""Tests that the parameter schema's patterns agree with the controller's validation."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from zonemodel.field import Field
 SERVERS = [{"name": "ns1.dns.test"}]
 
 
-def refused(parameters: dict[str, Any]) -> set[str]:
-    """The fields that the schema refuses."""
+def rejected_fields(parameters: dict[str, Any]) -> set[str]:
+    """Return the paths of the fields that the schema rejects."""
     manifest = provider_manifest()
     version = manifest["spec"]["versions"][0]["name"]
     found = ContractCache().resolve(
@@ -30,8 +30,8 @@ def refused(parameters: dict[str, Any]) -> set[str]:
     )
     assert isinstance(found, Contract), found
     spec = Field("", {"spec": {"parameters": parameters}}).child("spec")
-    faults = found.validate_payload(ClaimKind.ZONE_CLASS, "parameters", spec, required=True)
-    return {fault.field.removeprefix("spec.parameters.") for fault in faults}
+    errors = found.validate_payload(ClaimKind.ZONE_CLASS, "parameters", spec, required=True)
+    return {error.field.removeprefix("spec.parameters.") for error in errors}
 
 
 WRONG: list[tuple[dict[str, Any], set[str]]] = [
@@ -52,8 +52,8 @@ WRONG: list[tuple[dict[str, Any], set[str]]] = [
 
 
 @pytest.mark.parametrize(("parameters", "fields"), WRONG)
-def test_nonsense_is_refused_by_its_field(parameters: dict[str, Any], fields: set[str]) -> None:
-    assert refused(parameters) == fields
+def test_schema_rejects_malformed_fields(parameters: dict[str, Any], fields: set[str]) -> None:
+    assert rejected_fields(parameters) == fields
     assert not isinstance(parse_parameters(parameters), Parameters)
 
 
@@ -79,11 +79,11 @@ def targets() -> st.SearchStrategy[str]:
     allow=networks(),
     notify=targets(),
 )
-def test_what_the_rules_accept_is_never_refused(name: str, address: str, allow: str, notify: str) -> None:
+def test_schema_accepts_everything_controller_accepts(name: str, address: str, allow: str, notify: str) -> None:
     parameters = {
         "nameServers": [{"name": name, "addresses": [address]}],
         "soa": {"mname": name, "rname": f"_x.{name}"},
         "transfer": {"allow": [allow], "notify": [notify]},
     }
     if isinstance(parse_parameters(parameters), Parameters):
-        assert refused(parameters) == set()
+        assert rejected_fields(parameters) == set()

@@ -1,4 +1,4 @@
-"""ZoneClass parameters: what they mean, and every fault of a wrong payload by its path."""
+"""Tests for hosted ZoneClass parameters."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from zonemodel.name import Fqdn
 SERVERS = [{"name": "ns1.dns.test"}]
 
 
-def faults_of(payload: dict[str, Any] | None) -> list[str]:
+def errors_of(payload: dict[str, Any] | None) -> list[str]:
     found = parse_parameters(payload)
     assert isinstance(found, tuple)
-    return [str(fault) for fault in found]
+    return [str(error) for error in found]
 
 
 def parsed(payload: dict[str, Any]) -> Parameters:
@@ -29,11 +29,11 @@ def parsed(payload: dict[str, Any]) -> Parameters:
     return found
 
 
-def test_defaults_make_a_whole_head() -> None:
-    head = build_header(
+def test_zone_header_uses_defaults() -> None:
+    header = build_header(
         parsed({"nameServers": [{"name": "ns1.dns.test"}, {"name": "ns2.dns.test"}]}), Fqdn("example.test")
     )
-    assert head.soa.dump() == {
+    assert header.soa.dump() == {
         "mname": "ns1.dns.test",
         "rname": "hostmaster.example.test",
         "refresh": 7200,
@@ -42,18 +42,18 @@ def test_defaults_make_a_whole_head() -> None:
         "minimum": 300,
         "ttl": 3600,
     }
-    assert [server.name for server in head.name_servers] == ["ns1.dns.test", "ns2.dns.test"]
-    assert head.transfer.dump() == {"allow": [], "notify": []}
+    assert [server.name for server in header.name_servers] == ["ns1.dns.test", "ns2.dns.test"]
+    assert header.transfer.dump() == {"allow": [], "notify": []}
 
 
 @pytest.mark.parametrize(
     "payload", [{"negativeTTL": 30}, {"soa": {"minimum": 30}}, {"negativeTTL": 30, "soa": {"minimum": 30}}]
 )
-def test_negative_ttl_is_the_minimum_of_the_soa(payload: dict[str, Any]) -> None:
+def test_negative_ttl_sets_soa_minimum(payload: dict[str, Any]) -> None:
     assert build_header(parsed({"nameServers": SERVERS, **payload}), Fqdn("example.test")).soa.minimum == 30
 
 
-def test_null_counts_as_left_out() -> None:
+def test_null_is_treated_as_unset() -> None:
     assert parsed({"nameServers": [{"name": "ns1.dns.test", "addresses": None}], "soa": None, "minReadyServers": None})
 
 
@@ -65,7 +65,7 @@ def test_every_kind_of_transfer_entry_is_accepted() -> None:
     assert parsed({"nameServers": SERVERS, "transfer": transfer}).transfer.dump() == transfer
 
 
-def test_name_servers_inside_the_zone_need_addresses_and_others_do_not() -> None:
+def test_only_in_zone_name_servers_need_addresses() -> None:
     names = ["ns.example.test", "ns.other.test", "example.test", "nsexample.test"]
     parameters = parsed({"nameServers": [{"name": name} for name in names]})
     assert list(servers_without_addresses(parameters, Fqdn("example.test"))) == [
@@ -76,7 +76,7 @@ def test_name_servers_inside_the_zone_need_addresses_and_others_do_not() -> None
 
 @pytest.mark.parametrize("payload", [None, {}])
 def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
-    assert faults_of(payload) == [
+    assert errors_of(payload) == [
         "spec.parameters.nameServers: found nothing, expected a value, since the field is required"
     ]
 
@@ -139,22 +139,22 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         ),
     ],
 )
-def test_fault_names_path_found_and_allowed(payload: dict[str, Any], expected: str) -> None:
-    assert faults_of(payload) == [f"spec.parameters.{expected}"]
+def test_error_includes_path_value_and_expectation(payload: dict[str, Any], expected: str) -> None:
+    assert errors_of(payload) == [f"spec.parameters.{expected}"]
 
 
-def test_mail_address_is_told_how_it_is_written_in_a_soa() -> None:
-    (fault,) = faults_of({"nameServers": SERVERS, "soa": {"rname": "admin@example.test"}})
-    assert "with a dot where a mail address has the @" in fault
+def test_email_address_in_rname_gets_format_hint() -> None:
+    (error,) = errors_of({"nameServers": SERVERS, "soa": {"rname": "admin@example.test"}})
+    assert "with a dot where a mail address has the @" in error
 
 
-def test_all_faults_are_told_at_once() -> None:
+def test_all_errors_are_reported_together() -> None:
     payload = {
         "nameServers": [{"name": "ns1.dns.test", "addresses": ["x", "y"]}, {"name": "-"}],
         "soa": {"mname": "A."},
         "transfer": {"allow": ["key:"], "notify": ["192.0.2.1:0"]},
     }
-    paths = [fault.split(":")[0].removeprefix("spec.parameters.") for fault in faults_of(payload)]
+    paths = [error.split(":")[0].removeprefix("spec.parameters.") for error in errors_of(payload)]
     assert paths == [
         "nameServers[0].addresses[0]",
         "nameServers[0].addresses[1]",

@@ -1,4 +1,4 @@
-"""Whose zone it is, whether it can be served, and who has a domain that several claim."""
+"""Tests for deciding whether to publish a zone, including domain conflicts."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ def provider() -> Provider:
 
 
 def view(**changes: Any) -> HostedView:
-    """A zone that can be served, but for the changes."""
-    plain = HostedView(
+    """Build the view of a publishable zone with optional overrides."""
+    base = HostedView(
         key=KEY,
         parts=(unit(),),
         zone_class=zone_class(),
@@ -42,7 +42,7 @@ def view(**changes: Any) -> HostedView:
         live=(),
         conflicting_zones=(),
     )
-    return replace(plain, **changes)
+    return replace(base, **changes)
 
 
 def deleting(part: int = 0, **more: Any) -> Any:
@@ -60,7 +60,7 @@ def decide(found: HostedView) -> PublishDecision:
 
 
 @pytest.mark.parametrize(
-    ("changes", "course"),
+    ("changes", "action"),
     [
         ({}, PublishAction.SERVE),
         ({"parts": ()}, PublishAction.IGNORE),
@@ -90,8 +90,8 @@ def decide(found: HostedView) -> PublishDecision:
         ({"parts": (unit(), unit(part=1))}, PublishAction.SERVE),
     ],
 )
-def test_course(changes: dict[str, Any], course: PublishAction) -> None:
-    assert decide(view(**changes)).action is course
+def test_zone_state_determines_publish_action(changes: dict[str, Any], action: PublishAction) -> None:
+    assert decide(view(**changes)).action is action
 
 
 @pytest.mark.parametrize(
@@ -127,7 +127,7 @@ def test_course(changes: dict[str, Any], course: PublishAction) -> None:
         ),
     ],
 )
-def test_what_the_zone_is_told(
+def test_decision_sets_zone_conditions(
     changes: dict[str, Any], accepted: tuple[str, str], programmed: tuple[str, str] | None
 ) -> None:
     decision = decide(view(**changes))
@@ -136,11 +136,11 @@ def test_what_the_zone_is_told(
     assert ((found.status, found.reason) if found is not None else None) == programmed
 
 
-def test_frozen_zone_keeps_the_head_that_is_published() -> None:
+def test_frozen_zone_keeps_published_header() -> None:
     published = manifest(soa=SOA_VALUES, nameServers=[{"name": "old.dns.test"}])
-    head = decide(view(zone_class=None, manifest=published)).header
-    assert head is not None
-    assert [server.name for server in head.name_servers] == ["old.dns.test"]
+    header = decide(view(zone_class=None, manifest=published)).header
+    assert header is not None
+    assert [server.name for server in header.name_servers] == ["old.dns.test"]
     assert decide(view(zone_class=None)).header is None
 
 
@@ -148,7 +148,7 @@ EARLIER, SAME, LATER = "2026-10-31T00:00:00Z", "2026-11-01T00:00:00Z", "2026-11-
 
 
 @pytest.mark.parametrize(
-    ("created", "name", "rival", "own_published", "yields"),
+    ("created", "name", "competitor", "own_published", "loses"),
     [
         (EARLIER, "older", {}, False, True),
         (LATER, "younger", {}, False, False),
@@ -162,23 +162,27 @@ EARLIER, SAME, LATER = "2026-10-31T00:00:00Z", "2026-11-01T00:00:00Z", "2026-11-
         (EARLIER, "older", {"zone_class": zone_class(**OTHER), "published": True}, False, False),
     ],
 )
-def test_oldest_ledger_that_is_or_can_be_published_has_the_domain(
-    created: str, name: str, rival: dict[str, Any], own_published: bool, yields: bool
+def test_oldest_publishable_zone_wins_domain(
+    created: str, name: str, competitor: dict[str, Any], own_published: bool, loses: bool
 ) -> None:
-    other = ConflictingZone(unit(name=name, creationTimestamp=created), rival.get("zone_class", zone_class()), False)
-    other = replace(other, published=rival.get("published", False))
+    other = ConflictingZone(
+        unit(name=name, creationTimestamp=created), competitor.get("zone_class", zone_class()), False
+    )
+    other = replace(other, published=competitor.get("published", False))
     decision = decide(view(conflicting_zones=(other,), manifest=manifest() if own_published else None))
-    assert (decision.action is PublishAction.CONFLICT) is yields
-    if yields:
+    assert (decision.action is PublishAction.CONFLICT) is loses
+    if loses:
         assert decision.programmed is not None
         assert f"team/{name}" in decision.programmed.message
 
 
-def test_deleting_rival_has_the_domain_as_long_as_it_is_published() -> None:
-    leaving = unit(name="older", creationTimestamp=EARLIER, deletionTimestamp=LATER)
+def test_terminating_zone_keeps_domain_until_unpublished() -> None:
+    terminating = unit(name="older", creationTimestamp=EARLIER, deletionTimestamp=LATER)
     assert (
-        decide(view(conflicting_zones=(ConflictingZone(leaving, zone_class(), True),))).action is PublishAction.CONFLICT
+        decide(view(conflicting_zones=(ConflictingZone(terminating, zone_class(), True),))).action
+        is PublishAction.CONFLICT
     )
     assert (
-        decide(view(conflicting_zones=(ConflictingZone(leaving, zone_class(), False),))).action is PublishAction.SERVE
+        decide(view(conflicting_zones=(ConflictingZone(terminating, zone_class(), False),))).action
+        is PublishAction.SERVE
     )

@@ -1,4 +1,4 @@
-"""Whether a snapshot gives an address for a name: records, aliases, wildcards, and the class's own name servers."""
+"""Tests for looking up an address in a published snapshot."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ def record(name: str, kind: str, ttl: int, **body: Any) -> HostedRecordSet:
 
 
 def zone(*records: HostedRecordSet) -> PublishedZone:
-    lines = {RecordKey(each.name, each.type): SnapshotEntry.from_record(each) for each in records}
+    entries = {RecordKey(each.name, each.type): SnapshotEntry.from_record(each) for each in records}
     servers = (NameServer(name="ns1.example.com", addresses=("192.0.2.53",)), NameServer(name="ns.example.net"))
-    return PublishedZone.build(Fqdn("example.com"), lines, servers)
+    return PublishedZone.build(Fqdn("example.com"), entries, servers)
 
 
 EXAMPLE = zone(
@@ -54,27 +54,27 @@ EXAMPLE = zone(
         ("*.tree", 300),
     ],
 )
-def test_a_name_gives_the_address_with_the_largest_ttl_on_the_way(name: str, ttl_s: int) -> None:
+def test_lookup_returns_largest_ttl_in_chain(name: str, ttl_s: int) -> None:
     assert EXAMPLE.address_ttl(name, RecordType.A, ADDRESS) == ttl_s
 
 
 @pytest.mark.parametrize(
     "name", ["nothing", "out", "loop", "own.app", "below.app", "x.below.app", "v6", "ns1", "*", "tree"]
 )
-def test_a_name_that_leads_elsewhere_does_not_give_it(name: str) -> None:
+def test_lookup_returns_none_when_name_does_not_resolve_to_address(name: str) -> None:
     assert EXAMPLE.address_ttl(name, RecordType.A, ADDRESS) is None
 
 
-def test_addresses_are_compared_as_addresses_and_by_family() -> None:
+def test_lookup_normalizes_addresses_and_respects_family() -> None:
     assert EXAMPLE.address_ttl("v6", RecordType.AAAA, "2001:db8::1") == 300
     assert EXAMPLE.address_ttl("www", RecordType.AAAA, ADDRESS) is None
 
 
-def test_the_classes_own_servers_give_their_addresses() -> None:
+def test_lookup_finds_name_server_addresses() -> None:
     assert EXAMPLE.address_ttl("ns1", RecordType.A, "192.0.2.53") == 0
 
 
-def test_a_wildcard_at_the_apex_reaches_every_name_that_nothing_else_has() -> None:
+def test_apex_wildcard_matches_only_nonexistent_names() -> None:
     found = zone(record("*", "A", 30, addresses=[ADDRESS]), record("a.b", "TXT", 30, values=["x"]))
     assert found.address_ttl("any.name", RecordType.A, ADDRESS) == 30
     assert found.address_ttl("b", RecordType.A, ADDRESS) is None

@@ -1,4 +1,4 @@
-"""Serials go forward for a domain, whichever zone publishes it."""
+"""Tests for SOA serial allocation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Clock:
         return START + timedelta(seconds=self.passed_s)
 
 
-def test_a_serial_is_the_time_or_one_more() -> None:
+def test_serial_is_unix_time_or_previous_plus_one() -> None:
     clock = Clock()
     serials = SerialAllocator(clock)
     assert serials.next("a.test", None) == START_S
@@ -27,26 +27,26 @@ def test_a_serial_is_the_time_or_one_more() -> None:
     assert serials.next("a.test", START_S + 1) == START_S + 60
 
 
-def test_another_zone_goes_on_where_the_domain_was() -> None:
+def test_serial_keeps_increasing_when_domain_changes_zone() -> None:
     serials = SerialAllocator(Clock())
     first = serials.next("a.test", None)
     ahead = serials.next("a.test", serials.next("a.test", first))
     assert serials.next("a.test", None) == ahead + 1
 
 
-def test_domains_do_not_push_one_another() -> None:
+def test_serials_are_independent_per_domain() -> None:
     serials = SerialAllocator(Clock())
     assert serials.next("a.test", START_S + 1000) == START_S + 1001
     assert serials.next("b.test", None) == START_S
 
 
-def test_a_zone_that_is_ahead_of_the_domain_keeps_its_lead() -> None:
+def test_serial_exceeds_zones_previous_serial() -> None:
     serials = SerialAllocator(Clock())
     serials.next("a.test", None)
     assert serials.next("a.test", START_S + 50) == START_S + 51
 
 
-def test_what_the_clock_has_passed_is_not_kept() -> None:
+def test_serials_behind_clock_are_pruned() -> None:
     clock = Clock()
     serials = SerialAllocator(clock)
     for number in range(1000):

@@ -1,4 +1,4 @@
-"""Live name servers and where they listen, from EndpointSlices."""
+"""Tests for discovering name servers from EndpointSlices."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def endpoint(name: str, *addresses: str, ready: bool | None = True) -> dict[str,
     return {"addresses": list(addresses), "conditions": {"ready": ready}, "targetRef": {"kind": "Pod", "name": name}}
 
 
-def test_a_server_has_the_addresses_of_all_its_slices() -> None:
+def test_server_addresses_are_merged_across_slices() -> None:
     slices = [slice_of(endpoint("b", "192.0.2.2"), endpoint("a", "192.0.2.1")), slice_of(endpoint("a", "2001:db8::1"))]
     assert live_servers(slices) == ("a", "b")
     assert live_endpoints(slices) == (
@@ -32,7 +32,7 @@ def test_a_server_has_the_addresses_of_all_its_slices() -> None:
     )
 
 
-def test_a_server_that_is_not_ready_is_not_live() -> None:
+def test_unready_server_is_not_live() -> None:
     found = [slice_of(endpoint("a", "192.0.2.1", ready=False), endpoint("b", "192.0.2.2", ready=None))]
     assert [each.name for each in live_endpoints(found)] == ["b"]
 
@@ -48,6 +48,6 @@ def test_a_server_that_is_not_ready_is_not_live() -> None:
         ([UDP, {"name": "dns-2", "port": 54, "protocol": "UDP"}], None),
     ],
 )
-def test_the_port_is_that_for_dns_over_udp(ports: list[dict[str, Any]], port: int | None) -> None:
+def test_udp_dns_port_is_selected(ports: list[dict[str, Any]], port: int | None) -> None:
     (server,) = live_endpoints([slice_of(endpoint("a", "192.0.2.1"), ports=ports)])
     assert server.addresses == ((Address("192.0.2.1", port),) if port is not None else ())

@@ -1,4 +1,4 @@
-"""Two managers at once do no harm, and a burst of edits ends with what was last asked for."""
+"""Tests for concurrent managers and bursts of edits."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.controllers.providers.hosted.harness import TEAM, Harness, item
 ZONE = ObjectKey(TEAM, "zone")
 
 
-async def test_two_managers_agree(world: Harness) -> None:
+async def test_concurrent_managers_converge(world: Harness) -> None:
     await world.start_servers("ns-a", "ns-b")
     await world.start_manager("second")
     await world.zone_class()
@@ -25,17 +25,17 @@ async def test_two_managers_agree(world: Harness) -> None:
     assert world.servers["ns-a"].records(ZONE)["www", "A"].a.addresses == ("192.0.2.11",)
 
 
-async def test_one_serial_never_stands_for_two_contents(world: Harness) -> None:
+async def test_serial_is_never_reused_for_different_content(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [item("www")])
     seen: set[tuple[int | None, str | None]] = set()
 
-    def note(change: Change[HostedObject]) -> None:
+    def on_change(change: Change[HostedObject]) -> None:
         if isinstance(change.new, ManifestObject):
             seen.add((change.new.spec.serial, change.new.spec.digest))
 
-    world.own.hosted_zones.subscribe(note)
+    world.own.hosted_zones.subscribe(on_change)
     for number in range(2, 22):
         await world.edit("zone", [item("www", f"192.0.2.{number}", generation=number)])
     await world.wait_until(lambda: world.is_programmed("zone", "www", generation=21))

@@ -1,4 +1,4 @@
-"""Withdrawals from hosted zones: what the snapshot gives, who is behind with it, and what each live server answers."""
+"""Tests for verifying withdrawals in hosted zones."""
 
 from __future__ import annotations
 
@@ -40,16 +40,16 @@ from zonemodel.records import RecordType
 
 ITEM = WITHDRAWAL | {"allowed": True}
 SERVERS = (Server("pod-a", (Address("192.0.2.10"),)), Server("pod-b", (Address("192.0.2.11"),)))
-NOTHING = Answer(AnswerKind.NO_NAME, "NXDOMAIN")
-GIVEN = Answer(AnswerKind.DATA, "NOERROR", frozenset({ADDRESS}), 60)
+NXDOMAIN = Answer(AnswerKind.NO_NAME, "NXDOMAIN")
+SERVED = Answer(AnswerKind.DATA, "NOERROR", frozenset({ADDRESS}), 60)
 
 
 class FakeScheduler(ProbeScheduler):
-    """Hands out the round that the test has made, for whatever plan it is asked."""
+    """A scheduler that returns probe rounds built from `answers`."""
 
     def __init__(self) -> None:
         async def never(plan: ProbePlan) -> ProbeRound:
-            raise AssertionError("the test makes the rounds")
+            raise AssertionError("unexpected real probe")
 
         probe: Callable[[ProbePlan], Awaitable[ProbeRound]] = never
         super().__init__("test", probe, lambda _: None, lambda: 0.0)
@@ -57,14 +57,14 @@ class FakeScheduler(ProbeScheduler):
         self.answers: tuple[Answer, Answer] | None = None
         self.now = datetime(2026, 11, 30, 12, tzinfo=UTC)
         self.elapsed_s = 0.0
-        self.made_for: ProbePlan | None = None
+        self.probed_plan: ProbePlan | None = None
 
     def request(self, zone: ObjectKey, plan: ProbePlan) -> ProbeResult | None:
         self.plans.append(plan)
         if self.answers is None:
             return None
         soa = Question(DOMAIN, dns.rdatatype.SOA)
-        said = {
+        responses = {
             server.addresses[0]: {
                 Question(f"www.{DOMAIN}", RecordType.A.code): answer,
                 soa: Answer(AnswerKind.DATA, "NOERROR", frozenset({"ns. h. 5 0 0 0 0"})),
@@ -74,7 +74,7 @@ class FakeScheduler(ProbeScheduler):
         found = ProbeRound(
             DOMAIN,
             plan.servers,
-            said,
+            responses,
             self.now,
             self.now,
             "x",
@@ -82,11 +82,11 @@ class FakeScheduler(ProbeScheduler):
             ended_s=self.elapsed_s,
             clock="this process",
         )
-        return ProbeResult(self.made_for or plan, found)
+        return ProbeResult(self.probed_plan or plan, found)
 
 
-class Story:
-    """One zone under observation."""
+class Scenario:
+    """A zone with one withdrawal and two name servers."""
 
     def __init__(self) -> None:
         self.scheduler = FakeScheduler()
@@ -107,16 +107,16 @@ class Story:
         )
 
     def publish(self, *records: HostedRecordSet) -> None:
-        lines = {RecordKey(each.name, each.type): SnapshotEntry.from_record(each) for each in records}
-        self.history = replace(self.history, entries=lines)
+        entries = {RecordKey(each.name, each.type): SnapshotEntry.from_record(each) for each in records}
+        self.history = replace(self.history, entries=entries)
 
-    def look(self, *answers: Answer, after_s: float = 0.0) -> tuple[str, str]:
-        """Return Withdrawn after a look with these answers of both servers."""
+    def observe(self, *answers: Answer, after_s: float = 0.0) -> tuple[str, str]:
+        """Observe the two servers' answers and return the Withdrawn status and reason."""
         self.scheduler.now += timedelta(seconds=after_s)
         self.scheduler.elapsed_s += after_s
         self.scheduler.answers = (answers[0], answers[1]) if answers else None
-        level = RolloutStatus(len(SERVERS), 1, 0, self.behind, ())
-        published = PublishedState(header(), self.history, level)
+        rollout = RolloutStatus(len(SERVERS), 1, 0, self.behind, ())
+        published = PublishedState(header(), self.history, rollout)
         main = self.view.main
         assert main is not None
         self.results = self.watch.observe(self.view, main, published, self.results, self.scheduler.now)
@@ -134,111 +134,113 @@ def www(*addresses: str, ttl: int = 300) -> HostedRecordSet:
     return HostedRecordSet.model_validate({"name": "www", "type": "A", "ttl": ttl, "a": {"addresses": list(addresses)}})
 
 
-def test_a_snapshot_without_the_address_and_clean_servers_prove_it_after_a_while() -> None:
-    story = Story()
-    assert story.look() == ("Unknown", "Reconciling")
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "Reconciling")
-    assert story.look(NOTHING, NOTHING, after_s=60) == ("True", "Verified")
-    assert [each["server"] for each in story.evidence()["servers"]] == ["pod-a", "pod-b"]
-    assert story.evidence()["serial"] == 5
+def test_withdrawal_is_verified_after_minimum_wait() -> None:
+    scenario = Scenario()
+    assert scenario.observe() == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=60) == ("True", "Verified")
+    assert [each["server"] for each in scenario.evidence()["servers"]] == ["pod-a", "pod-b"]
+    assert scenario.evidence()["serial"] == 5
 
 
-def test_a_snapshot_that_gives_the_address_counts_whatever_servers_answer() -> None:
-    story = Story()
-    story.publish(www("192.0.2.7", ADDRESS, ttl=900))
-    assert story.look(NOTHING, NOTHING) == ("False", "StillPublished")
-    story.publish(www("192.0.2.7"))
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "Reconciling")
-    assert story.look(NOTHING, NOTHING, after_s=899) == ("Unknown", "Reconciling")
-    assert story.look(NOTHING, NOTHING, after_s=1) == ("True", "Verified")
+def test_address_in_snapshot_overrides_clean_answers() -> None:
+    scenario = Scenario()
+    scenario.publish(www("192.0.2.7", ADDRESS, ttl=900))
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("False", "StillPublished")
+    scenario.publish(www("192.0.2.7"))
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=899) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=1) == ("True", "Verified")
 
 
-def test_a_server_that_is_behind_with_the_snapshot_has_not_answered() -> None:
-    story = Story()
-    story.behind = ("pod-b",)
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "DNSProbeFailed")
-    assert story.evidence()["servers"][0] == {
+def test_lagging_server_counts_as_unanswered() -> None:
+    scenario = Scenario()
+    scenario.behind = ("pod-b",)
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "DNSProbeFailed")
+    assert scenario.evidence()["servers"][0] == {
         "server": "pod-b",
         "rcode": "BEHIND",
         "observedTime": "2026-11-30T12:00:00Z",
     }
-    story.behind = ()
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "Reconciling")
+    scenario.behind = ()
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
 
 
-def test_a_server_that_gives_it_or_says_nothing_counts_whatever_the_snapshot_has() -> None:
-    story = Story()
-    assert story.look(NOTHING, GIVEN) == ("False", "StillPublished")
-    assert story.look(NOTHING, TIMED_OUT) == ("Unknown", "DNSProbeFailed")
+def test_served_address_or_timeout_overrides_clean_snapshot() -> None:
+    scenario = Scenario()
+    assert scenario.observe(NXDOMAIN, SERVED) == ("False", "StillPublished")
+    assert scenario.observe(NXDOMAIN, TIMED_OUT) == ("Unknown", "DNSProbeFailed")
 
 
-def test_without_live_servers_or_a_known_snapshot_nothing_is_proven() -> None:
-    story = Story()
-    story.history = SnapshotHistory(digest="sha256:new", entries=None)
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "DNSProbeFailed")
-    story.view = replace(story.view, endpoints=())
-    story.history = SnapshotHistory(digest="sha256:new", entries={})
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "Reconciling")
+def test_verification_requires_live_servers_and_known_snapshot() -> None:
+    scenario = Scenario()
+    scenario.history = SnapshotHistory(digest="sha256:new", entries=None)
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "DNSProbeFailed")
+    scenario.view = replace(scenario.view, endpoints=())
+    scenario.history = SnapshotHistory(digest="sha256:new", entries={})
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
 
 
-def test_a_round_over_another_domain_or_other_servers_proves_nothing() -> None:
-    story = Story()
-    story.look(NOTHING, NOTHING)
-    (plan,) = story.scheduler.plans
+def test_probe_of_different_domain_or_servers_is_ignored() -> None:
+    scenario = Scenario()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    (plan,) = scenario.scheduler.plans
     for other in (
         replace(plan, domain=Fqdn("former.test")),
         replace(plan, servers=SERVERS[:1]),
         replace(plan, stamp=None),
     ):
-        story.scheduler.made_for = other
-        assert story.look(NOTHING, NOTHING, after_s=3600) == ("Unknown", "Reconciling")
-    story.scheduler.made_for = replace(plan, timeout_s=1.0)
-    assert story.look(NOTHING, NOTHING, after_s=3600) == ("True", "Verified")
+        scenario.scheduler.probed_plan = other
+        assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=3600) == ("Unknown", "Reconciling")
+    scenario.scheduler.probed_plan = replace(plan, timeout_s=1.0)
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=3600) == ("True", "Verified")
 
 
-def test_servers_are_asked_anew_when_all_of_them_have_got_free_of_the_address_and_not_for_every_edit() -> None:
-    story = Story()
-    story.publish(www(ADDRESS))
-    story.look(GIVEN, GIVEN)
-    story.publish()
-    story.behind = ("pod-a",)
-    story.look(GIVEN, GIVEN)
-    given, behind = story.scheduler.plans
+def test_new_probe_is_triggered_only_when_removal_has_rolled_out() -> None:
+    scenario = Scenario()
+    scenario.publish(www(ADDRESS))
+    scenario.observe(SERVED, SERVED)
+    scenario.publish()
+    scenario.behind = ("pod-a",)
+    scenario.observe(SERVED, SERVED)
+    given, behind = scenario.scheduler.plans
     assert given == behind
-    story.behind = ()
-    story.look(GIVEN, GIVEN)
-    assert story.scheduler.plans[-1] != given
-    story.behind = ("pod-b",)
-    story.look(NOTHING, NOTHING)
-    assert story.scheduler.plans[-1] == story.scheduler.plans[-2]
+    scenario.behind = ()
+    scenario.observe(SERVED, SERVED)
+    assert scenario.scheduler.plans[-1] != given
+    scenario.behind = ("pod-b",)
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    assert scenario.scheduler.plans[-1] == scenario.scheduler.plans[-2]
 
 
 @pytest.mark.parametrize("published", [False, True])
-def test_half_a_proof_outlives_a_leadership_unless_somebody_has_published_meanwhile(published: bool) -> None:
-    """What the snapshots of another leader gave nobody knows, and resolvers may remember it."""
-    story = Story()
-    story.look(NOTHING, NOTHING)
-    story.history = replace(story.history, serial=6)
-    assert story.look(NOTHING, NOTHING, after_s=30) == ("Unknown", "Reconciling"), "an edit of our own is known"
-    story.watch = WithdrawalObserver(story.scheduler)
+def test_progress_survives_leader_change_unless_zone_was_republished(published: bool) -> None:
+    """Guard against another leader having briefly published the address, which resolvers may have cached."""
+    scenario = Scenario()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    scenario.history = replace(scenario.history, serial=6)
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=30) == ("Unknown", "Reconciling"), (
+        "the same leader's edit keeps the progress"
+    )
+    scenario.watch = WithdrawalObserver(scenario.scheduler)
     if published:
-        story.history = replace(story.history, serial=8)
-    assert story.look(after_s=10) == ("Unknown", "Reconciling")
-    assert story.look(NOTHING, NOTHING, after_s=20) == (
+        scenario.history = replace(scenario.history, serial=8)
+    assert scenario.observe(after_s=10) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=20) == (
         ("Unknown", "Reconciling") if published else ("True", "Verified")
     )
-    assert story.look(NOTHING, NOTHING, after_s=59)[0] == ("Unknown" if published else "True")
-    assert story.look(NOTHING, NOTHING, after_s=1) == ("True", "Verified")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=59)[0] == ("Unknown" if published else "True")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=1) == ("True", "Verified")
 
 
-def test_without_withdrawals_nobody_is_asked() -> None:
-    story = Story()
-    story.view = replace(story.view, parts=(unit(spec={"withdrawals": [{**ITEM, "allowed": False}]}),))
-    assert story.look(NOTHING, NOTHING) == ("Unknown", "Reconciling")
-    assert story.scheduler.plans == []
+def test_disallowed_withdrawal_is_not_probed() -> None:
+    scenario = Scenario()
+    scenario.view = replace(scenario.view, parts=(unit(spec={"withdrawals": [{**ITEM, "allowed": False}]}),))
+    assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
+    assert scenario.scheduler.plans == []
 
 
-def surroundings(client: Client) -> ProviderContext:
+def provider_context(client: Client) -> ProviderContext:
     informers = SharedInformers(
         Informer(client, PROVIDERS, parse_provider),
         Informer(client, ZONE_CLASSES, parse_zone_class),
@@ -247,12 +249,12 @@ def surroundings(client: Client) -> ProviderContext:
     return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
-async def test_the_clock_of_proofs_outlives_a_leadership_and_not_a_process(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_probe_clock_is_shared_across_terms_but_not_managers(monkeypatch: pytest.MonkeyPatch) -> None:
     plan, clocks = ProbePlan(DOMAIN, servers=(Server("pod", ()),)), list[str]()
     probers: list[Prober] = []
     monkeypatch.setattr("controllers.providers.hosted.registration.lead", lambda *args: probers.append(args[2]))
     async with Client(ClientConfig("http://127.0.0.1:9"), field_manager="test") as client:
-        attached, other = (enable_hosted(HostedConfig("dns")).attach(surroundings(client)) for _ in range(2))
+        attached, other = (enable_hosted(HostedConfig("dns")).attach(provider_context(client)) for _ in range(2))
         for each in (attached, attached, other):
             each.lead()
             clocks.append((await probers[-1].probe(plan)).clock)

@@ -1,4 +1,4 @@
-"""What the controller says of ZoneClasses that are bound to it."""
+"""Tests for the hosted ZoneClass controller."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def accepted(world: Harness) -> Condition | None:
     return find_condition(found.status.conditions, "Accepted") if found is not None else None
 
 
-async def test_class_is_accepted_for_its_generation(world: Harness) -> None:
+async def test_accepted_condition_tracks_generation(world: Harness) -> None:
     await world.zone_class()
     await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
     patch = {"spec": {"parameters": {"negativeTTL": 60}}}
@@ -32,19 +32,23 @@ async def test_class_is_accepted_for_its_generation(world: Harness) -> None:
 
 
 @pytest.mark.parametrize(
-    ("spec", "reason", "words"),
+    ("spec", "reason", "expected"),
     [
         (
             {"provider": {"name": "other.example", "version": "v1alpha1"}},
             "InvalidProvider",
-            "found other.example/v1alpha1, allowed: hosted.dns.appthrust.io/v1alpha1",
+            "must be hosted.dns.appthrust.io/v1alpha1 for hosted.dns.appthrust.io/controller, got other.example/v1alpha1",
         ),
         (
             {"provider": {"name": "hosted.dns.appthrust.io", "version": "v2"}},
             "InvalidProvider",
             'spec.provider.version: found "v2"',
         ),
-        ({"identityRef": {"name": "me"}}, "InvalidIdentityRef", 'spec.identityRef: found "me"'),
+        (
+            {"identityRef": {"name": "me"}},
+            "InvalidIdentityRef",
+            'spec.identityRef: must not be set for this provider, got "me"',
+        ),
         ({"parameters": {}}, "InvalidParameters", "spec.parameters.nameServers: found nothing"),
         (
             {"parameters": {**PARAMETERS, "negativeTTL": -1, "color": "red"}},
@@ -53,14 +57,12 @@ async def test_class_is_accepted_for_its_generation(world: Harness) -> None:
         ),
     ],
 )
-async def test_class_that_cannot_be_followed_is_refused(
-    world: Harness, spec: dict[str, Any], reason: str, words: str
-) -> None:
+async def test_invalid_zone_class_is_rejected(world: Harness, spec: dict[str, Any], reason: str, expected: str) -> None:
     await world.zone_class(**spec)
     await world.wait_until(lambda: world.has_reason(accepted(world), "False", reason))
     found = accepted(world)
     assert found is not None
-    assert words in found.message
+    assert expected in found.message
 
 
 async def test_class_waits_for_the_provider(world: Harness) -> None:
@@ -71,7 +73,7 @@ async def test_class_waits_for_the_provider(world: Harness) -> None:
     await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
 
 
-async def test_storage_version_that_this_controller_does_not_run_is_refused(world: Harness) -> None:
+async def test_unsupported_storage_version_is_rejected(world: Harness) -> None:
     manifest = provider_manifest()
     (version,) = manifest["spec"]["versions"]
     newer = {**version, "name": "v1"}

@@ -1,4 +1,4 @@
-"""Classes that come, go or are wrong; domains that several zones claim; zones and namespaces that are deleted."""
+"""Tests for ZoneClass changes, domain conflicts and deletion of hosted zones."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def served_zone(world: Harness, *claims: str) -> None:
     await world.wait_until(lambda: all(world.is_programmed("zone", claim) for claim in claims))
 
 
-async def test_ledger_goes_without_its_class_too(world: Harness) -> None:
+async def test_zone_unit_is_finalized_without_zone_class(world: Harness) -> None:
     await served_zone(world, "www")
     await world.client.delete(world.class_ref, namespace=TEAM, name="hosted")
     await world.wait_until(
@@ -32,7 +32,7 @@ async def test_ledger_goes_without_its_class_too(world: Harness) -> None:
     assert await world.hosted("zone") is None
 
 
-async def test_zone_whose_class_has_gone_changes_only_by_deletions(world: Harness) -> None:
+async def test_only_deletions_apply_when_zone_class_is_missing(world: Harness) -> None:
     await served_zone(world, "www", "mail")
     await world.client.delete(world.class_ref, namespace=TEAM, name="hosted")
     await world.edit(
@@ -50,7 +50,7 @@ async def test_zone_whose_class_has_gone_changes_only_by_deletions(world: Harnes
     )
 
 
-async def test_namespace_goes_with_everything_in_it(world: Harness) -> None:
+async def test_namespace_deletion_completes(world: Harness) -> None:
     await served_zone(world, "www")
     await world.client.delete(NAMESPACES, name=TEAM)
 
@@ -71,7 +71,7 @@ async def test_namespace_goes_with_everything_in_it(world: Harness) -> None:
     await world.wait_until_async(is_gone)
 
 
-async def test_deletion_of_a_record_is_reported_by_a_deleting_ledger_too(world: Harness) -> None:
+async def test_terminating_zone_unit_reports_record_deletion(world: Harness) -> None:
     await served_zone(world, "www")
     await world.client.delete(ZONE_UNITS, namespace=TEAM, name="zone")
 
@@ -84,7 +84,7 @@ async def test_deletion_of_a_record_is_reported_by_a_deleting_ledger_too(world: 
     await world.wait_until(lambda: world.entry("zone", "www") is None and world.caught_up("zone"))
 
 
-async def test_oldest_zone_has_the_domain_and_the_next_one_takes_it_over(world: Harness) -> None:
+async def test_next_zone_gets_domain_when_oldest_is_deleted(world: Harness) -> None:
     await served_zone(world, "www")
     await world.unit("later", [item("mail", claim="later-mail")])
     await world.wait_until(lambda: world.has_reason(world.zone_condition("later"), "False", "ProviderConflict"))
@@ -99,7 +99,7 @@ async def test_oldest_zone_has_the_domain_and_the_next_one_takes_it_over(world: 
     assert keys(world.servers["ns-a"].records(ObjectKey(TEAM, "later"))) == {"mail"}
 
 
-async def test_record_of_a_zone_that_has_yielded_can_be_deleted(world: Harness) -> None:
+async def test_record_in_conflicting_zone_can_be_deleted(world: Harness) -> None:
     await served_zone(world, "www")
     await world.unit("later", [item("mail", claim="later-mail")])
     await world.wait_until(
@@ -109,7 +109,7 @@ async def test_record_of_a_zone_that_has_yielded_can_be_deleted(world: Harness) 
     await world.wait_until(lambda: world.entry("later", "later-mail") is None and world.caught_up("later"))
 
 
-async def test_class_of_another_controller_is_left_alone_and_its_zones_are(world: Harness) -> None:
+async def test_other_controllers_class_and_zones_are_ignored(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class(controllerName="other.example/controller")
     await world.unit("zone", [item("www")])
@@ -137,7 +137,7 @@ async def test_name_server_inside_the_zone_needs_an_address(world: Harness) -> N
     await world.wait_until(lambda: world.is_programmed("zone", "www"))
 
 
-async def test_wrong_parameters_leave_the_zone_as_it_was(world: Harness) -> None:
+async def test_invalid_parameters_keep_published_zone(world: Harness) -> None:
     await served_zone(world, "www")
     patch = {"spec": {"parameters": {"nameServers": None}}}
     await world.client.patch_merge(world.class_ref, patch, namespace=TEAM, name="hosted")
@@ -148,7 +148,7 @@ async def test_wrong_parameters_leave_the_zone_as_it_was(world: Harness) -> None
     assert world.is_programmed("zone", "www")
 
 
-async def test_new_parameters_reach_the_snapshot(world: Harness) -> None:
+async def test_parameter_change_updates_snapshot(world: Harness) -> None:
     await served_zone(world, "www")
     patch = {"spec": {"parameters": {"negativeTTL": 30}}}
     await world.client.patch_merge(world.class_ref, patch, namespace=TEAM, name="hosted")
@@ -161,26 +161,26 @@ async def _minimum_is(world: Harness, seconds: int) -> bool:
     return snapshot is not None and snapshot.soa.minimum == seconds
 
 
-async def test_object_in_the_way_is_told_and_not_touched(world: Harness) -> None:
+async def test_hosted_zone_name_collision_is_reported_and_not_overwritten(world: Harness) -> None:
     digest = "sha256:" + "a" * 64
-    stranger = {
+    unrelated = {
         "apiVersion": world.hosted_ref.api_version,
         "kind": world.hosted_ref.kind,
         "metadata": {"namespace": TEAM, "name": "zone"},
-        "spec": {"page": {"zone": "somebody", "digest": digest, "recordSets": []}},
+        "spec": {"page": {"zone": "other", "digest": digest, "recordSets": []}},
     }
-    created = await world.client.create(world.hosted_ref, stranger)
+    created = await world.client.create(world.hosted_ref, unrelated)
     await world.start_servers("ns-a")
     await world.zone_class()
     await world.unit("zone", [item("www")])
     await world.wait_until(lambda: world.has_reason(world.programmed("zone", "www"), "False", "ProviderInvalidRequest"))
     condition = world.zone_condition("zone")
     assert condition is not None
-    assert "is in the way" in condition.message
+    assert "already exists and is a page of team/other" in condition.message
     assert await world.hosted("zone") == created
 
 
-async def test_manifest_that_somebody_changed_is_written_again(world: Harness) -> None:
+async def test_modified_manifest_is_repaired(world: Harness) -> None:
     await served_zone(world, "www", "mail")
     before = await world.hosted("zone")
     assert before is not None
@@ -191,13 +191,13 @@ async def test_manifest_that_somebody_changed_is_written_again(world: Harness) -
     ]
     for wrong in changes:
         await world.client.patch_merge(HOSTED_ZONES, {"spec": wrong}, namespace=TEAM, name="zone")
-        await world.wait_until_async(lambda: _is_as(world, before))
+        await world.wait_until_async(lambda: _spec_matches(world, before))
     after = await world.hosted("zone")
     assert after is not None
     assert after["spec"]["serial"] == before["spec"]["serial"]
 
 
-async def test_manifest_that_was_changed_while_nobody_looked_is_written_again(world: Harness) -> None:
+async def test_manifest_modified_during_downtime_is_repaired(world: Harness) -> None:
     await served_zone(world, "www")
     before = await world.hosted("zone")
     assert before is not None
@@ -205,13 +205,13 @@ async def test_manifest_that_was_changed_while_nobody_looked_is_written_again(wo
     await world.client.patch_merge(HOSTED_ZONES, {"spec": {"recordSets": []}}, namespace=TEAM, name="zone")
     await world.wait_until_async(lambda: _is_rejected(world))
     await world.start_manager()
-    await world.wait_until_async(lambda: _is_as(world, before))
+    await world.wait_until_async(lambda: _spec_matches(world, before))
 
 
-async def test_results_that_do_not_fit_are_told_on_the_part(world: Harness) -> None:
+async def test_oversized_status_reports_reconcile_error(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class()
-    # With its results and field owners, a ledger of this size passes what one object may hold.
+    # With status and managedFields, this ZoneUnit exceeds the object size limit.
     await world.unit("zone", [item(f"n{number}") for number in range(1500)])
     await world.wait_until(lambda: _reason(world) == "ReconcileError")
     assert len(world.servers["ns-a"].records(ZONE)) == 1500
@@ -222,7 +222,7 @@ def _reason(world: Harness) -> str | None:
     return unit.status.conditions[0].reason if unit is not None and unit.status.conditions else None
 
 
-async def _is_as(world: Harness, before: Mapping[str, Any]) -> bool:
+async def _spec_matches(world: Harness, before: Mapping[str, Any]) -> bool:
     found = await world.hosted("zone")
     return found is not None and found["spec"] == before["spec"]
 

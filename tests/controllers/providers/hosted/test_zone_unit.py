@@ -1,4 +1,4 @@
-"""A ledger becomes a snapshot that name servers serve, and their reports become its results."""
+"""Tests for publishing ZoneUnits and reporting their rollout."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ ZONE = ObjectKey(TEAM, "zone")
 
 
 async def served_zone(world: Harness, *claims: str) -> None:
-    """A zone that two servers serve."""
+    """Create a zone and wait until two servers serve it."""
     await world.start_servers("ns-a", "ns-b")
     await world.zone_class()
     await world.unit("zone", [item(claim) for claim in claims])
@@ -20,7 +20,7 @@ async def served_zone(world: Harness, *claims: str) -> None:
     await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_ledger_is_published_and_programmed_once_served(world: Harness) -> None:
+async def test_zone_unit_is_published_and_programmed_once_served(world: Harness) -> None:
     await world.start_servers("ns-a", "ns-b")
     await world.zone_class()
     await world.unit("zone", [item("www"), item("mail", "192.0.2.2", ttl=None)])
@@ -42,7 +42,7 @@ async def test_ledger_is_published_and_programmed_once_served(world: Harness) ->
     await world.wait_until_async(lambda: _has_events(world, {"HostedZoneCreated", "Programmed"}))
 
 
-async def test_manifest_names_its_ledger_and_is_owned_by_it(world: Harness) -> None:
+async def test_manifest_is_owned_by_source_zone_unit(world: Harness) -> None:
     await served_zone(world, "www")
     unit, hosted = world.cached_unit("zone"), await world.hosted("zone")
     assert unit is not None
@@ -52,7 +52,7 @@ async def test_manifest_names_its_ledger_and_is_owned_by_it(world: Harness) -> N
     assert hosted["spec"]["source"] == {"name": "zone", "uid": unit.meta.uid, "generation": 1}
 
 
-async def test_edit_rewrites_nothing_but_its_own_result(world: Harness) -> None:
+async def test_edit_updates_only_its_own_status_entry(world: Harness) -> None:
     await served_zone(world, "www", "mail", "ftp")
     await world.wait_until_idle()
     seen = []
@@ -69,7 +69,7 @@ async def test_edit_rewrites_nothing_but_its_own_result(world: Harness) -> None:
     untouched = {entry for unit in seen if unit for entry in unit.status.record_sets if entry.record_set_name != "mail"}
     assert len(untouched) == 2
     status_versions = [unit.meta.resource_version for unit in seen if unit is not None]
-    assert len(status_versions) == 2, "core's edit, and one status write once it is served"
+    assert len(status_versions) == 2, "expected one spec write and one status write"
 
 
 async def test_record_is_pending_until_every_live_server_serves_it(world: Harness) -> None:
@@ -82,15 +82,15 @@ async def test_record_is_pending_until_every_live_server_serves_it(world: Harnes
     zone = world.zone_condition("zone")
     assert zone is not None
     assert "ns-b" in zone.message
-    assert world.is_programmed("zone", "www"), "what was served before still is"
+    assert world.is_programmed("zone", "www"), "unchanged records must stay Programmed"
 
     world.servers["ns-b"].resume()
     await world.wait_until(lambda: world.is_programmed("zone", "mail"))
     await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_zone_whose_servers_get_on_with_its_changes_stays_programmed(world: Harness) -> None:
-    """One server or the other is always behind, and none stays where it is."""
+async def test_zone_stays_programmed_while_rollout_advances(world: Harness) -> None:
+    """Keep one server lagging at all times while both make progress."""
     await served_zone(world, "www")
     before = world.zone_condition("zone")
     behind, ahead = world.servers["ns-a"], world.servers["ns-b"]
@@ -99,12 +99,12 @@ async def test_zone_whose_servers_get_on_with_its_changes_stays_programmed(world
     while monotonic() < end:
         behind, ahead, number = ahead, behind, number % 200 + 1
         behind.paused = True
-        await _edit_beside(world, ahead, number)
+        await _edit_and_resume(world, ahead, number)
         assert world.zone_condition("zone") == before
 
 
-async def _edit_beside(world: Harness, server: FakeNameServer, number: int) -> None:
-    """Publish a change while the server is paused, and have it serve that."""
+async def _edit_and_resume(world: Harness, server: FakeNameServer, number: int) -> None:
+    """Publish a change while the server is paused, then resume it and wait until it serves the change."""
     published, address = _generation(server), f"192.0.2.{number}"
     await world.edit("zone", [item("www"), item("mail", address, generation=number)])
     await world.wait_until(lambda: _generation(server) > published)
@@ -122,7 +122,7 @@ def _mail(server: FakeNameServer) -> tuple[str, ...]:
     return found.a.addresses if found is not None and found.a is not None else ()
 
 
-async def test_server_that_is_not_ready_or_gone_holds_nobody_up(world: Harness) -> None:
+async def test_unready_server_does_not_block_rollout(world: Harness) -> None:
     await served_zone(world, "www")
     world.servers["ns-b"].paused = True
     await world.publish_endpoints(**{"ns-a": True, "ns-b": False})
@@ -130,7 +130,7 @@ async def test_server_that_is_not_ready_or_gone_holds_nobody_up(world: Harness) 
     await world.wait_until(lambda: world.is_programmed("zone", "mail"))
 
 
-async def test_without_a_live_server_nothing_is_programmed(world: Harness) -> None:
+async def test_zone_is_unavailable_without_live_servers(world: Harness) -> None:
     await world.zone_class()
     await world.unit("zone", [item("www")])
     await world.wait_until(lambda: world.has_reason(world.programmed("zone", "www"), "False", "ProviderUnavailable"))
@@ -139,7 +139,7 @@ async def test_without_a_live_server_nothing_is_programmed(world: Harness) -> No
     await world.wait_until(lambda: world.is_programmed("zone", "www"))
 
 
-async def test_outage_of_all_servers_that_lasts_is_told(world: Harness) -> None:
+async def test_sustained_outage_reports_unavailable(world: Harness) -> None:
     await served_zone(world, "www")
     await world.publish_endpoints(**{"ns-a": False, "ns-b": False})
     await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "False", "ProviderUnavailable"))
@@ -148,7 +148,7 @@ async def test_outage_of_all_servers_that_lasts_is_told(world: Harness) -> None:
     await world.wait_until(lambda: world.is_programmed("zone", "www"))
 
 
-async def test_class_can_ask_for_several_servers(world: Harness) -> None:
+async def test_programmed_waits_for_min_ready_servers(world: Harness) -> None:
     await world.start_servers("ns-a")
     await world.zone_class(parameters={"nameServers": [{"name": "ns1.dns.test"}], "minReadyServers": 2})
     await world.unit("zone", [item("www")])
@@ -157,7 +157,7 @@ async def test_class_can_ask_for_several_servers(world: Harness) -> None:
     await world.wait_until(lambda: world.is_programmed("zone", "www"))
 
 
-async def test_refusal_of_a_server_is_told_in_its_words(world: Harness) -> None:
+async def test_server_rejection_message_appears_in_condition(world: Harness) -> None:
     await served_zone(world, "www")
     for server in world.servers.values():
         server.rejection = "mail: no such thing"
@@ -171,7 +171,7 @@ async def test_refusal_of_a_server_is_told_in_its_words(world: Harness) -> None:
     assert world.is_programmed("zone", "www")
 
 
-async def test_deletion_is_reported_when_no_server_serves_the_record_any_more(world: Harness) -> None:
+async def test_deletion_completes_when_no_server_serves_record(world: Harness) -> None:
     await served_zone(world, "www", "mail")
     world.servers["ns-b"].paused = True
     await world.edit("zone", [item("www"), item("mail", deletionRequested=True)])
@@ -184,20 +184,20 @@ async def test_deletion_is_reported_when_no_server_serves_the_record_any_more(wo
     assert keys(world.servers["ns-b"].records(ZONE)) == {"www"}
 
 
-async def test_item_that_was_never_reported_is_not_taken_for_deleted(world: Harness) -> None:
+async def test_record_deleted_before_first_status_completes_deletion(world: Harness) -> None:
     await served_zone(world, "www")
     for server in world.servers.values():
         server.paused = True
     await world.edit("zone", [item("www"), item("mail")])
     await world.edit("zone", [item("www"), item("mail", deletionRequested=True)])
     await world.wait_until(lambda: world.caught_up("zone"))
-    # The servers may have got as far as the snapshot with the record, so its deletion needs their word.
+    # A server may have loaded the snapshot with the record, so deletion needs new reports.
     for server in world.servers.values():
         server.resume()
     await world.wait_until(lambda: world.entry("zone", "mail") is None and world.caught_up("zone"))
 
 
-async def test_record_that_is_no_longer_allowed_stays_as_it_was_last_served(world: Harness) -> None:
+async def test_disallowed_record_keeps_last_published_value(world: Harness) -> None:
     await served_zone(world, "www", "mail")
     await world.edit("zone", [item("www"), item("mail", "192.0.2.9", generation=2, allowed=False)])
     await world.wait_until(
@@ -209,7 +209,7 @@ async def test_record_that_is_no_longer_allowed_stays_as_it_was_last_served(worl
     await world.wait_until(lambda: world.is_programmed("zone", "www", generation=2))
     assert world.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.1",)
 
-    # A restart knows it too, though the ledger alone does not say it.
+    # After a restart, the old value is recovered from the published snapshot.
     await world.stop("manager")
     await world.edit("zone", [item("www", generation=3), item("mail", "192.0.2.9", generation=2, allowed=False)])
     await world.start_manager()
@@ -232,7 +232,7 @@ async def test_record_that_was_never_allowed_is_not_created(world: Harness) -> N
     assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
 
 
-async def test_record_without_a_wire_form_does_not_spoil_the_zone(world: Harness) -> None:
+async def test_invalid_record_does_not_block_zone(world: Harness) -> None:
     await served_zone(world, "www")
     await world.edit("zone", [item("www"), item("mail", "not-an-address"), item("ftp")])
     await world.wait_until(lambda: world.is_programmed("zone", "ftp"))
@@ -242,7 +242,7 @@ async def test_record_without_a_wire_form_does_not_spoil_the_zone(world: Harness
     assert keys(world.servers["ns-a"].records(ZONE)) == {"www", "ftp"}
 
 
-async def test_snapshot_deleted_by_hand_is_published_again(world: Harness) -> None:
+async def test_deleted_snapshot_is_republished(world: Harness) -> None:
     await served_zone(world, "www")
     hosted = await world.hosted("zone")
     assert hosted is not None

@@ -1,4 +1,4 @@
-"""A fake of AWS for each test, and a world around it."""
+"""Fixtures for the Route 53 provider tests."""
 
 from __future__ import annotations
 

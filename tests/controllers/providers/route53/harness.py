@@ -1,7 +1,4 @@
-"""A whole manager with the Route 53 provider on an embedded API, and the fake of AWS behind it.
-
-Owns what a test says and waits for; claims go in and conditions come out as they would in a cluster.
-"""
+"""Test harness that runs the manager with the Route 53 provider against the embedded API server and a fake AWS."""
 
 from __future__ import annotations
 
@@ -55,7 +52,7 @@ REFS = {each.kind: each for each in (ZONE_CLASSES, ZONES, RECORD_SETS, ROUTE53_I
 
 
 class Harness:
-    """Use `entering`. `config` may be changed before a manager is started."""
+    """A test environment created by `run_harness`. Change `config` before starting the manager."""
 
     def __init__(self, api: ApiServer, client: Client, aws: FakeAws) -> None:
         self.aws = aws
@@ -67,7 +64,7 @@ class Harness:
         self._handlers: dict[str, Handler] = {}
 
     async def start_manager(self) -> None:
-        """Run a manager with empty memory, as after a restart."""
+        """Start a new manager with no in-memory state."""
         config = replace(self.config, endpoint_url=self.aws.url)
         manager = Manager(self.client, ManagerConfig("manager", SYSTEM, (enable_route53(config),)))
         if self.manager is None:
@@ -82,7 +79,7 @@ class Harness:
         await manager.synced.wait()
 
     async def _admit(self, path: str, review: Mapping[str, Any]) -> Object:
-        """Ask the manager that runs, or the one that ran last."""
+        """Forward an admission review to the most recently started manager."""
         return await self._handlers[path](review)
 
     async def stop_manager(self) -> None:
@@ -105,14 +102,14 @@ class Harness:
         return zone
 
     def records(self, zone: HostedZone | None = None) -> dict[tuple[str, str], Object]:
-        """What the hosted zone holds beside its own NS and SOA, by name and type as the service writes them."""
+        """Return the record sets other than the apex NS and SOA, by name and type."""
         found = (zone or self.zone).sorted()
-        shown = [
+        records = [
             each.to_response()
             for each in found
             if not (each.labels == (zone or self.zone).labels and each.type in {"NS", "SOA"})
         ]
-        return {(each["Name"], each["Type"]): each for each in shown}
+        return {(each["Name"], each["Type"]): each for each in records}
 
     async def apply(self, *manifests: Object) -> None:
         for each in manifests:
@@ -131,7 +128,7 @@ class Harness:
         return None
 
     async def set_up(self, *records: Object, parameters: Object | None = None) -> None:
-        """Make identity, class, zone and record sets, and wait until all of it is Programmed."""
+        """Create the identity, ZoneClass, Zone and RecordSets, and wait until they are Programmed."""
         await self.apply(identity(), zone_class(**(parameters or {})), zone(), *records)
         await self.wait_until_programmed(ZONES, "zone")
         for each in records:
@@ -141,7 +138,7 @@ class Harness:
         return await self.wait_for_condition(ref, name, "Programmed", "True", "Programmed")
 
     async def wait_for_condition(self, ref: ResourceRef, name: str, kind: str, status: str, reason: str) -> Object:
-        """Wait for a condition of the object's newest generation, and return it."""
+        """Wait for a condition at the object's current generation and return it."""
         seen: list[Any] = []
 
         async def predicate() -> Object | None:
@@ -156,28 +153,28 @@ class Harness:
         async def predicate() -> bool | None:
             return True if await self.find(ref, name) is None else None
 
-        await self.wait_until(predicate, lambda: f"{ref.kind} {name} is still there")
+        await self.wait_until(predicate, lambda: f"{ref.kind} {name} still exists")
 
-    async def wait_until(self, predicate: Callable[[], Awaitable[T | None]], what: Callable[[], str]) -> T:
-        """Ask until the answer is not None."""
+    async def wait_until(self, predicate: Callable[[], Awaitable[T | None]], describe_failure: Callable[[], str]) -> T:
+        """Poll until the predicate returns a value other than None."""
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                while (found := await predicate()) is None:  # noqa: ASYNC110 - only the other side knows
+                while (found := await predicate()) is None:  # noqa: ASYNC110 - polls the API server
                     await asyncio.sleep(0.01)
                 return found
         except TimeoutError:
-            raise AssertionError(what()) from None
+            raise AssertionError(describe_failure()) from None
 
     async def wait_until_idle(self, rounds: int = 3) -> None:
-        """Wait until the provider has looked at everything again that often without asking for anything new."""
+        """Request `rounds` reconciles and wait for each to list the hosted zone."""
         for number in range(rounds):
             before = self.aws.count("ListResourceRecordSets")
             await self.request_reconcile(f"{number}-{before}")
 
-            async def looked(before: int = before) -> bool | None:
+            async def reconciled(before: int = before) -> bool | None:
                 return True if self.aws.count("ListResourceRecordSets") > before else None
 
-            await self.wait_until(looked, lambda: "the provider did not look again")
+            await self.wait_until(reconciled, lambda: "the provider did not reconcile")
 
     async def request_reconcile(self, value: str) -> None:
         patch = {"metadata": {"annotations": {"dns.appthrust.io/reconcile-request": value}}}
@@ -193,12 +190,11 @@ class Harness:
                 (each for each in found if (each["involvedObject"]["name"], each["reason"]) == (about, reason)), None
             )
 
-        return await self.wait_until(predicate, lambda: f"there is no event {reason} about {about}")
+        return await self.wait_until(predicate, lambda: f"no {reason} Event for {about}")
 
 
 @asynccontextmanager
 async def run_harness(folder: Path, aws: FakeAws, *, start: bool = True) -> AsyncIterator[Harness]:
-    """Have the world run for as long as the context is entered."""
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
     async with (
         preinstalled_api(folder / "data") as api,
@@ -215,7 +211,7 @@ async def run_harness(folder: Path, aws: FakeAws, *, start: bool = True) -> Asyn
 
 
 def runtime_credentials() -> dict[str, str]:
-    """The environment that gives the SDK its credential, and nothing of the machine's own."""
+    """Return environment variables that give the SDK test credentials and hide the host's."""
     nowhere = os.devnull
     return {
         "AWS_ACCESS_KEY_ID": KEY_ID,
@@ -281,7 +277,7 @@ def manifest(kind: str, name: str, spec: Object, api_version: str = "dns.appthru
 
 
 def current_condition(obj: Object, kind: str) -> Object | None:
-    """The condition of that type, when it speaks of the object's newest generation."""
+    """Return the condition if it is for the object's current generation."""
     generation = obj["metadata"]["generation"]
     conditions: Iterable[Object] = obj.get("status", {}).get("conditions", ())
     return next(
@@ -290,7 +286,7 @@ def current_condition(obj: Object, kind: str) -> Object | None:
 
 
 def api_record_set(name: str, rdtype: str, *values: str, ttl: int = 60, **more: Any) -> Object:
-    """A record set as somebody else writes it into Route 53."""
+    """Build a ResourceRecordSet for an out-of-band change."""
     return {
         "Name": name,
         "Type": rdtype,

@@ -1,8 +1,4 @@
-"""One ledger and the reconciler that keeps it, without an API server: core, caches, clock and writes are played here.
-
-Owns the turns: a round is one look of the provider, after which core takes out what is gone and the clock stands where the provider
-wants to look again. AWS is asked over HTTP as always.
-"""
+"""Test harness that runs one ZoneUnit reconciler with a simulated API server, core controller and clock."""
 
 from __future__ import annotations
 
@@ -46,7 +42,7 @@ Object = dict[str, Any]
 
 
 def item(owner: str, address: str, *, generation: int = 1) -> Object:
-    """An A record set as it stands in the ledger; the claim has the name of its owner."""
+    """Build a ZoneUnit item of type A whose RecordSet is named `owner`."""
     return {
         "recordSetNamespace": harness.TEAM,
         "recordSetName": owner,
@@ -59,7 +55,7 @@ def item(owner: str, address: str, *, generation: int = 1) -> Object:
 
 
 class InMemoryHarness:
-    """Use `running`."""
+    """A single ZoneUnit and its reconciler. Use it inside `running()`."""
 
     def __init__(self, aws: FakeAws, **parameters: Any) -> None:
         self.domain = harness.DOMAIN
@@ -100,13 +96,13 @@ class InMemoryHarness:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Have worker threads for as long as the context is entered."""
+        """Start the worker threads and the reconciler."""
         with ThreadPoolExecutor(4) as self._threads:
             self.restart()
             yield
 
     def restart(self) -> None:
-        """Forget everything but the ledger, as a new process has."""
+        """Replace the reconciler, keeping only the ZoneUnit."""
         informers = SharedInformers(
             providers=cast("Informer[Provider]", _Cache(lambda _: self._provider)),
             zone_classes=cast("Informer[ZoneClass]", _Cache(lambda _: self._class)),
@@ -118,11 +114,11 @@ class InMemoryHarness:
         binding = Route53Config().binding
         controller_context = context.for_controllers(binding)
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
-        means = AwsClientFactory(
+        clients = AwsClientFactory(
             SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0)), self._threads
         )
         self._reconciler = ZoneUnitReconciler(
-            context.client, controller_context, ZoneClassResolver(identities), means, INTERVALS
+            context.client, controller_context, ZoneClassResolver(identities), clients, INTERVALS
         )
 
     def clock(self) -> float:
@@ -136,7 +132,7 @@ class InMemoryHarness:
         return name.replace("*", "\\052")
 
     def put(self, entry: Object) -> None:
-        """Claim a record set, or change what is claimed; one that is on its way out stays so."""
+        """Add or update an item, unless it is being deleted."""
         key = entry["recordSetName"]
         known = self._item(key)
         if known is not None and known.get("deletionRequested"):
@@ -156,51 +152,50 @@ class InMemoryHarness:
             )
 
     def delete(self) -> None:
-        """Have the ledger be deleted, as core does when nothing is left in it."""
+        """Mark the ZoneUnit as terminating."""
         self.unit["metadata"]["deletionTimestamp"] = CREATED
         self._bump_version(generation=True)
         self.released = PROVIDER_FINALIZER not in self.unit["metadata"]["finalizers"]
 
     def desired(self) -> dict[str, list[str]]:
-        """What Route 53 should hold of ours."""
+        """Return the desired addresses by name."""
         return {
             self.fqdn(each["name"]): each["a"]["addresses"] for each in self._items if not each.get("deletionRequested")
         }
 
     def is_owned(self, owner: str) -> bool:
-        """Say whether the record set is noted as ours beyond doubt."""
+        """Return whether the provider state records confirmed ownership of the record set."""
         for entry in self.unit["status"].get("recordSets", ()):
             if entry["recordSetName"] == owner:
-                mark = parse_record_set_state(entry.get("provider", {}).get("state"))
-                return mark is not None and mark.intent is None
+                state = parse_record_set_state(entry.get("provider", {}).get("state"))
+                return state is not None and state.intent is None
         return False
 
     async def reconcile(self) -> None:
-        """Let the provider look once, and core after it."""
-        again = await self._reconciler.reconcile(KEY)
+        """Reconcile once, prune deleted items as core would, and advance the clock towards the requeue time."""
+        requeue = await self._reconciler.reconcile(KEY)
         self._prune_deleted()
-        if again is not None:
-            self._ahead_s += min(again.after_s, 60.0)
+        if requeue is not None:
+            self._ahead_s += min(requeue.after_s, 60.0)
 
     async def reconcile_until(self, predicate: Callable[[], bool], rounds: int) -> None:
         for _ in range(rounds):
             if predicate():
                 return
             await self.reconcile()
-        raise AssertionError(f"this did not come about in {rounds} rounds: {self.unit['status']}")
+        raise AssertionError(f"condition not met after {rounds} reconciles: {self.unit['status']}")
 
     async def reconcile_until_programmed(self, rounds: int) -> None:
-        """Go on until the zone and all of its record sets are Programmed."""
         await self.reconcile_until(self._is_programmed, rounds)
 
     async def request_reconcile(self) -> None:
-        """Ask for a fresh look at everything."""
+        """Change the reconcile-request annotation and reconcile."""
         annotations = self.unit["metadata"]["annotations"]
         annotations["dns.appthrust.io/reconcile-request"] = str(len(annotations)) + str(self.clock())
         self._bump_version()
         await self.reconcile()
 
-    # What the reconciler takes for an API client.
+    # The subset of the API client that the reconciler uses.
 
     async def patch_json(
         self,
@@ -248,9 +243,9 @@ class InMemoryHarness:
         status = self.unit["status"]
         if status.get("observedGeneration") != self.unit["metadata"]["generation"]:
             return
-        there = {each["recordSetName"] for each in status.get("recordSets", ())}
+        reported = {each["recordSetName"] for each in status.get("recordSets", ())}
         self._compose(
-            [each for each in self._items if not each.get("deletionRequested") or each["recordSetName"] in there]
+            [each for each in self._items if not each.get("deletionRequested") or each["recordSetName"] in reported]
         )
 
     def _is_programmed(self) -> bool:
@@ -300,7 +295,7 @@ class _NoopLimiters(KeyedRateLimiter):
 
 
 def _ready(manifest: Object, *conditions: tuple[str, str]) -> Object:
-    """An object as its controller leaves it."""
+    """Add metadata and True conditions to a manifest."""
     found = [
         {"type": kind, "status": "True", "reason": reason, "observedGeneration": 1, "lastTransitionTime": CREATED}
         for kind, reason in conditions

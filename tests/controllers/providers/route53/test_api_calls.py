@@ -1,4 +1,4 @@
-"""How often Route 53 is asked while nothing gets on: a change on its way, record sets that it refuses, and a quiet zone."""
+"""Tests for the number of Route 53 calls with pending changes, rejected changes and idle zones."""
 
 from __future__ import annotations
 
@@ -14,55 +14,55 @@ from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, api_record_set
 from tests.controllers.providers.route53.in_memory_harness import INTERVALS, KEY, InMemoryHarness, item
 
-CHANGE, LIST, ASK = "ChangeResourceRecordSets", "ListResourceRecordSets", "GetChange"
+CHANGE, LIST, GET_CHANGE = "ChangeResourceRecordSets", "ListResourceRecordSets", "GetChange"
 HOUR_S = 3600.0
 
 
 @pytest.fixture
-def ledger(aws: FakeAws) -> Iterator[InMemoryHarness]:
+def unit(aws: FakeAws) -> Iterator[InMemoryHarness]:
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
-    ledger = InMemoryHarness(aws)
-    with ledger.running():
-        yield ledger
+    unit = InMemoryHarness(aws)
+    with unit.running():
+        yield unit
 
 
-def occupy(aws: FakeAws, ledger: InMemoryHarness, *owners: str) -> None:
-    """Have somebody else's CNAMEs keep ours out."""
+def create_conflicts(aws: FakeAws, unit: InMemoryHarness, *owners: str) -> None:
+    """Create unowned CNAMEs that conflict with A records at these names."""
     (zone,) = aws.route53.zones.values()
     with aws.lock:
-        zone.apply([("CREATE", api_record_set(ledger.fqdn(owner), "CNAME", "x.example.net.")) for owner in owners])
+        zone.apply([("CREATE", api_record_set(unit.fqdn(owner), "CNAME", "x.example.net.")) for owner in owners])
 
 
-async def hours(ledger: InMemoryHarness, number: float) -> None:
-    end = ledger.clock() + number * HOUR_S
-    while ledger.clock() < end:
-        await ledger.reconcile()
+async def run_for_hours(unit: InMemoryHarness, number: float) -> None:
+    end = unit.clock() + number * HOUR_S
+    while unit.clock() < end:
+        await unit.reconcile()
 
 
-async def test_many_changes_on_their_way_take_one_question_a_look(aws: FakeAws, ledger: InMemoryHarness) -> None:
-    await ledger.reconcile_until_programmed(20)
-    occupy(aws, ledger, *(f"h{number}" for number in range(0, 16, 4)))
+async def test_pending_changes_cost_one_get_change_per_reconcile(aws: FakeAws, unit: InMemoryHarness) -> None:
+    await unit.reconcile_until_programmed(20)
+    create_conflicts(aws, unit, *(f"h{number}" for number in range(0, 16, 4)))
     for number in range(16):
-        ledger.put(item(f"h{number}", "192.0.2.1"))
+        unit.put(item(f"h{number}", "192.0.2.1"))
     aws.route53.polls_until_insync = 10**6
-    await ledger.reconcile()
-    await ledger.reconcile()
-    assert len([each for each in aws.route53.changes.values() if each.polls > 0]) >= 4, "the batch came apart"
-    before = aws.count(ASK)
+    await unit.reconcile()
+    await unit.reconcile()
+    assert len([each for each in aws.route53.changes.values() if each.polls > 0]) >= 4, "the batch must be split"
+    before = aws.count(GET_CHANGE)
     for _ in range(5):
-        await ledger.reconcile()
-    assert aws.count(ASK) - before == 5
+        await unit.reconcile()
+    assert aws.count(GET_CHANGE) - before == 5
     aws.route53.complete_changes()
     aws.route53.polls_until_insync = 1
-    await ledger.reconcile()
-    await ledger.reconcile()
-    assert sum(ledger.is_owned(f"h{number}") for number in range(16)) == 12
+    await unit.reconcile()
+    await unit.reconcile()
+    assert sum(unit.is_owned(f"h{number}") for number in range(16)) == 12
 
 
-async def test_change_ids_that_are_none_hold_nothing_up(aws: FakeAws, ledger: InMemoryHarness) -> None:
-    ledger.put(item("www", "192.0.2.1"))
-    await ledger.reconcile_until_programmed(20)
-    state = ledger.unit["status"]["provider"]["state"]
+async def test_invalid_change_ids_do_not_block_sync(aws: FakeAws, unit: InMemoryHarness) -> None:
+    unit.put(item("www", "192.0.2.1"))
+    await unit.reconcile_until_programmed(20)
+    state = unit.unit["status"]["provider"]["state"]
     state["pendingRecordSetChange"] = {"changeIDs": ["C" * 33, "", "x/../y"]}
     zone_id = state["hostedZone"]["id"]
     state["pendingHostedZoneChange"] = {
@@ -70,84 +70,78 @@ async def test_change_ids_that_are_none_hold_nothing_up(aws: FakeAws, ledger: In
         "hostedZoneID": zone_id,
         "changeID": "C" * 33,
     }
-    ledger.put(item("www", "192.0.2.2"))
-    await ledger.reconcile_until_programmed(5)
+    unit.put(item("www", "192.0.2.2"))
+    await unit.reconcile_until_programmed(5)
     (record,) = [each for each in aws.route53.zones[zone_id].records.values() if each.type == "A"]
     assert record.to_response()["ResourceRecords"] == [{"Value": "192.0.2.2"}]
 
 
-async def test_what_is_refused_again_and_again_is_tried_less_and_less(aws: FakeAws, ledger: InMemoryHarness) -> None:
-    await ledger.reconcile_until_programmed(20)
+async def test_rejected_changes_back_off_exponentially(aws: FakeAws, unit: InMemoryHarness) -> None:
+    await unit.reconcile_until_programmed(20)
     owners = [f"h{number}" for number in range(8)]
-    occupy(aws, ledger, *owners)
+    create_conflicts(aws, unit, *owners)
     for owner in owners:
-        ledger.put(item(owner, "192.0.2.1"))
-    await hours(ledger, 2)
+        unit.put(item(owner, "192.0.2.1"))
+    await run_for_hours(unit, 2)
     at_first = aws.count(CHANGE)
     assert at_first < 220
-    await hours(ledger, 2)
-    # Once every twelve minutes, as ledgers of tests wait a minute at first.
+    await run_for_hours(unit, 2)
+    # The backoff is capped at 12 times the initial delay of one minute.
     assert aws.count(CHANGE) - at_first <= 10 * (2 * len(owners) - 1) + 15
     (zone,) = aws.route53.zones.values()
     with aws.lock:
-        zone.apply([("DELETE", api_record_set(ledger.fqdn("h3"), "CNAME", "x.example.net."))])
-    await ledger.reconcile_until(lambda: ledger.is_owned("h3"), 20)
-    assert not ledger.is_owned("h4")
+        zone.apply([("DELETE", api_record_set(unit.fqdn("h3"), "CNAME", "x.example.net."))])
+    await unit.reconcile_until(lambda: unit.is_owned("h3"), 20)
+    assert not unit.is_owned("h4")
 
 
-async def test_a_request_for_a_look_has_everything_tried_once_that_was_refused(
-    aws: FakeAws, ledger: InMemoryHarness
-) -> None:
-    await ledger.reconcile_until_programmed(20)
-    occupy(aws, ledger, "www")
-    ledger.put(item("www", "192.0.2.1"))
-    await hours(ledger, 1)
+async def test_reconcile_request_retries_rejected_change_once(aws: FakeAws, unit: InMemoryHarness) -> None:
+    await unit.reconcile_until_programmed(20)
+    create_conflicts(aws, unit, "www")
+    unit.put(item("www", "192.0.2.1"))
+    await run_for_hours(unit, 1)
     before = aws.count(CHANGE)
-    await ledger.request_reconcile()
+    await unit.request_reconcile()
     assert aws.count(CHANGE) == before + 1
-    await ledger.reconcile()
-    assert aws.count(CHANGE) == before + 1, "it waits as long as it would have"
+    await unit.reconcile()
+    assert aws.count(CHANGE) == before + 1, "the backoff must resume after the retry"
 
 
-async def test_a_batch_that_is_refused_as_a_whole_is_followed_by_the_next_at_once(
-    aws: FakeAws, ledger: InMemoryHarness
-) -> None:
-    await ledger.reconcile_until_programmed(20)
+async def test_next_batch_follows_rejected_batch_without_delay(aws: FakeAws, unit: InMemoryHarness) -> None:
+    await unit.reconcile_until_programmed(20)
     owners = [f"h{number}" for number in range(4)]
-    occupy(aws, ledger, *owners)
+    create_conflicts(aws, unit, *owners)
     many = {"addresses": [f"192.0.2.{number}" for number in range(250)]}
     for owner in owners:
-        ledger.put({**item(owner, ""), "a": many})
-    ledger.put(item("last", "192.0.2.1"))
-    before_s = ledger.clock()
-    await ledger.reconcile_until(lambda: ledger.is_owned("last"), 10)
-    assert ledger.clock() - before_s < INTERVALS.rejection_retry_s / 2
+        unit.put({**item(owner, ""), "a": many})
+    unit.put(item("last", "192.0.2.1"))
+    before_s = unit.clock()
+    await unit.reconcile_until(lambda: unit.is_owned("last"), 10)
+    assert unit.clock() - before_s < INTERVALS.rejection_retry_s / 2
 
 
-async def test_a_full_hosted_zone_is_told_of_in_few_calls_and_used_as_soon_as_it_has_room(
-    aws: FakeAws, ledger: InMemoryHarness
-) -> None:
-    ledger.put(item("old", "192.0.2.1"))
-    await ledger.reconcile_until_programmed(20)
+async def test_zone_at_quota_limits_calls_and_retries_after_deletion(aws: FakeAws, unit: InMemoryHarness) -> None:
+    unit.put(item("old", "192.0.2.1"))
+    await unit.reconcile_until_programmed(20)
     (zone,) = aws.route53.zones.values()
     zone.quota = len(zone.records) + 3
     owners = [f"h{number:02}" for number in range(64)]
     for owner in owners:
-        ledger.put(item(owner, "192.0.2.1"))
+        unit.put(item(owner, "192.0.2.1"))
     calls = aws.count(CHANGE)
-    await ledger.reconcile_until(lambda: sum(map(ledger.is_owned, owners)) == 3, 10)
+    await unit.reconcile_until(lambda: sum(map(unit.is_owned, owners)) == 3, 10)
     assert aws.count(CHANGE) - calls <= 14
-    await hours(ledger, 2)
+    await run_for_hours(unit, 2)
     assert aws.count(CHANGE) - calls <= 14 + 13 * 8
-    ledger.request_deletion("old")
-    before = ledger.clock()
-    await ledger.reconcile_until(lambda: sum(map(ledger.is_owned, owners)) == 4, 20)
-    assert ledger.clock() - before < INTERVALS.rejection_retry_s
-    assert "quota" in repr(ledger.unit["status"]["recordSets"])
+    unit.request_deletion("old")
+    before = unit.clock()
+    await unit.reconcile_until(lambda: sum(map(unit.is_owned, owners)) == 4, 20)
+    assert unit.clock() - before < INTERVALS.rejection_retry_s
+    assert "quota" in repr(unit.unit["status"]["recordSets"])
 
 
 @pytest.mark.parametrize(
-    ("words", "fault"),
+    ("message", "expected"),
     [
         ("[Number of records limit of 10000 exceeded.]", BatchErrorKind.QUOTA_EXCEEDED),
         ("[Number of resource record sets limit of 12000 exceeded.]", BatchErrorKind.QUOTA_EXCEEDED),
@@ -170,51 +164,51 @@ async def test_a_full_hosted_zone_is_told_of_in_few_calls_and_used_as_soon_as_it
         ),
     ],
 )
-def test_words_of_people_are_not_taken_for_those_of_aws(words: str, fault: BatchErrorKind) -> None:
+def test_batch_error_classification_ignores_user_input(message: str, expected: BatchErrorKind) -> None:
     rejection = classify_error(
-        ClientError({"Error": {"Code": INVALID_BATCH_CODE, "Message": words}}, "ChangeResourceRecordSets")
+        ClientError({"Error": {"Code": INVALID_BATCH_CODE, "Message": message}}, "ChangeResourceRecordSets")
     )
     assert isinstance(rejection, BatchRejectedError)
-    assert rejection.kind is fault
+    assert rejection.kind is expected
 
 
-def test_a_change_whose_time_comes_while_others_are_sent_is_due() -> None:
+def test_backoff_that_expires_during_reconcile_is_due_immediately() -> None:
     now = 0.0
     change = Change(ChangeAction.CREATE, Route53Record(RecordKey("www.example.com", "A"), None, {}), KEY)
-    quarantine = RejectionBackoff(60.0, 1.0, lambda: now)
-    refused = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.INVALID_VALUE)})
-    around = ConflictIndex({})
-    quarantine.record([change], refused, around)
-    assert quarantine.next_retry_s() == 60.0
+    backoff = RejectionBackoff(60.0, 1.0, lambda: now)
+    result = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.INVALID_VALUE)})
+    conflicts = ConflictIndex({})
+    backoff.record([change], result, conflicts)
+    assert backoff.next_retry_s() == 60.0
     now = 59.0
-    assert quarantine.get_rejection(KEY, [change], around) is not None
+    assert backoff.get_rejection(KEY, [change], conflicts) is not None
     now = 61.0
-    assert quarantine.next_retry_s() == 0.0
-    assert quarantine.get_rejection(KEY, [change], around) is None
-    assert quarantine.next_retry_s() is None, "it is tried now"
-    quarantine.record([change], refused, around)
-    assert quarantine.next_retry_s() == 120.0
+    assert backoff.next_retry_s() == 0.0
+    assert backoff.get_rejection(KEY, [change], conflicts) is None
+    assert backoff.next_retry_s() is None, "the retry is already in progress"
+    backoff.record([change], result, conflicts)
+    assert backoff.next_retry_s() == 120.0
 
 
-def test_a_change_is_due_when_something_else_stands_beside_it() -> None:
+def test_backoff_ends_when_conflicting_record_set_changes() -> None:
     www = RecordKey("www.example.com", "A")
     neighbour = build_record(RecordKey(www.name, "CNAME"), 60, ["x.example.net."])
     elsewhere = build_record(RecordKey("api.example.com", "A"), 60, ["192.0.2.1"])
     change = Change(ChangeAction.CREATE, build_record(www, 60, ["192.0.2.1"]), KEY)
-    quarantine = RejectionBackoff(60.0, 1.0, lambda: 0.0)
-    refused = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.TYPE_CONFLICT)})
-    quarantine.record([change], refused, ConflictIndex({neighbour.key: (neighbour,)}))
+    backoff = RejectionBackoff(60.0, 1.0, lambda: 0.0)
+    result = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.TYPE_CONFLICT)})
+    backoff.record([change], result, ConflictIndex({neighbour.key: (neighbour,)}))
     same = ConflictIndex({neighbour.key: (neighbour,), elsewhere.key: (elsewhere,), www: (change.record,)})
-    assert quarantine.get_rejection(KEY, [change], same) is not None
-    assert quarantine.get_rejection(KEY, [change], ConflictIndex({elsewhere.key: (elsewhere,)})) is None
+    assert backoff.get_rejection(KEY, [change], same) is not None
+    assert backoff.get_rejection(KEY, [change], ConflictIndex({elsewhere.key: (elsewhere,)})) is None
 
 
-async def test_a_quiet_hosted_zone_takes_three_requests_each_ten_minutes(aws: FakeAws, ledger: InMemoryHarness) -> None:
-    ledger.put(item("www", "192.0.2.1"))
-    await ledger.reconcile_until_programmed(20)
-    await hours(ledger, 1)
+async def test_idle_zone_costs_three_requests_per_resync(aws: FakeAws, unit: InMemoryHarness) -> None:
+    unit.put(item("www", "192.0.2.1"))
+    await unit.reconcile_until_programmed(20)
+    await run_for_hours(unit, 1)
     before = len(aws.calls)
-    await hours(ledger, 2)
-    asked = [call.operation for call in aws.calls[before:]]
-    assert len(asked) <= 3 * 13
-    assert set(asked) == {"GetHostedZone", "ListTagsForResource", LIST}
+    await run_for_hours(unit, 2)
+    operations = [call.operation for call in aws.calls[before:]]
+    assert len(operations) <= 3 * 13
+    assert set(operations) == {"GetHostedZone", "ListTagsForResource", LIST}

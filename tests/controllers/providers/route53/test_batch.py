@@ -1,4 +1,4 @@
-"""Batches keep to the limits, hold together what belongs together, and come apart until what is wrong is alone."""
+"""Tests for grouping, packing and splitting change batches."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def change(
     return Change(action, build_record(RecordKey(f"{name}.test", kind), 60, texts), ObjectKey("team", f"{name}-{kind}"))
 
 
-def test_an_upsert_counts_twice() -> None:
+def test_upsert_counts_twice_against_limits() -> None:
     assert take_batch(group_changes(change(f"a{n}", action=ChangeAction.CREATE) for n in range(1001)))[1]
     batch, rest = take_batch(group_changes(change(f"a{n}", action=ChangeAction.UPSERT) for n in range(501)))
     assert (len(batch), len(rest)) == (500, 1)
@@ -55,10 +55,10 @@ CHANGES = st.lists(
 
 @given(CHANGES)
 def test_every_change_is_in_one_batch_and_every_batch_fits(changes: list[Change]) -> None:
-    units, seen, calls = group_changes(changes), 0, 0
-    while units:
-        batch, units = take_batch(units)
-        assert batch, "whatever fits alone is taken some time"
+    groups, seen, calls = group_changes(changes), 0, 0
+    while groups:
+        batch, groups = take_batch(groups)
+        assert batch, "each batch must make progress"
         assert batch_size(batch).fits
         seen += sum(len(unit) for unit in batch)
         calls += 1
@@ -66,41 +66,41 @@ def test_every_change_is_in_one_batch_and_every_batch_fits(changes: list[Change]
 
 
 @given(CHANGES)
-def test_deletions_come_first_and_keep_their_name_together(changes: list[Change]) -> None:
+def test_groups_have_one_name_with_deletions_first(changes: list[Change]) -> None:
     for unit in group_changes(changes):
         actions = [each.action is ChangeAction.DELETE for each in unit]
         assert actions == sorted(actions, reverse=True)
         assert len({each.record.key.name for each in unit}) == 1
 
 
-def _isolate(units: list[ChangeGroup], bad: set[ObjectKey]) -> tuple[list[ObjectKey], list[ObjectKey], int]:
-    """What is accepted and refused when a batch with a bad change is refused as a whole."""
+def _isolate(groups: list[ChangeGroup], bad: set[ObjectKey]) -> tuple[list[ObjectKey], list[ObjectKey], int]:
+    """Simulate bisection and return the accepted items, rejected items and number of calls."""
     calls = 1
-    items = [each.item for unit in units for each in unit]
+    items = [each.item for unit in groups for each in unit]
     if not bad & set(items):
         return items, [], calls
-    parts = split_batch(units)
+    parts = split_batch(groups)
     if not parts:
         return [], items, calls
     good: list[ObjectKey] = []
-    refused: list[ObjectKey] = []
+    rejected: list[ObjectKey] = []
     for part in parts:
-        more, fewer, asked = _isolate(part, bad)
-        good, refused, calls = good + more, refused + fewer, calls + asked
-    return good, refused, calls
+        more, part_rejected, part_calls = _isolate(part, bad)
+        good, rejected, calls = good + more, rejected + part_rejected, calls + part_calls
+    return good, rejected, calls
 
 
 @given(st.integers(1, 300), st.data())
-def test_one_bad_change_is_found_in_few_calls(count: int, data: st.DataObject) -> None:
+def test_invalid_change_is_isolated_in_logarithmic_calls(count: int, data: st.DataObject) -> None:
     changes = [change(f"n{number}") for number in range(count)]
     bad = changes[data.draw(st.integers(0, count - 1))].item
-    good, refused, calls = _isolate(group_changes(changes), {bad})
-    assert refused == [bad]
+    good, rejected, calls = _isolate(group_changes(changes), {bad})
+    assert rejected == [bad]
     assert len(good) == count - 1
     assert calls <= 2 * count.bit_length() + 3
 
 
-def test_a_unit_comes_apart_with_its_deletion_first() -> None:
+def test_group_is_split_by_record_set_with_deletion_first() -> None:
     group = group_changes([change("a", "A", ChangeAction.CREATE), change("a", "TXT", ChangeAction.DELETE)])
     (unit,) = group
     assert [each.action for each in unit] == [ChangeAction.DELETE, ChangeAction.CREATE]
@@ -109,10 +109,10 @@ def test_a_unit_comes_apart_with_its_deletion_first() -> None:
     item = unit[0].item
     pair = (change("a", action=ChangeAction.DELETE), change("a", action=ChangeAction.CREATE))
     assert pair[0].item == pair[1].item == item
-    assert split_batch([pair]) == [], "a name is not left without records because its new ones are refused"
+    assert split_batch([pair]) == [], "one RecordSet's DELETE and CREATE must stay together"
 
 
-def test_the_limits_are_those_of_the_service() -> None:
+def test_batch_limits_match_route53() -> None:
     zone = HostedZone("Z1", (b"test",), "1", "r", "", private=False)
     batch, _ = take_batch(group_changes(change(f"a{n}", action=ChangeAction.UPSERT, length=40) for n in range(900)))
     zone.apply([(each.action.value, dict(each.record.raw)) for unit in batch for each in unit])

@@ -1,4 +1,4 @@
-"""Names and values, both ways: what we write is read back as what was meant, however Route 53 spells it."""
+"""Tests for encoding and parsing Route 53 names and values."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from controllers.providers.route53.codec import (
     quote,
     strip_id_prefix,
 )
-from tests.controllers.providers.route53.fake import name as theirs
+from tests.controllers.providers.route53.fake import name as fake_names
 from tests.controllers.providers.route53.fake.value import check_value, parse_strings
 from zonemodel.records import RecordBodies, RecordType
 from zonemodel.records.address import AAAABody
@@ -34,7 +34,7 @@ OCTETS = st.binary(min_size=1, max_size=20)
 PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_size=1, max_size=980)
 
 
-def test_an_asterisk_is_one_name_in_both_spellings() -> None:
+def test_escaped_and_literal_wildcards_are_equal() -> None:
     assert parse_name("\\052.Platform2.test.") == parse_name("*.platform2.test") == "*.platform2.test"
     assert format_name("*.platform2.test") == "\\052.platform2.test."
     assert names_equal("\\052.a.test", "*.A.test.")
@@ -42,23 +42,23 @@ def test_an_asterisk_is_one_name_in_both_spellings() -> None:
 
 
 @given(st.lists(OCTETS, min_size=1, max_size=4))
-def test_names_of_any_octets_are_read_as_the_service_writes_them(labels: list[bytes]) -> None:
+def test_names_with_arbitrary_octets_round_trip(labels: list[bytes]) -> None:
     lower = tuple(label.lower() for label in labels)
     spelled = "".join(f"{''.join(f'{chr(92)}{octet:03o}' for octet in label)}." for label in labels)
     canonical = parse_name(spelled)
-    assert parse_name(theirs.format_name(lower)) == canonical
-    assert theirs.parse_name(format_name(canonical)) == lower
+    assert parse_name(fake_names.format_name(lower)) == canonical
+    assert fake_names.parse_name(format_name(canonical)) == lower
     assert parse_name(format_name(canonical)) == canonical
 
 
 @pytest.mark.parametrize("broken", ["a\\", "a\\05", "a\\9", "a\\400.test"])
-def test_an_escape_that_is_none_is_refused(broken: str) -> None:
+def test_invalid_escape_is_rejected(broken: str) -> None:
     with pytest.raises(ValueError, match="escape"):
         parse_name(broken)
 
 
 @given(PRINTABLE)
-def test_texts_are_quoted_cut_and_read_back(text: str) -> None:
+def test_txt_values_round_trip(text: str) -> None:
     (value,) = format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=(text,))))
     assert parse_value("TXT", value) == text.encode()
     strings = parse_strings(value)
@@ -67,14 +67,14 @@ def test_texts_are_quoted_cut_and_read_back(text: str) -> None:
 
 
 @pytest.mark.parametrize("octets", [1, 255, 256, 510, 511, 3953])
-def test_texts_are_cut_at_255_octets(octets: int) -> None:
+def test_txt_is_split_at_255_octets(octets: int) -> None:
     (value,) = format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=("x" * octets,))))
     assert [len(each) for each in parse_strings(value)] == [255] * (octets // 255) + [octets % 255] * bool(octets % 255)
 
 
 @pytest.mark.parametrize("text", ["x" * 3954, "x" * 4000, '"' * 2000, "\\" * 1000])
-def test_a_text_that_is_too_long_with_its_quotes_and_escapes_is_not_sent(text: str) -> None:
-    with pytest.raises(ValueError, match=r"txt: found a value that takes 4[0-9]{3} characters .* allowed are 4000"):
+def test_txt_over_encoded_length_limit_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError, match=r"txt: each value must be at most 4000 characters .* got 4[0-9]{3}"):
         format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=("short", text))))
 
 
@@ -88,32 +88,32 @@ def test_a_text_that_is_too_long_with_its_quotes_and_escapes_is_not_sent(text: s
         ('"a b"', '"a\\040b"'),
     ],
 )
-def test_quotes_escapes_and_chunks_alone_are_no_difference(one: str, other: str) -> None:
+def test_txt_comparison_ignores_escapes_and_string_boundaries(one: str, other: str) -> None:
     assert parse_value("TXT", one) == parse_value("TXT", other)
 
 
 @pytest.mark.parametrize("text", ["tab\there", "line\n", "ü", "\x7f"])
-def test_what_is_not_printable_ascii_is_not_sent(text: str) -> None:
+def test_txt_outside_printable_ascii_is_rejected(text: str) -> None:
     with pytest.raises(ValueError, match=r"txt\.values\[0\]"):
         format_values(RecordType.TXT, RecordBodies(txt=TXTBody(values=(text,))))
 
 
 @given(st.ip_addresses(v=6))
-def test_ipv6_addresses_are_compared_as_addresses(address: object) -> None:
+def test_ipv6_comparison_ignores_formatting(address: object) -> None:
     exploded = getattr(address, "exploded")  # noqa: B009 - hypothesis has no narrower type
     (value,) = format_values(RecordType.AAAA, RecordBodies(aaaa=AAAABody(addresses=(str(address),))))
     assert parse_value("AAAA", value) == parse_value("AAAA", exploded.upper()) == address
 
 
 @given(st.integers(0, 255), st.from_regex(r"[a-z0-9]{1,15}", fullmatch=True), PRINTABLE)
-def test_caa_values_are_quoted_and_read_back(flags: int, tag: str, text: str) -> None:
+def test_caa_values_round_trip(flags: int, tag: str, text: str) -> None:
     body = CAABody(records=(CAARecord(flags=flags, tag=tag, value=text),))
     (value,) = format_values(RecordType.CAA, RecordBodies(caa=body))
     assert parse_value("CAA", value) == (flags, tag, text.encode())
     check_value("CAA", value)
 
 
-def test_mx_and_names_are_compared_without_last_dot_and_case() -> None:
+def test_target_comparison_ignores_case_and_trailing_dot() -> None:
     mx = RecordBodies(mx=MXBody(records=(MXRecord(preference=10, exchange="mx.example.net"),)))
     assert format_values(RecordType.MX, mx) == ("10 mx.example.net.",)
     assert parse_value("MX", "10  MX.example.net") == parse_value("MX", "10 mx.example.net.")
@@ -136,18 +136,18 @@ def test_mx_and_names_are_compared_without_last_dot_and_case() -> None:
         ("CAA", "0 issue"),
     ],
 )
-def test_a_value_that_is_none_equals_nothing_that_we_write(kind: str, text: str) -> None:
+def test_malformed_value_is_parsed_as_unreadable(kind: str, text: str) -> None:
     assert parse_value(kind, text) == Unreadable(text)
 
 
-def test_a_record_set_of_two_equal_values_is_not_the_one_of_one() -> None:
+def test_duplicate_value_makes_record_sets_differ() -> None:
     key = RecordKey("a.test", "CNAME")
     once = build_record(key, 60, ["b.test."])
     twice = parse_record({**once.raw, "ResourceRecords": [{"Value": "b.test."}, {"Value": "B.test"}]})
     assert once != twice
 
 
-def test_aliases_are_compared_without_case_dot_and_prefix() -> None:
+def test_alias_comparison_ignores_case_trailing_dot_and_id_prefix() -> None:
     key = RecordKey("a.test", "A")
     ours = build_alias_record(key, "lb.example.net.", "Z1", evaluate_target_health=True)
     target = {"HostedZoneId": "/hostedzone/Z1", "DNSName": "LB.example.NET", "EvaluateTargetHealth": True}
@@ -159,7 +159,7 @@ def test_aliases_are_compared_without_case_dot_and_prefix() -> None:
     assert strip_id_prefix("/hostedzone/Z1") == strip_id_prefix("Z1") == "Z1"
 
 
-def test_a_fingerprint_is_of_the_meaning() -> None:
+def test_fingerprint_ignores_order_and_formatting() -> None:
     key = RecordKey("a.test", "TXT")
     one = build_record(key, 60, ['"ab"', '"c"'])
     assert fingerprint(one) == fingerprint(build_record(key, 60, ['"c"', '"a" "b"']))

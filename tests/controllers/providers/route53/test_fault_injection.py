@@ -1,7 +1,4 @@
-"""Whatever goes wrong between us and Route 53, and however often: it ends as the claims say, and nothing of others is touched.
-
-One reconciler works on one ledger, with core, the API server and both clocks played by the test; AWS is the fake over HTTP.
-"""
+"""Property tests that random edits, faults and restarts converge without modifying unowned resources."""
 
 from __future__ import annotations
 
@@ -33,7 +30,6 @@ OPERATIONS = (
     "ChangeTagsForResource",
     "DeleteHostedZone",
 )
-PASSING = [each for each in FaultKind if each is not FaultKind.SLOW]
 OWNERS = ("@", "*", "www", "api", "mail")
 FOREIGN = ("ours", "theirs", "api")
 ROUNDS = 80
@@ -50,7 +46,7 @@ owners = st.sampled_from(OWNERS)
 
 @dataclass(frozen=True, slots=True)
 class Edit:
-    """One thing that people do between two rounds."""
+    """An action between reconciles."""
 
     kind: str
     owner: str
@@ -62,7 +58,7 @@ edits = st.builds(Edit, st.sampled_from(["set", "set", "set", "drop", "restart",
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """What is done, and what goes wrong, in which order; `deletes` says what becomes of the zone in the end."""
+    """A sequence of faults and edits. `deletes` selects the Delete policy for the zone."""
 
     steps: list[tuple[list[Fault], Edit, int]] = field(default_factory=list)
     last: list[Fault] = field(default_factory=list)
@@ -88,7 +84,7 @@ def service() -> Iterator[FakeAws]:
 
 def check(aws: FakeAws, schedule: Schedule) -> None:
     aws.faults.clear()
-    aws.route53.__init__()  # type: ignore[misc]  # a fresh account for each schedule, on the same port
+    aws.route53.__init__()  # type: ignore[misc]  # reset the state without restarting the server
     aws.calls.clear()
     asyncio.run(_play(aws, schedule))
 
@@ -96,7 +92,7 @@ def check(aws: FakeAws, schedule: Schedule) -> None:
 async def _play(aws: FakeAws, schedule: Schedule) -> None:
     policy = "Delete" if schedule.deletes else "Retain"
     zone_unit = InMemoryHarness(aws, zoneDeletionPolicy=policy, sameNameZonePolicy="Allow")
-    aws.route53.create_hosted_zone(ACCOUNT, {"Name": zone_unit.domain, "CallerReference": "somebody's"})
+    aws.route53.create_hosted_zone(ACCOUNT, {"Name": zone_unit.domain, "CallerReference": "foreign"})
     (other,) = aws.route53.zones.values()
     other.apply([("CREATE", api_record_set(f"www.{zone_unit.domain}.", "A", "203.0.113.1"))])
     foreign: dict[str, HostedZone] = {"zone": other}
@@ -111,20 +107,20 @@ async def _play(aws: FakeAws, schedule: Schedule) -> None:
         await zone_unit.reconcile_until_programmed(ROUNDS)
         await zone_unit.request_reconcile()
         aws.faults.clear()
-        await zone_unit.request_reconcile()  # what was Programmed stays so for a while, though a look failed
+        await zone_unit.request_reconcile()  # Programmed may be stale after a failed reconcile
         await zone_unit.reconcile_until_programmed(ROUNDS)
-        _check_settled(zone_unit, aws, foreign)
+        _check_converged(zone_unit, aws, foreign)
         writes = aws.count()
         await zone_unit.request_reconcile()
-        assert aws.count() == writes, "a second look writes nothing"
+        assert aws.count() == writes, "a repeated reconcile must not write"
         assert _contents(other) == untouched
         aws.faults.inject(*schedule.last)
-        await _end(zone_unit, aws, foreign, schedule)
+        await _tear_down(zone_unit, aws, foreign, schedule)
         assert _contents(other) == untouched
 
 
 def _do(zone_unit: InMemoryHarness, aws: FakeAws, edit: Edit) -> None:
-    zone = _own(zone_unit, aws)
+    zone = _managed_zone(zone_unit, aws)
     match edit.kind:
         case "set":
             zone_unit.put(item(edit.owner, f"192.0.2.{edit.octet}"))
@@ -135,39 +131,39 @@ def _do(zone_unit: InMemoryHarness, aws: FakeAws, edit: Edit) -> None:
         case "drift" if zone is not None:
             name = zone_unit.fqdn(edit.owner)
             mine = [each for each in zone.records.values() if each.to_response()["Name"] == name and each.type == "A"]
-            marked = zone_unit.is_owned(edit.owner)
-            if mine and marked:
+            owned = zone_unit.is_owned(edit.owner)
+            if mine and owned:
                 with aws.lock:
                     zone.apply([("UPSERT", api_record_set(name, "A", f"203.0.113.{edit.octet}", ttl=5))])
 
 
 def _add_foreign(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any]) -> None:
-    """Somebody puts a record set of another type beside ours, once there is a hosted zone."""
-    zone = _own(zone_unit, aws)
+    """Add unowned TXT record sets once the hosted zone exists."""
+    zone = _managed_zone(zone_unit, aws)
     if zone is None or "records" in foreign:
         return
-    records = [api_record_set(f"{name}.{zone_unit.domain}.", "TXT", '"somebody\'s"') for name in FOREIGN]
+    records = [api_record_set(f"{name}.{zone_unit.domain}.", "TXT", '"foreign"') for name in FOREIGN]
     with aws.lock:
         zone.apply([("CREATE", each) for each in records])
     foreign["records"] = records
 
 
-def _check_settled(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any]) -> None:
-    zone = _own(zone_unit, aws)
+def _check_converged(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any]) -> None:
+    zone = _managed_zone(zone_unit, aws)
     assert zone is not None
-    assert len(aws.route53.zones) == 2, "one hosted zone was made"
+    assert len(aws.route53.zones) == 2, "exactly one hosted zone must be created"
     found = {
         each.to_response()["Name"]: [value["Value"] for value in each.to_response()["ResourceRecords"]]
         for each in zone.records.values()
         if each.type == "A"
     }
-    assert found == zone_unit.desired(), "Route 53 holds what the ledger says"
+    assert found == zone_unit.desired(), "Route 53 must match the ZoneUnit"
     texts = {each.to_response()["Name"] for each in zone.records.values() if each.type == "TXT"}
     assert texts == {each["Name"] for each in foreign.get("records", ())}
 
 
-async def _end(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any], schedule: Schedule) -> None:
-    zone = _own(zone_unit, aws)
+async def _tear_down(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any], schedule: Schedule) -> None:
+    zone = _managed_zone(zone_unit, aws)
     assert zone is not None
     for owner in OWNERS:
         zone_unit.request_deletion(owner)
@@ -177,14 +173,14 @@ async def _end(zone_unit: InMemoryHarness, aws: FakeAws, foreign: dict[str, Any]
     if schedule.deletes and foreign.get("records"):
         for _ in range(5):
             await zone_unit.reconcile()
-        assert not zone_unit.released, "record sets of others keep the hosted zone"
+        assert not zone_unit.released, "unowned record sets must block zone deletion"
         with aws.lock:
             zone.apply([("DELETE", each) for each in foreign["records"]])
     await zone_unit.reconcile_until(lambda: zone_unit.released, ROUNDS)
     assert (zone.id in aws.route53.zones) is not schedule.deletes
 
 
-def _own(zone_unit: InMemoryHarness, aws: FakeAws) -> HostedZone | None:
+def _managed_zone(zone_unit: InMemoryHarness, aws: FakeAws) -> HostedZone | None:
     found = [zone for zone in aws.route53.zones.values() if zone.reference.startswith("dns-api-")]
     assert len(found) <= 1
     return found[0] if found else None
@@ -194,11 +190,11 @@ def _contents(zone: HostedZone) -> object:
     return {key: each.to_response() for key, each in zone.records.items()}, dict(zone.tags), zone.comment
 
 
-DELETION_REFUSED_TWICE = Schedule(
+DELETION_FAILS_TWICE = Schedule(
     [([], Edit("set", "@"), 0)],
     [Fault(FaultKind.PRIOR_REQUEST, "", 1, 0, delay_s=0.01), Fault(FaultKind.CUT_BEFORE, "", 1, 3, delay_s=0.01)],
 )
-DRIFT_THAT_IS_LOOKED_FOR_IN_VAIN = Schedule(
+DRIFT_CHECK_FAILS = Schedule(
     [
         ([], Edit("set", "@"), 8),
         ([Fault(FaultKind.CUT_BEFORE, "", 1, 0, delay_s=0.01)], Edit("drift", "@"), 0),
@@ -208,12 +204,12 @@ DRIFT_THAT_IS_LOOKED_FOR_IN_VAIN = Schedule(
 
 @pytest.mark.slow
 @given(schedules)
-@example(DELETION_REFUSED_TWICE)
-@example(DRIFT_THAT_IS_LOOKED_FOR_IN_VAIN)
+@example(DELETION_FAILS_TWICE)
+@example(DRIFT_CHECK_FAILS)
 @settings(
     max_examples=15, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
 )
-def test_some_schedules_of_faults_converge(service: FakeAws, schedule: Schedule) -> None:
+def test_random_fault_schedules_converge(service: FakeAws, schedule: Schedule) -> None:
     check(service, schedule)
 
 
@@ -225,5 +221,5 @@ def test_some_schedules_of_faults_converge(service: FakeAws, schedule: Schedule)
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-def test_many_schedules_of_faults_converge(service: FakeAws, schedule: Schedule) -> None:
+def test_many_random_fault_schedules_converge(service: FakeAws, schedule: Schedule) -> None:
     check(service, schedule)

@@ -1,4 +1,4 @@
-"""Route53Identity: what is refused, what STS says, and that no credential is anywhere to be read."""
+"""Tests for Route53Identity validation and credential checks."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def ready(world: Harness, status: str, reason: str) -> dict[str, Any]:
     return status_of
 
 
-async def test_a_working_identity_tells_its_account_and_when_it_was_checked(world: Harness) -> None:
+async def test_valid_identity_reports_account_and_check_times(world: Harness) -> None:
     await world.apply(identity())
     status = await ready(world, "True", "Ready")
     assert status["accountID"] == ACCOUNT
@@ -50,10 +50,10 @@ async def test_a_working_identity_tells_its_account_and_when_it_was_checked(worl
     calls = world.aws.count("GetCallerIdentity")
     await world.apply(identity(region="eu-west-1"))
     await ready(world, "True", "Ready")
-    assert world.aws.count("GetCallerIdentity") == calls + 1, "it is checked when its spec changes and not otherwise"
+    assert world.aws.count("GetCallerIdentity") == calls + 1, "a spec change must cause exactly one check"
 
 
-async def test_the_wrong_account_is_told_and_not_tried_again(world: Harness) -> None:
+async def test_account_mismatch_is_reported_and_not_retried(world: Harness) -> None:
     await world.apply(identity(accountID=OTHER_ACCOUNT))
     status = await ready(world, "False", "AccountMismatch")
     assert status["accountID"] == ACCOUNT
@@ -63,7 +63,7 @@ async def test_the_wrong_account_is_told_and_not_tried_again(world: Harness) -> 
     assert OTHER_ACCOUNT not in message
 
 
-async def test_roles_are_assumed_one_after_the_other(world: Harness) -> None:
+async def test_roles_are_assumed_in_order(world: Harness) -> None:
     world.aws.identities.add_role(HOP)
     world.aws.identities.add_role(ROLE, "external-7")
     chain = [{"roleARN": HOP}, {"roleARN": ROLE, "externalID": "external-7", "sessionName": "dns-api-route53"}]
@@ -75,19 +75,19 @@ async def test_roles_are_assumed_one_after_the_other(world: Harness) -> None:
     assert first == (HOP, session_name(ObjectKey("team", "identity"), 0, Role(role_arn=HOP)))
 
 
-async def test_a_refused_role_is_told_by_its_step(world: Harness) -> None:
+async def test_assume_role_failure_names_chain_index(world: Harness) -> None:
     world.aws.identities.add_role(HOP)
     world.aws.identities.add_role(ROLE, "external-7")
     chain = [{"roleARN": HOP}, {"roleARN": ROLE, "externalID": "wrong"}]
     await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
     status = await ready(world, "False", "AssumeRoleFailed")
     (message,) = [each["message"] for each in status["conditions"] if each["type"] == "Ready"]
-    assert "Step 2" in message
+    assert "spec.assumeRoleChain[1]" in message
     assert "arn:" not in message
 
 
 @pytest.mark.parametrize(
-    ("trouble", "reason"),
+    ("fault_kind", "reason"),
     [
         (FaultKind.UNAVAILABLE, "ProviderUnavailable"),
         pytest.param(FaultKind.THROTTLING, "ProviderUnavailable", marks=pytest.mark.slow),
@@ -96,8 +96,8 @@ async def test_a_refused_role_is_told_by_its_step(world: Harness) -> None:
         (FaultKind.DENIED, "ProviderAccessDenied"),
     ],
 )
-async def test_troubles_of_sts_are_told_and_pass(world: Harness, trouble: FaultKind, reason: str) -> None:
-    with world.aws.faults.persistent(trouble, "GetCallerIdentity"):
+async def test_sts_failure_is_reported_and_recovers(world: Harness, fault_kind: FaultKind, reason: str) -> None:
+    with world.aws.faults.persistent(fault_kind, "GetCallerIdentity"):
         await world.apply(identity())
         status = await ready(world, "False", reason)
         assert "nextCredentialCheckTime" in status
@@ -105,7 +105,7 @@ async def test_troubles_of_sts_are_told_and_pass(world: Harness, trouble: FaultK
     await ready(world, "True", "Ready")
 
 
-async def test_a_ready_identity_bears_two_unanswered_checks_and_not_three(tmp_path: Path, aws: FakeAws) -> None:
+async def test_ready_identity_tolerates_two_failed_checks(tmp_path: Path, aws: FakeAws) -> None:
     async with run_harness(tmp_path, aws, start=False) as world:
         world.config = replace(world.config, intervals=replace(world.config.intervals, credential_check_s=0.2))
         await world.start_manager()
@@ -117,7 +117,7 @@ async def test_a_ready_identity_bears_two_unanswered_checks_and_not_three(tmp_pa
         await ready(world, "True", "Ready")
 
 
-def test_sessions_are_kept_and_renewed_before_they_end(aws: FakeAws) -> None:
+def test_session_is_cached_and_renewed_before_expiry(aws: FakeAws) -> None:
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
     aws.identities.add_role(ROLE)
     moment = datetime.now(UTC)
@@ -136,7 +136,7 @@ def test_sessions_are_kept_and_renewed_before_they_end(aws: FakeAws) -> None:
     }
 
 
-async def test_zones_are_kept_in_the_account_of_their_identity(world: Harness) -> None:
+async def test_hosted_zones_are_created_in_identity_account(world: Harness) -> None:
     world.aws.identities.add_role(ROLE)
     elsewhere = identity("elsewhere", accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}])
     await world.apply(identity(), elsewhere, zone_class(), zone_class("other", "elsewhere"))
@@ -149,7 +149,7 @@ async def test_zones_are_kept_in_the_account_of_their_identity(world: Harness) -
     }
 
 
-async def test_what_the_sdk_fails_with_unexpectedly_is_an_error_of_the_controller(
+async def test_unexpected_sdk_exception_reports_reconcile_error(
     world: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await world.set_up()
@@ -167,13 +167,13 @@ async def test_what_the_sdk_fails_with_unexpectedly_is_an_error_of_the_controlle
     await world.wait_until_programmed(ZONES, "zone")
 
 
-async def test_a_profile_that_is_not_there_is_no_credential(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("AWS_PROFILE", "nobody")
+async def test_missing_profile_reports_credential_unavailable(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("AWS_PROFILE", "missing")
     await world.apply(identity())
     await ready(world, "False", "CredentialUnavailable")
 
 
-async def test_a_web_identity_without_its_token_is_no_credential(
+async def test_missing_web_identity_token_reports_credential_unavailable(
     world: Harness, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
@@ -185,7 +185,7 @@ async def test_a_web_identity_without_its_token_is_no_credential(
     await ready(world, "True", "Ready")
 
 
-async def test_without_a_credential_the_identity_waits_for_one(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_identity_becomes_ready_when_credentials_appear(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     await world.apply(identity())
     await ready(world, "False", "CredentialUnavailable")
@@ -193,7 +193,7 @@ async def test_without_a_credential_the_identity_waits_for_one(world: Harness, m
     await ready(world, "True", "Ready")
 
 
-async def test_an_unknown_region_is_not_accepted(world: Harness) -> None:
+async def test_unknown_region_is_rejected(world: Harness) -> None:
     await world.apply(identity(region="mars-north-1"))
     found = await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Accepted", "False", "InvalidRegion")
     assert '"mars-north-1"' in found["message"]
@@ -202,7 +202,7 @@ async def test_an_unknown_region_is_not_accepted(world: Harness) -> None:
     await ready(world, "True", "Ready")
 
 
-async def test_admission_names_every_fault_at_once(world: Harness) -> None:
+async def test_admission_reports_all_identity_errors(world: Harness) -> None:
     chain = [{"roleARN": "admin", "sessionName": "a b", "externalID": "x"}]
     with pytest.raises(Invalid) as rejection:
         await world.apply(identity(accountID="1", region="Frankfurt", credentials={}, assumeRoleChain=chain))
@@ -216,7 +216,7 @@ async def test_admission_names_every_fault_at_once(world: Harness) -> None:
     ]
 
 
-def test_policy_limits_accounts() -> None:
+def test_accounts_outside_allowlist_are_denied() -> None:
     spec = IdentitySpec.model_validate(
         {
             "accountID": OTHER_ACCOUNT,
@@ -226,8 +226,8 @@ def test_policy_limits_accounts() -> None:
         }
     )
     assert list(validate_identity(spec, frozenset(), is_region)) == []
-    faults = list(validate_identity(spec, frozenset({ACCOUNT}), is_region))
-    assert {(each.field, each.reason.value) for each in faults} == {
+    errors = list(validate_identity(spec, frozenset({ACCOUNT}), is_region))
+    assert {(each.field, each.reason.value) for each in errors} == {
         ("spec.accountID", "DeniedByPolicy"),
         ("spec.assumeRoleChain[0].roleARN", "DeniedByPolicy"),
     }
@@ -246,17 +246,17 @@ def test_session_names_are_stable_and_short() -> None:
     assert len(session_name(key, 0, role)) == 64
 
 
-def test_a_status_speaks_in_the_words_of_its_kind() -> None:
-    def faults(**status: Any) -> list[str]:
+def test_invalid_identity_status_is_rejected() -> None:
+    def errors(**status: Any) -> list[str]:
         new = {"metadata": {"generation": 2}, "spec": {}, "status": status}
         return [each.field for each in validate_status(new, None)]
 
     ready = {"type": "Ready", "status": "True", "reason": "Ready", "observedGeneration": 2}
-    assert faults(observedGeneration=2, conditions=[ready], accountID=ACCOUNT) == []
-    assert faults(observedGeneration=3) == ["status.observedGeneration"]
-    assert faults(accountID="me") == ["status.accountID"]
-    assert faults(conditions=[{**ready, "reason": "Fine"}]) == ["status.conditions[0].reason"]
-    assert faults(conditions=[{**ready, "status": "Unknown"}]) == ["status.conditions[0].status"]
-    assert faults(conditions=[{**ready, "type": "Programmed"}]) == ["status.conditions[0].type"]
-    assert faults(conditions=[ready, ready]) == ["status.conditions[1]"]
+    assert errors(observedGeneration=2, conditions=[ready], accountID=ACCOUNT) == []
+    assert errors(observedGeneration=3) == ["status.observedGeneration"]
+    assert errors(accountID="me") == ["status.accountID"]
+    assert errors(conditions=[{**ready, "reason": "Fine"}]) == ["status.conditions[0].reason"]
+    assert errors(conditions=[{**ready, "status": "Unknown"}]) == ["status.conditions[0].status"]
+    assert errors(conditions=[{**ready, "type": "Programmed"}]) == ["status.conditions[0].type"]
+    assert errors(conditions=[ready, ready]) == ["status.conditions[1]"]
     assert [each.field for each in validate_spec({"spec": {"region": 1}}, None)] == ["spec.region"]

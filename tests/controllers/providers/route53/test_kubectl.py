@@ -1,7 +1,4 @@
-"""The whole product as a person uses it: `dns-api up --route53`, kubectl, and Route 53 by our fake and by moto.
-
-Ten lives from beginning to end: A, AAAA, TXT, CNAME, MX, CAA, NS, ALIAS, a hosted zone taken over, and one deleted or left.
-"""
+"""End-to-end tests of `dns-api up --route53` with kubectl, against the fake and moto."""
 
 from __future__ import annotations
 
@@ -41,12 +38,12 @@ from tests.standalone.kubectl.command import Command
 MOTO_ACCOUNT = "123456789012"
 ACCOUNT = "111111111111"
 OPTIONS = ("--route53", "--route53-requests-per-second", "1000", "--route53-change-check-seconds", "0.1")
-INTERVALS = "--timeout=30s"
+TIMEOUT = "--timeout=30s"
 
 
 @dataclass(frozen=True, slots=True)
 class Stack:
-    """One product on one implementation of Route 53."""
+    """A running `dns-api up` and its Route 53 backend."""
 
     name: str
     account: str
@@ -68,7 +65,7 @@ class Stack:
 
 @pytest.fixture(scope="module")
 def aws_url(request: pytest.FixtureRequest) -> Iterator[tuple[str, str, str]]:
-    """Name, address and account of an implementation."""
+    """Yield the name, URL and account ID of a Route 53 backend."""
     if request.param == "moto":
         server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
         server.start()
@@ -97,8 +94,8 @@ def stack(aws_url: tuple[str, str, str], tmp_path_factory: pytest.TempPathFactor
 
 
 @dataclass(frozen=True, slots=True)
-class Stage:
-    """A namespace and a domain of the test's own."""
+class Sandbox:
+    """A namespace and domain for one test."""
 
     stack: Stack
     kubectl: Command
@@ -112,7 +109,7 @@ class Stage:
         self.kubectl.ok("apply", "-f", "-", stdin=yaml.safe_dump_all(manifests))
 
     def wait(self, *kinds: str, condition: str = "Programmed") -> None:
-        self.kubectl.ok("wait", *kinds, f"--for=condition={condition}", INTERVALS)
+        self.kubectl.ok("wait", *kinds, f"--for=condition={condition}", TIMEOUT)
 
     def set_up(self, *records: Object, adopt: str | None = None, **parameters: Any) -> None:
         own = identity(accountID=self.stack.account)
@@ -122,7 +119,7 @@ class Stage:
     def zone_id(self) -> str:
         return str(self.kubectl.ok("get", "zone/zone", "-o", "jsonpath={.status.provider.data.hostedZoneID}"))
 
-    def held(self) -> dict[tuple[str, str], Object]:
+    def record_sets(self) -> dict[tuple[str, str], Object]:
         pages = self.stack.route53.get_paginator("list_resource_record_sets").paginate(HostedZoneId=self.zone_id())
         found = [each for page in pages for each in page["ResourceRecordSets"]]
         return {
@@ -137,16 +134,16 @@ class Stage:
 
 
 @pytest.fixture
-def stage(stack: Stack) -> Stage:
+def sandbox(stack: Stack) -> Sandbox:
     namespace = f"r53-{secrets.token_hex(4)}"
     stack.kubectl.ok("create", "namespace", namespace)
-    return Stage(stack, stack.kubectl.with_namespace(namespace), namespace)
+    return Sandbox(stack, stack.kubectl.with_namespace(namespace), namespace)
 
 
 on_fake = pytest.mark.parametrize("aws_url", ["fake"], indirect=True, scope="module")
 on_moto = pytest.mark.parametrize("aws_url", ["moto"], indirect=True, scope="module")
 
-LIVES: dict[str, tuple[Object, dict[str, Any]]] = {
+LIFECYCLES: dict[str, tuple[Object, dict[str, Any]]] = {
     "A": (a("www", "192.0.2.1"), {"a": {"addresses": ["192.0.2.2"]}}),
     "AAAA": (record("www", "www", "AAAA", {"addresses": ["2001:db8::1"]}), {"aaaa": {"addresses": ["2001:db8::2"]}}),
     "TXT": (txt("www", 'a "quoted" text; and \\', "x" * 600), {"txt": {"values": ["other"]}}),
@@ -176,67 +173,67 @@ LIVES: dict[str, tuple[Object, dict[str, Any]]] = {
 
 @on_moto
 @pytest.mark.parametrize(
-    "kind", [each if each in {"TXT", "ALIAS"} else pytest.param(each, marks=pytest.mark.slow) for each in LIVES]
+    "kind", [each if each in {"TXT", "ALIAS"} else pytest.param(each, marks=pytest.mark.slow) for each in LIFECYCLES]
 )
-def test_a_record_set_lives_from_apply_to_delete(stage: Stage, kind: str) -> None:
-    claim, change = LIVES[kind]
-    stage.set_up(claim)
-    before = stage.held()
+def test_record_set_is_created_updated_and_deleted(sandbox: Sandbox, kind: str) -> None:
+    claim, change = LIFECYCLES[kind]
+    sandbox.set_up(claim)
+    before = sandbox.record_sets()
     assert len(before) == 1
-    stage.apply({**claim, "spec": {**claim["spec"], **change}})
-    stage.kubectl.ok("wait", "recordset/www", "--for=jsonpath={.status.observedGeneration}=2", INTERVALS)
-    stage.wait("recordset/www")
-    after = stage.held()
+    sandbox.apply({**claim, "spec": {**claim["spec"], **change}})
+    sandbox.kubectl.ok("wait", "recordset/www", "--for=jsonpath={.status.observedGeneration}=2", TIMEOUT)
+    sandbox.wait("recordset/www")
+    after = sandbox.record_sets()
     assert after.keys() == before.keys()
     assert after != before
-    stage.kubectl.ok("delete", "recordset/www", INTERVALS)
-    assert stage.held() == {}
-    stage.kubectl.ok("delete", "zone/zone", INTERVALS)
-    assert len(stage.zones()) == 1, "Retain is the default"
+    sandbox.kubectl.ok("delete", "recordset/www", TIMEOUT)
+    assert sandbox.record_sets() == {}
+    sandbox.kubectl.ok("delete", "zone/zone", TIMEOUT)
+    assert len(sandbox.zones()) == 1, "Retain is the default"
 
 
 @on_moto
-def test_a_hosted_zone_is_deleted_or_left_with_its_zone(stage: Stage) -> None:
-    stage.set_up(a("www"), zoneDeletionPolicy="Delete")
-    assert len(stage.zones()) == 1
-    stage.kubectl.ok("delete", "recordset/www", "zone/zone", INTERVALS)
-    assert stage.zones() == []
-    stage.apply(zone_class(zoneDeletionPolicy="Retain"), zone(domain=stage.domain))
-    stage.wait("zone/zone")
-    stage.kubectl.ok("delete", "zone/zone", INTERVALS)
-    assert len(stage.zones()) == 1
+def test_hosted_zone_follows_deletion_policy(sandbox: Sandbox) -> None:
+    sandbox.set_up(a("www"), zoneDeletionPolicy="Delete")
+    assert len(sandbox.zones()) == 1
+    sandbox.kubectl.ok("delete", "recordset/www", "zone/zone", TIMEOUT)
+    assert sandbox.zones() == []
+    sandbox.apply(zone_class(zoneDeletionPolicy="Retain"), zone(domain=sandbox.domain))
+    sandbox.wait("zone/zone")
+    sandbox.kubectl.ok("delete", "zone/zone", TIMEOUT)
+    assert len(sandbox.zones()) == 1
 
 
 @on_fake  # moto generates hosted zone IDs without the leading Z that adoption requires.
-def test_an_existing_hosted_zone_is_taken_over(stage: Stage) -> None:
-    api = stage.stack.route53
-    made = api.create_hosted_zone(Name=stage.domain, CallerReference=secrets.token_hex(8))["HostedZone"]
-    old = {"Name": f"old.{stage.domain}.", "Type": "A", "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.1"}]}
+def test_existing_hosted_zone_is_adopted(sandbox: Sandbox) -> None:
+    api = sandbox.stack.route53
+    created = api.create_hosted_zone(Name=sandbox.domain, CallerReference=secrets.token_hex(8))["HostedZone"]
+    old = {"Name": f"old.{sandbox.domain}.", "Type": "A", "TTL": 60, "ResourceRecords": [{"Value": "192.0.2.1"}]}
     batch = {"Changes": [{"Action": "CREATE", "ResourceRecordSet": old}]}
-    api.change_resource_record_sets(HostedZoneId=made["Id"], ChangeBatch=batch)
-    stage.set_up(a("old", "192.0.2.1", adoption={"enabled": True}), adopt=made["Id"].rsplit("/", 1)[-1])
-    assert stage.zones() == [made["Id"]]
-    events = stage.kubectl.ok("get", "events", "--field-selector", "reason=ExternalResourceAdopted", "-o", "name")
+    api.change_resource_record_sets(HostedZoneId=created["Id"], ChangeBatch=batch)
+    sandbox.set_up(a("old", "192.0.2.1", adoption={"enabled": True}), adopt=created["Id"].rsplit("/", 1)[-1])
+    assert sandbox.zones() == [created["Id"]]
+    events = sandbox.kubectl.ok("get", "events", "--field-selector", "reason=ExternalResourceAdopted", "-o", "name")
     assert len(events.split()) == 2
-    stage.kubectl.ok("delete", "recordset/old", "zone/zone", INTERVALS)
-    assert stage.zones() == [made["Id"]]
+    sandbox.kubectl.ok("delete", "recordset/old", "zone/zone", TIMEOUT)
+    assert sandbox.zones() == [created["Id"]]
 
 
 @on_fake
-def test_admission_refuses_what_an_alias_cannot_have(stage: Stage) -> None:
+def test_admission_rejects_invalid_alias_and_adoption_fields(sandbox: Sandbox) -> None:
     claim = alias("www", "lb.example.net.")
     for more in ({"ttl": 60}, {"a": {"addresses": ["192.0.2.1"]}}):
-        rejection = stage.kubectl.run(
+        rejection = sandbox.kubectl.run(
             "apply", "-f", "-", stdin=yaml.safe_dump({**claim, "spec": {**claim["spec"], **more}})
         )
         assert rejection.code == 1
-        assert "must be left out beside spec.options.alias" in rejection.stderr
+        assert "must not be set with spec.options.alias" in rejection.stderr
     wrong = {**claim, "spec": {**claim["spec"], "type": "TXT"}}
-    assert "type A and AAAA only" in stage.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(wrong)).stderr
+    assert "requires type A or AAAA" in sandbox.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(wrong)).stderr
     plain = a("www", ttl=None)
-    assert "spec.ttl" in stage.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(plain)).stderr
+    assert "spec.ttl" in sandbox.kubectl.run("apply", "-f", "-", stdin=yaml.safe_dump(plain)).stderr
     for adoption in ("/hostedzone/Z1", "arn:aws:route53:::hostedzone/Z1", "z1"):
-        rejection = stage.kubectl.run(
-            "apply", "-f", "-", stdin=yaml.safe_dump(zone(domain=stage.domain, adopt=adoption))
+        rejection = sandbox.kubectl.run(
+            "apply", "-f", "-", stdin=yaml.safe_dump(zone(domain=sandbox.domain, adopt=adoption))
         )
         assert "spec.adoption.hostedZoneId" in rejection.stderr

@@ -6,17 +6,14 @@ from controllers.api.group import RECORD_SETS
 from tests.controllers.providers.route53.harness import Harness, Object, a, alias, cname, record, txt
 
 LONG = "x" * 3953
-"""The longest text that Route 53 takes: its strings, their quotes and the spaces between are 4,000 characters."""
+"""The longest TXT value that Route 53 accepts: 4,000 characters including quotes and separators."""
 
 
 def target(dns_name: str) -> Object:
     return {"HostedZoneId": "Z14GRHDCWA56QT", "DNSName": dns_name, "EvaluateTargetHealth": "true"}
 
 
-# claim, the name and type in Route 53, what it holds there, and the change of the claim that is tried then
-
-
-async def test_a_type_that_changes_is_deleted_and_created_in_one_batch(world: Harness) -> None:
+async def test_type_change_is_applied_in_one_batch(world: Harness) -> None:
     await world.set_up(a("www", name="old"))
     await world.stop_manager()
     await world.delete(RECORD_SETS, "old")

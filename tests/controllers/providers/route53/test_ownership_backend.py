@@ -1,4 +1,4 @@
-"""A hosted zone keeps ownership as every backend does."""
+"""Tests for the Route 53 ownership backend."""
 
 from __future__ import annotations
 
@@ -41,41 +41,41 @@ def backend(aws: FakeAws) -> Iterator[Backend]:
 
 
 class TestHostedZone(BackendContract):
-    """The contract, on the fake."""
+    """The ownership backend contract, run against the fake."""
 
 
-async def test_values_of_others_stay_spelled_as_they_are(aws: FakeAws, backend: Backend) -> None:
+async def test_other_txt_values_keep_their_formatting(aws: FakeAws, backend: Backend) -> None:
     (zone,) = aws.route53.zones.values()
     theirs = '"in" "\\040parts"'
     zone.apply([("CREATE", api_record_set(f"{NAME}.", "TXT", theirs, ttl=77))])
     await backend.add_txt(NAME, b"ours\x00", (b"in parts",))
-    (held,) = [each.to_response() for each in zone.records.values() if each.type == "TXT"]
-    assert [each["Value"] for each in held["ResourceRecords"]] == [theirs, '"ours\\000"']
-    assert held["TTL"] == "77"
+    (stored,) = [each.to_response() for each in zone.records.values() if each.type == "TXT"]
+    assert [each["Value"] for each in stored["ResourceRecords"]] == [theirs, '"ours\\000"']
+    assert stored["TTL"] == "77"
     await backend.delete_txt(NAME, b"ours\x00")
     assert list(await backend.read_txt(NAME)) == [b"in parts"]
 
 
-async def test_a_value_that_came_between_reading_and_writing_is_a_conflict(aws: FakeAws, backend: Backend) -> None:
+async def test_concurrent_txt_write_is_a_conflict(aws: FakeAws, backend: Backend) -> None:
     (zone,) = aws.route53.zones.values()
     await backend.add_txt(NAME, b"one", ())
     with pytest.raises(ConflictError):
         await backend.add_txt(NAME, b"two", ())
     apply = zone.apply
 
-    def somebody_is_faster(changes: list[tuple[str, dict[str, object]]]) -> None:
+    def apply_after_concurrent_write(changes: list[tuple[str, dict[str, object]]]) -> None:
         zone.apply = apply  # type: ignore[method-assign]  # once only
         zone.apply([("UPSERT", api_record_set(f"{NAME}.", "TXT", '"one"', '"theirs"'))])
         zone.apply(changes)
 
-    zone.apply = somebody_is_faster  # type: ignore[method-assign]  # the moment cannot be met from outside
+    zone.apply = apply_after_concurrent_write  # type: ignore[method-assign]  # inject a write between the read and the batch
     with pytest.raises(ConflictError):
         await backend.add_txt(NAME, b"two", (b"one",))
     assert sorted(await backend.read_txt(NAME)) == [b"one", b"theirs"]
 
 
 @pytest.mark.parametrize(
-    ("trouble", "operation", "expected"),
+    ("fault_kind", "operation", "expected"),
     [
         (FaultKind.CUT_AFTER, CHANGE, OutcomeUnknownError),
         (FaultKind.CUT_BEFORE, CHANGE, OutcomeUnknownError),
@@ -87,15 +87,15 @@ async def test_a_value_that_came_between_reading_and_writing_is_a_conflict(aws: 
         (FaultKind.DENIED, LIST, RejectedError),
     ],
 )
-async def test_troubles_are_told_apart(
-    aws: FakeAws, backend: Backend, trouble: FaultKind, operation: str, expected: type[BackendError]
+async def test_aws_faults_map_to_backend_errors(
+    aws: FakeAws, backend: Backend, fault_kind: FaultKind, operation: str, expected: type[BackendError]
 ) -> None:
-    aws.faults.inject(Fault(trouble, operation))
+    aws.faults.inject(Fault(fault_kind, operation))
     with pytest.raises(expected):
         await backend.add_txt(NAME, b"one", ())
 
 
-async def test_a_list_whose_second_page_fails_is_none(aws: FakeAws, backend: Backend) -> None:
+async def test_listing_fails_when_second_page_fails(aws: FakeAws, backend: Backend) -> None:
     aws.route53.page_limit = 1
     aws.faults.inject(Fault(FaultKind.HALF_ANSWER, LIST, skip=1))
     with pytest.raises(UnavailableError):

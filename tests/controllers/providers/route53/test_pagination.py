@@ -1,4 +1,4 @@
-"""Listings whose pages do not lead to an end."""
+"""Tests for detecting pagination loops."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from kube.ratelimit import RateLimiter, RateLimitPolicy
 
 
 class Pages:
-    """A Route 53 that answers each listing with the page that its first parameter names, and counts the questions."""
+    """A Route 53 stub that selects pages by the request parameter `first` and counts requests."""
 
     def __init__(self, pages: Mapping[str | None, Mapping[str, Any]], first: str) -> None:
         self._pages = pages
         self._first = first
-        self.asked = 0
+        self.requests = 0
 
     def route53(self, _: CredentialChain) -> Pages:
         return self
@@ -34,8 +34,8 @@ class Pages:
         return self._page(query)
 
     def _page(self, query: Mapping[str, str]) -> Mapping[str, Any]:
-        self.asked += 1
-        assert self.asked < 20, "the listing goes on for ever"
+        self.requests += 1
+        assert self.requests < 20, "pagination did not terminate"
         return self._pages[query.get(self._first)]
 
 
@@ -58,25 +58,25 @@ def account(pages: Pages, threads: ThreadPoolExecutor) -> Route53Api:
 
 
 @pytest.mark.parametrize(
-    "ways",
+    "cursors",
     [
         [(None, "a."), ("a.", "a.")],
         [(None, "a."), ("a.", "b."), ("b.", "a.")],
         [(None, None)],
     ],
-    ids=["the same page", "a circle", "no next page named"],
+    ids=["same page", "cycle", "missing cursor"],
 )
-async def test_record_sets_that_come_round_again_are_no_listing(ways: Sequence[tuple[str | None, str | None]]) -> None:
-    pages = Pages({at: records(following) for at, following in ways}, "StartRecordName")
-    with ThreadPoolExecutor(1) as threads, pytest.raises(ServiceUnavailableError, match="list of record sets"):
+async def test_record_set_pagination_loop_is_an_error(cursors: Sequence[tuple[str | None, str | None]]) -> None:
+    pages = Pages({at: records(following) for at, following in cursors}, "StartRecordName")
+    with ThreadPoolExecutor(1) as threads, pytest.raises(ServiceUnavailableError, match="listing record sets"):
         await account(pages, threads).list_records("Z1")
-    assert pages.asked == len(ways)
+    assert pages.requests == len(cursors)
 
 
-@pytest.mark.parametrize("ways", [["Z1", "Z1"], ["Z1", "Z2", "Z1"]], ids=["the same page", "a circle"])
-async def test_hosted_zones_that_come_round_again_are_no_listing(ways: list[str]) -> None:
-    steps = {None: zones(ways[0])} | {at: zones(following) for at, following in itertools.pairwise(ways)}
+@pytest.mark.parametrize("cursors", [["Z1", "Z1"], ["Z1", "Z2", "Z1"]], ids=["same page", "cycle"])
+async def test_hosted_zone_pagination_loop_is_an_error(cursors: list[str]) -> None:
+    steps = {None: zones(cursors[0])} | {at: zones(following) for at, following in itertools.pairwise(cursors)}
     pages = Pages(steps, "HostedZoneId")
-    with ThreadPoolExecutor(1) as threads, pytest.raises(ServiceUnavailableError, match="list of hosted zones"):
+    with ThreadPoolExecutor(1) as threads, pytest.raises(ServiceUnavailableError, match="listing hosted zones"):
         await account(pages, threads).list_zones_by_name("shop.example")
-    assert pages.asked == len(steps)
+    assert pages.requests == len(steps)

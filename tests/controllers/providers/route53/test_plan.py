@@ -1,4 +1,4 @@
-"""Whose a record set is, decided from what is wanted, noted and there."""
+"""Tests for planning Route 53 changes and parsing payloads and provider state."""
 
 from __future__ import annotations
 
@@ -48,10 +48,10 @@ from zonemodel.name import Fqdn
 
 ZONE = "Z1"
 KEY = RecordKey("www.example.test", "A")
-OURS = RecordSetState(ZONE, KEY)
+OWNED = RecordSetState(ZONE, KEY)
 
 
-def want(name: str = "www", claim: str = "www", **more: Any) -> DesiredRecordSet:
+def desired(name: str = "www", claim: str = "www", **more: Any) -> DesiredRecordSet:
     body = {
         "recordSetNamespace": "team",
         "recordSetName": claim,
@@ -65,121 +65,121 @@ def want(name: str = "www", claim: str = "www", **more: Any) -> DesiredRecordSet
     return build_desired(UnitRecordSet.model_validate(body), Fqdn("example.test"))
 
 
-def there(*addresses: str, ttl: int = 60) -> Route53Record:
+def observed(*addresses: str, ttl: int = 60) -> Route53Record:
     return build_record(KEY, ttl, addresses or ("192.0.2.1",))
 
 
-def decide(subject: DesiredRecordSet, mark: RecordSetState | None = None, *found: Route53Record) -> ItemPlan:
-    marks = {subject.key: mark} if mark is not None else {}
-    return plan_items(ZONE, [subject], marks, {KEY: tuple(found)} if found else {})[subject.key]
+def plan_one(item: DesiredRecordSet, state: RecordSetState | None = None, *found: Route53Record) -> ItemPlan:
+    states = {item.key: state} if state is not None else {}
+    return plan_items(ZONE, [item], states, {KEY: tuple(found)} if found else {})[item.key]
 
 
-def actions(decision: ItemPlan) -> list[ChangeAction]:
-    return [each.action for each in decision.changes]
+def actions(plan: ItemPlan) -> list[ChangeAction]:
+    return [each.action for each in plan.changes]
 
 
-def test_what_is_not_there_is_created_with_its_intent_noted_first() -> None:
-    decision = decide(want())
-    assert actions(decision) == [ChangeAction.CREATE], (
-        "never an UPSERT, which would take what came to be there meanwhile"
-    )
-    assert decision.pending_state is not None
-    assert decision.pending_state.intent == fingerprint(there())
-    assert (decision.current_state, decision.final_state) == (None, OURS)
+def test_missing_record_set_is_created_with_intent() -> None:
+    plan = plan_one(desired())
+    assert actions(plan) == [ChangeAction.CREATE], "UPSERT could overwrite a concurrent write"
+    assert plan.pending_state is not None
+    assert plan.pending_state.intent == fingerprint(observed())
+    assert (plan.current_state, plan.final_state) == (None, OWNED)
 
 
-def test_an_intent_makes_ours_what_is_as_it_was_meant_and_nothing_else() -> None:
-    intent = RecordSetState(ZONE, KEY, intent=fingerprint(there()))
-    assert decide(want(), intent, there()).action is ItemAction.NOOP
-    assert decide(want(), intent, there("198.51.100.1")).condition == NOT_OWNED
-    assert decide(want(deletionRequested=True), intent, there("198.51.100.1")).retained
-    assert actions(decide(want(deletionRequested=True), intent, there())) == [ChangeAction.DELETE]
+def test_intent_grants_ownership_only_of_matching_record_set() -> None:
+    intent = RecordSetState(ZONE, KEY, intent=fingerprint(observed()))
+    assert plan_one(desired(), intent, observed()).action is ItemAction.NOOP
+    assert plan_one(desired(), intent, observed("198.51.100.1")).condition == NOT_OWNED
+    assert plan_one(desired(deletionRequested=True), intent, observed("198.51.100.1")).retained
+    assert actions(plan_one(desired(deletionRequested=True), intent, observed())) == [ChangeAction.DELETE]
 
 
-def test_what_is_ours_is_healed_and_deleted_as_it_is_there() -> None:
-    assert actions(decide(want(), OURS, there(ttl=5))) == [ChangeAction.UPSERT]
-    decision = decide(want(deletionRequested=True), OURS, there("198.51.100.1", ttl=5))
-    assert decision.changes[0].record == there("198.51.100.1", ttl=5), "a deletion names what is there"
+def test_drifted_record_set_is_repaired_or_deleted_as_observed() -> None:
+    assert actions(plan_one(desired(), OWNED, observed(ttl=5))) == [ChangeAction.UPSERT]
+    plan = plan_one(desired(deletionRequested=True), OWNED, observed("198.51.100.1", ttl=5))
+    assert plan.changes[0].record == observed("198.51.100.1", ttl=5), "DELETE must use the observed values"
 
 
-def test_a_deletion_names_the_alias_target_that_is_there() -> None:
+def test_deletion_uses_observed_alias_target() -> None:
     alias = {"dnsName": "lb.test.", "hostedZoneID": "Z9", "evaluateTargetHealth": True}
-    subject = want(a=None, ttl=None, options={"alias": alias}, deletionRequested=True)
+    item = desired(a=None, ttl=None, options={"alias": alias}, deletionRequested=True)
     target = {"HostedZoneId": "Z8", "DNSName": "Other.test", "EvaluateTargetHealth": False}
     found = parse_record({"Name": "www.example.test.", "Type": "A", "AliasTarget": target})
-    assert decide(subject, OURS, found).changes[0].dump()["ResourceRecordSet"]["AliasTarget"] == target
+    assert plan_one(item, OWNED, found).changes[0].dump()["ResourceRecordSet"]["AliasTarget"] == target
 
 
-def test_a_deletion_that_was_done_owns_nothing_any_more() -> None:
-    done = decide(want(deletionRequested=True), OURS, there()).final_state
+def test_record_set_recreated_after_deletion_is_not_owned() -> None:
+    done = plan_one(desired(deletionRequested=True), OWNED, observed()).final_state
     assert done is not None
-    again = decide(want(deletionRequested=True), done, there())
+    again = plan_one(desired(deletionRequested=True), done, observed())
     assert (again.action, again.retained) == (ItemAction.DELETED, True)
 
 
-def test_what_others_have_is_left_alone() -> None:
-    assert decide(want(), None, there()).condition == NOT_OWNED
+def test_unowned_record_set_is_not_modified() -> None:
+    assert plan_one(desired(), None, observed()).condition == NOT_OWNED
     elsewhere = (
         RecordSetState("Z2", KEY),
         RecordSetState(ZONE, KEY._replace(name="api.example.test")),
         RecordSetState(ZONE, KEY._replace(type="AAAA")),
     )
-    for mark in elsewhere:
-        assert decide(want(), mark, there()).condition == NOT_OWNED, "a mark of another record set says nothing"
-    gone = decide(want(deletionRequested=True), None, there())
+    for state in elsewhere:
+        assert plan_one(desired(), state, observed()).condition == NOT_OWNED, "unrelated state must not grant ownership"
+    gone = plan_one(desired(deletionRequested=True), None, observed())
     assert (gone.action, gone.retained, gone.changes) == (ItemAction.DELETED, True, ())
 
 
-def test_adoption_takes_what_is_the_same_and_creates_nothing() -> None:
+def test_adoption_requires_existing_matching_record_set() -> None:
     adopting: dict[str, Any] = {"adoption": {"enabled": True}}
-    assert decide(want(**adopting)).condition == NOT_FOUND
-    assert decide(want(**adopting), None, there(ttl=5)).condition == ADOPTION_MISMATCH
-    assert decide(want(**adopting), None, there()).action is ItemAction.ADOPT
-    assert actions(decide(want(**adopting), OURS)) == [ChangeAction.CREATE], "what is ours already is healed"
-    assert decide(want(adoption={"enabled": False}), None, there()).condition == NOT_OWNED
+    assert plan_one(desired(**adopting)).condition == NOT_FOUND
+    assert plan_one(desired(**adopting), None, observed(ttl=5)).condition == ADOPTION_MISMATCH
+    assert plan_one(desired(**adopting), None, observed()).action is ItemAction.ADOPT
+    assert actions(plan_one(desired(**adopting), OWNED)) == [ChangeAction.CREATE], "an owned record set is recreated"
+    assert plan_one(desired(adoption={"enabled": False}), None, observed()).condition == NOT_OWNED
 
 
-def test_policies_hold_what_is_there() -> None:
-    assert decide(want(allowed=False), OURS, there(ttl=5)).condition == NOT_ALLOWED
-    assert decide(want(allowed=False)).condition == NOT_ALLOWED
-    assert actions(decide(want(allowed=False, deletionRequested=True), OURS, there())) == [ChangeAction.DELETE]
+def test_disallowed_record_set_can_only_be_deleted() -> None:
+    assert plan_one(desired(allowed=False), OWNED, observed(ttl=5)).condition == NOT_ALLOWED
+    assert plan_one(desired(allowed=False)).condition == NOT_ALLOWED
+    assert actions(plan_one(desired(allowed=False, deletionRequested=True), OWNED, observed())) == [ChangeAction.DELETE]
 
 
-def test_routing_policies_are_left_alone_even_where_ours_was() -> None:
-    routed = [parse_record({**there().raw, "SetIdentifier": f"s{n}", "Weight": 1}) for n in (1, 2)]
-    assert decide(want(), OURS, *routed).condition == HAS_ROUTING_POLICY
+def test_record_set_replaced_by_routing_policy_is_not_modified() -> None:
+    routed = [parse_record({**observed().raw, "SetIdentifier": f"s{n}", "Weight": 1}) for n in (1, 2)]
+    assert plan_one(desired(), OWNED, *routed).condition == HAS_ROUTING_POLICY
     for found in (routed, routed[:1]):
-        gone = decide(want(deletionRequested=True), OURS, *found)
-        assert (gone.action, gone.retained, gone.changes) == (ItemAction.DELETED, True, ()), "what is there is not ours"
-    checked = parse_record({**there().raw, "HealthCheckId": "h"})
-    assert actions(decide(want(), OURS, checked)) == [ChangeAction.UPSERT], "a setting that somebody added is drift"
+        gone = plan_one(desired(deletionRequested=True), OWNED, *found)
+        assert (gone.action, gone.retained, gone.changes) == (ItemAction.DELETED, True, ()), (
+            "the replacement is unowned"
+        )
+    checked = parse_record({**observed().raw, "HealthCheckId": "h"})
+    assert actions(plan_one(desired(), OWNED, checked)) == [ChangeAction.UPSERT], "an added health check is drift"
 
 
-def test_two_items_of_one_name_and_type_do_not_fight() -> None:
-    old, new = want(claim="old", deletionRequested=True), want(claim="new")
-    found = plan_items(ZONE, [new, old], {old.key: OURS}, {KEY: (there(),)})
+def test_replacement_waits_for_deletion_of_same_name_and_type() -> None:
+    old, new = desired(claim="old", deletionRequested=True), desired(claim="new")
+    found = plan_items(ZONE, [new, old], {old.key: OWNED}, {KEY: (observed(),)})
     assert actions(found[old.key]) == [ChangeAction.DELETE]
     assert found[new.key].condition == DUPLICATE
 
 
-def test_faults_are_named_by_their_field() -> None:
-    assert want(ttl=None).error.startswith("ttl: found nothing")
-    assert want(type="TXT", a=None, txt={"values": ["ü"]}).error.startswith("txt.values[0]: ")
-    assert want(type="NS", name="*", a=None, ns={"nameServers": ["ns1.test"]}).error.startswith("name: ")
+def test_validation_errors_start_with_field_path() -> None:
+    assert desired(ttl=None).error.startswith("ttl: is required")
+    assert desired(type="TXT", a=None, txt={"values": ["ü"]}).error.startswith("txt.values[0]: ")
+    assert desired(type="NS", name="*", a=None, ns={"nameServers": ["ns1.test"]}).error.startswith("name: ")
     alias = {"dnsName": "lb.test.", "hostedZoneID": "Z9", "evaluateTargetHealth": True}
-    assert want(options={"alias": alias}).error.startswith("a: found beside options.alias")
-    assert want(a=None, options={"alias": alias}).error.startswith("ttl: found beside options.alias")
-    assert want(a=None, ttl=None, options={"alias": {"dnsName": "lb.test."}}).error.startswith(
+    assert desired(options={"alias": alias}).error.startswith("a: must not be set with options.alias")
+    assert desired(a=None, options={"alias": alias}).error.startswith("ttl: must not be set with options.alias")
+    assert desired(a=None, ttl=None, options={"alias": {"dnsName": "lb.test."}}).error.startswith(
         "options.alias.hostedZoneID: "
     )
-    assert want(a=None, ttl=None, options={"alias": alias}).error == ""
-    assert want(a=None).error.startswith("a: ")
-    assert want(name="x" * 63 + ("." + "y" * 63) * 3).error.startswith("name: ")
+    assert desired(a=None, ttl=None, options={"alias": alias}).error == ""
+    assert desired(a=None).error.startswith("a: ")
+    assert desired(name="x" * 63 + ("." + "y" * 63) * 3).error.startswith("name: ")
     big = ["x" * 3900 + str(number) for number in range(9)]
-    assert "32,000 characters" in want(type="TXT", a=None, txt={"values": big}).error
+    assert "32,000 characters" in desired(type="TXT", a=None, txt={"values": big}).error
 
 
-def test_payloads_that_cannot_be_read_are_told() -> None:
+def test_malformed_adoption_payloads_are_rejected() -> None:
     assert parse_adopted_zone_id(None) is None
     assert parse_adopted_zone_id({"hostedZoneId": "Z1"}) == "Z1"
     for broken in ({"hostedZoneId": "/hostedzone/Z1"}, {"hostedZoneId": "Z1\n"}, {"zone": "Z1"}):
@@ -191,7 +191,7 @@ def test_payloads_that_cannot_be_read_are_told() -> None:
     assert not is_adoption_enabled(None)
 
 
-def test_parameters_have_the_defaults_of_safety_and_name_their_faults() -> None:
+def test_parameters_have_safe_defaults_and_report_errors() -> None:
     found = parse_parameters(None)
     assert isinstance(found, Parameters)
     assert (found.zone_creation_policy, found.zone_deletion_policy, found.same_name_zone_policy) == (
@@ -199,18 +199,20 @@ def test_parameters_have_the_defaults_of_safety_and_name_their_faults() -> None:
         "Retain",
         "Deny",
     )
-    faults = parse_parameters({"zoneDeletionPolicy": "Drop", "tags": {"aws:x": "y"}, "colour": "red"})
-    assert not isinstance(faults, Parameters)
-    assert {each.field for each in faults} == {"spec.parameters.zoneDeletionPolicy", "spec.parameters.colour"}
+    errors = parse_parameters({"zoneDeletionPolicy": "Drop", "tags": {"aws:x": "y"}, "colour": "red"})
+    assert not isinstance(errors, Parameters)
+    assert {each.field for each in errors} == {"spec.parameters.zoneDeletionPolicy", "spec.parameters.colour"}
     tags = parse_parameters({"tags": {"aws:x": "y", "k" * 129: "v", "long": "v" * 257}})
     assert not isinstance(tags, Parameters)
     assert len(tags) == 3
 
 
-def test_notes_are_read_as_they_were_written_and_doubt_is_nothing() -> None:
+def test_provider_state_round_trips_and_ignores_malformed_fields() -> None:
     change = ZoneChange(ZoneOperation.CREATE, "Z1", "C1")
-    notes = ProviderState("ref", "Z1", "111111111111", created=True, zone_change=change, record_changes=("C2", "C3"))
-    assert parse_provider_state(notes.dump()) == notes
+    zone_state = ProviderState(
+        "ref", "Z1", "111111111111", created=True, zone_change=change, record_changes=("C2", "C3")
+    )
+    assert parse_provider_state(zone_state.dump()) == zone_state
     assert parse_provider_state(None) == parse_provider_state({}) == ProviderState()
     assert (
         parse_provider_state(
@@ -218,7 +220,7 @@ def test_notes_are_read_as_they_were_written_and_doubt_is_nothing() -> None:
         )
         == ProviderState()
     )
-    mark = RecordSetState("Z1", KEY, intent="i", change_id="C1")
-    assert parse_record_set_state(mark.dump()) == mark
+    state = RecordSetState("Z1", KEY, intent="i", change_id="C1")
+    assert parse_record_set_state(state.dump()) == state
     assert parse_record_set_state({"hostedZoneID": "Z1"}) is None
-    assert ObjectKey("team", "www") == want().key
+    assert ObjectKey("team", "www") == desired().key

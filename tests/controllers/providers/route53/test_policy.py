@@ -1,4 +1,4 @@
-"""The IAM policy among the documents allows what the provider asks for, and nothing else."""
+"""Tests that the documented IAM policy grants exactly the actions that the provider uses."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from controllers.providers.route53 import client
 ROOT = Path(__file__).resolve().parents[4]
 
 
-def asked_for() -> set[str]:
-    """The operations that the client names, as IAM actions."""
+def used_actions() -> set[str]:
+    """Return the IAM actions for the operations in the client module."""
     model = Loader().load_service_model("route53", "service-2")
     by_method = {xform_name(name): name for name in model["operations"]}
     tree = ast.parse(Path(str(client.__file__)).read_text(encoding="utf-8"))
@@ -23,12 +23,12 @@ def asked_for() -> set[str]:
     return {f"route53:{by_method[text]}" for text in texts & by_method.keys()}
 
 
-def test_the_policy_allows_exactly_what_is_asked_for() -> None:
+def test_iam_policy_matches_client_operations() -> None:
     policy = json.loads((ROOT / "docs" / "route53-policy.json").read_text(encoding="utf-8"))
     allowed = set()
     for statement in policy["Statement"]:
         assert statement["Effect"] == "Allow"
         actions = statement["Action"]
         allowed |= set([actions] if isinstance(actions, str) else actions)
-    assert allowed == asked_for()
+    assert allowed == used_actions()
     assert not [action for action in allowed if "*" in action]

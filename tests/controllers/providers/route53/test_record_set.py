@@ -1,4 +1,4 @@
-"""Whose a record set is, what becomes of it, and how Route 53's refusals are borne."""
+"""Tests for record set adoption, batching and error handling."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LIST = "ListResourceRecordSets"
 
 
 async def foreign(world: Harness, *wires: dict[str, object]) -> None:
-    """Put somebody else's record sets into the hosted zone."""
+    """Create record sets out of band."""
     with world.aws.lock:
         world.zone.apply([("CREATE", dict(each)) for each in wires])
 
@@ -55,7 +55,7 @@ ADOPTABLE = {
 }
 
 
-async def test_records_in_another_spelling_are_adopted_and_deleted(world: Harness) -> None:
+async def test_equivalent_records_are_adopted_and_deleted(world: Harness) -> None:
     await world.set_up()
     writes, names = world.aws.count(), [each.lower() for each in ADOPTABLE]
     for name, (manifest, existing) in zip(names, ADOPTABLE.values(), strict=True):
@@ -72,7 +72,7 @@ async def test_records_in_another_spelling_are_adopted_and_deleted(world: Harnes
     assert world.records() == {}
 
 
-async def test_record_sets_with_a_routing_policy_are_left_alone(world: Harness) -> None:
+async def test_record_sets_with_routing_policy_are_not_modified(world: Harness) -> None:
     await world.set_up()
     weighted = [api_record_set(WWW, "A", f"198.51.100.{n}", SetIdentifier=f"set-{n}", Weight=str(n)) for n in (1, 2)]
     await foreign(world, *weighted)
@@ -83,9 +83,9 @@ async def test_record_sets_with_a_routing_policy_are_left_alone(world: Harness) 
 
 
 @pytest.mark.parametrize("bare", [False, True], ids=["with a code", "bare"])
-async def test_one_bad_record_set_holds_no_other_up(world: Harness, bare: bool) -> None:
+async def test_rejected_record_set_does_not_block_others(world: Harness, bare: bool) -> None:
     world.aws.bare_batch_errors = bare
-    # Two texts of one owner are fine with core; Route 53 takes no CNAME beside what somebody else has there.
+    # Core cannot see this unowned record, so only Route 53 rejects the conflicting CNAME.
     await world.set_up()
     await foreign(world, api_record_set(f"bad.{DOMAIN}.", "A", "198.51.100.1"))
     good = [a(f"host-{number}") for number in range(4)]
@@ -95,21 +95,21 @@ async def test_one_bad_record_set_holds_no_other_up(world: Harness, bare: bool) 
     for each in good:
         await world.wait_until_programmed(RECORD_SETS, each["metadata"]["name"])
     found = await world.wait_for_condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
-    assert "beside others" in found["message"]
+    assert "conflicts with another" in found["message"]
     calls = world.aws.count(CHANGE)
     await world.wait_until_idle(2)
-    assert world.aws.count(CHANGE) <= calls + 2, "what was refused is sent again once for each look that was asked for"
+    assert world.aws.count(CHANGE) <= calls + 2, "expected at most one retry per reconcile request"
     with world.aws.lock:
         world.zone.apply([("DELETE", world.records()[f"bad.{DOMAIN}.", "A"])])
     await world.apply(cname("bad", "y.example.net"))
     await world.wait_until_programmed(RECORD_SETS, "bad")
 
 
-async def test_what_breaks_the_api_s_own_schema_holds_no_other_up(world: Harness) -> None:
+async def test_invalid_input_error_does_not_block_other_record_sets(world: Harness) -> None:
     await world.set_up()
     good = [a(f"host-{number}") for number in range(5)]
     await world.stop_manager()
-    # A label of the target is longer than a name can have it, which Route 53 says of the whole request.
+    # The target has an overlong label, so Route 53 rejects the whole request with InvalidInput.
     await world.apply(*good[:3], alias("bad", f"{'x' * 64}.example.net."), *good[3:])
     await world.start_manager()
     for each in good:
@@ -119,8 +119,8 @@ async def test_what_breaks_the_api_s_own_schema_holds_no_other_up(world: Harness
     await world.wait_until_programmed(RECORD_SETS, "bad")
 
 
-async def test_a_batch_keeps_to_the_limits_of_route_53(world: Harness) -> None:
-    # 33 texts of 3,990 characters fill 32,000 characters five times, and twice that when they are changed.
+async def test_batches_stay_within_route53_limits(world: Harness) -> None:
+    # Twelve values of 3,900 characters exceed the 32,000-character limit, and updates count twice.
     texts = [txt(f"t{number}", "x" * 3900, name=f"t{number}") for number in range(12)]
     await world.set_up(*texts)
     await world.apply(*(txt(f"t{number}", "y" * 3900, name=f"t{number}") for number in range(12)))
@@ -129,7 +129,7 @@ async def test_a_batch_keeps_to_the_limits_of_route_53(world: Harness) -> None:
     assert not [call for call in world.aws.calls if call.operation == CHANGE and call.code]
 
 
-async def test_a_record_set_too_large_to_be_upserted_is_deleted_and_created_at_once(world: Harness) -> None:
+async def test_record_set_too_large_for_upsert_is_replaced_in_one_batch(world: Harness) -> None:
     texts = ["x" * 3900 + str(number) for number in range(3)]
     await world.set_up(txt("big", *texts, name="big"))
     await world.apply(txt("big", *texts, "more", name="big"))
@@ -146,7 +146,7 @@ async def test_a_record_set_too_large_to_be_upserted_is_deleted_and_created_at_o
     assert actions == [["CREATE"], ["UPSERT"], ["DELETE", "CREATE"]]
 
 
-async def test_more_than_fits_in_a_batch_is_deferred(world: Harness) -> None:
+async def test_changes_beyond_batch_limit_are_deferred(world: Harness) -> None:
     world.aws.route53.polls_until_insync = 40
     await world.set_up()
     await world.stop_manager()
@@ -163,14 +163,14 @@ async def test_more_than_fits_in_a_batch_is_deferred(world: Harness) -> None:
         ]
         return True if {"ProviderChangeDeferred", "ProviderChangePending"} == set(reasons) else None
 
-    await world.wait_until(deferred, lambda: "nothing is deferred")
+    await world.wait_until(deferred, lambda: "no change was deferred")
     world.aws.route53.complete_changes()
     world.aws.route53.polls_until_insync = 1
     for number in range(12):
         await world.wait_until_programmed(RECORD_SETS, f"t{number}")
 
 
-async def test_a_pending_change_is_waited_for(world: Harness) -> None:
+async def test_pending_change_defers_others_across_restart(world: Harness) -> None:
     await world.set_up()
     world.aws.route53.polls_until_insync = 10**6
     await world.apply(a("www"))
@@ -181,12 +181,12 @@ async def test_a_pending_change_is_waited_for(world: Harness) -> None:
         found: list[str] | None = state.get("pendingRecordSetChange", {}).get("changeIDs")
         return found
 
-    (change_id,) = await world.wait_until(submitted, lambda: "no change is noted")
+    (change_id,) = await world.wait_until(submitted, lambda: "no change ID was saved")
     assert change_id in world.aws.route53.changes
     await world.restart_manager()
     await world.apply(a("api"))
     await world.wait_for_condition(RECORD_SETS, "api", "Programmed", "False", "ProviderChangeDeferred")
-    assert world.aws.count(CHANGE) == 1, "changes of one hosted zone go one after the other"
+    assert world.aws.count(CHANGE) == 1, "a hosted zone's changes must be serialized"
     world.aws.route53.polls_until_insync = 1
     world.aws.route53.complete_changes()
     await world.wait_until_programmed(RECORD_SETS, "www")
@@ -197,22 +197,22 @@ async def test_a_pending_change_is_waited_for(world: Harness) -> None:
 
 
 @pytest.mark.parametrize(
-    "trouble",
+    "fault_kind",
     [FaultKind.CUT_AFTER, pytest.param(FaultKind.HALF_ANSWER, marks=pytest.mark.slow), FaultKind.CUT_BEFORE],
 )
-async def test_after_an_answer_that_is_lost_everything_is_read_back_first(world: Harness, trouble: FaultKind) -> None:
+async def test_lost_response_is_verified_before_retry(world: Harness, fault_kind: FaultKind) -> None:
     await world.set_up()
     calls = len(world.aws.calls)
-    world.aws.faults.inject(Fault(trouble, CHANGE))
+    world.aws.faults.inject(Fault(fault_kind, CHANGE))
     await world.apply(a("www"))
     await world.wait_until_programmed(RECORD_SETS, "www")
     operations = [call.operation for call in world.aws.calls[calls:]]
     submitted = operations.index(CHANGE)
-    assert LIST in operations[submitted + 1 :], "it is read back"
-    assert operations.count(CHANGE) == (2 if trouble is FaultKind.CUT_BEFORE else 1)
+    assert LIST in operations[submitted + 1 :], "the zone must be listed again"
+    assert operations.count(CHANGE) == (2 if fault_kind is FaultKind.CUT_BEFORE else 1)
 
 
-async def test_a_lost_creation_makes_nothing_of_others_ours(world: Harness) -> None:
+async def test_failed_create_does_not_take_over_foreign_record_set(world: Harness) -> None:
     await world.set_up()
     with world.aws.faults.persistent(FaultKind.CUT_BEFORE, CHANGE):
         await world.apply(a("www", "192.0.2.1"))
@@ -222,7 +222,7 @@ async def test_a_lost_creation_makes_nothing_of_others_ours(world: Harness) -> N
     assert world.records()[WWW, "A"]["ResourceRecords"] == [{"Value": "198.51.100.1"}]
 
 
-async def test_a_page_that_fails_makes_the_zone_unknown(world: Harness) -> None:
+async def test_failed_listing_blocks_writes_until_retry(world: Harness) -> None:
     await world.set_up(a("a1"), a("a2"), a("a3"))
     world.aws.route53.page_limit = 1
     writes = world.aws.count()
@@ -239,7 +239,7 @@ async def test_a_page_that_fails_makes_the_zone_unknown(world: Harness) -> None:
     assert (f"a3.{DOMAIN}.", "A") in world.records()
 
 
-async def test_listings_of_several_pages_with_identifiers_are_read_to_their_end(world: Harness) -> None:
+async def test_pagination_follows_set_identifiers(world: Harness) -> None:
     await world.set_up()
     sets = [api_record_set(WWW, "A", f"198.51.100.{n}", SetIdentifier=f"s{n}", Weight="1") for n in range(5)]
     await foreign(world, *sets, api_record_set(WWW, "TXT", '"t"'), api_record_set(f"*.{DOMAIN}.", "A", "198.51.100.9"))
@@ -250,13 +250,13 @@ async def test_listings_of_several_pages_with_identifiers_are_read_to_their_end(
 
 
 @pytest.mark.parametrize(
-    ("trouble", "reason"),
+    ("fault_kind", "reason"),
     [(FaultKind.THROTTLING, "ProviderUnavailable"), (FaultKind.PRIOR_REQUEST, "ProviderChangeDeferred")],
 )
-async def test_throttling_is_told_and_never_a_loop(world: Harness, trouble: FaultKind, reason: str) -> None:
+async def test_throttling_is_reported_and_backs_off(world: Harness, fault_kind: FaultKind, reason: str) -> None:
     await world.set_up()
     calls = len(world.aws.calls)
-    with world.aws.faults.persistent(trouble, CHANGE):
+    with world.aws.faults.persistent(fault_kind, CHANGE):
         await world.apply(a("www"))
         await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", reason)
     await world.wait_until_programmed(RECORD_SETS, "www")
@@ -273,7 +273,7 @@ async def test_retry_after_is_honoured(world: Harness) -> None:
     assert time.monotonic() - started >= 1.0
 
 
-async def test_an_outage_leaves_what_is_programmed_as_it_was(world: Harness) -> None:
+async def test_record_set_stays_programmed_during_outage(world: Harness) -> None:
     await world.set_up(a("www"))
     with world.aws.faults.persistent(FaultKind.UNAVAILABLE):
         await world.request_reconcile("outage")
@@ -285,7 +285,7 @@ async def test_an_outage_leaves_what_is_programmed_as_it_was(world: Harness) -> 
     await world.wait_until_programmed(RECORD_SETS, "api")
 
 
-async def test_an_edit_takes_a_list_and_a_change_and_nothing_else(world: Harness) -> None:
+async def test_edit_only_lists_changes_and_polls(world: Harness) -> None:
     await world.set_up(a("www"))
     await world.wait_until_idle(1)
     calls = len(world.aws.calls)

@@ -1,4 +1,4 @@
-"""Large zones: few calls to get there, none to stay."""
+"""Tests for the number of writes needed to sync large zones."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from tests.controllers.providers.route53.harness import TEAM, Harness, Object, a
 from tests.effort import effort
 
 CHANGE = "ChangeResourceRecordSets"
-AT_ONCE = 32
+CONCURRENCY = 32
 LIMIT_S = 500.0
 
 
 async def create(world: Harness, manifests: Iterable[Object]) -> None:
-    free = asyncio.Semaphore(AT_ONCE)
+    semaphore = asyncio.Semaphore(CONCURRENCY)
 
     async def one(manifest: Object) -> None:
-        async with free:
+        async with semaphore:
             own = {**manifest, "metadata": {"namespace": TEAM, **manifest["metadata"]}}
             await world.client.create(RECORD_SETS, own)
 
@@ -56,10 +56,10 @@ async def converges(world: Harness, count: int) -> None:
     await world.restart_manager()
     await world.wait_until_programmed(ZONES, "zone")
     await world.wait_until_idle(2)
-    assert world.aws.count(CHANGE) == calls, "a second look writes nothing"
+    assert world.aws.count(CHANGE) == calls, "a repeated reconcile must not write"
 
 
-async def test_many_record_sets_converge_in_one_batch_and_stay_quiet(tmp_path: Path, aws: FakeAws) -> None:
+async def test_many_record_sets_converge_in_one_batch(tmp_path: Path, aws: FakeAws) -> None:
     async with run_harness(tmp_path, aws) as world:
         await converges(world, effort(40, full=300))
         assert world.aws.count(CHANGE) == 1
@@ -67,8 +67,8 @@ async def test_many_record_sets_converge_in_one_batch_and_stay_quiet(tmp_path: P
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-async def test_a_large_zone_converges_in_few_batches_and_stays_quiet(tmp_path: Path, aws: FakeAws) -> None:
+async def test_large_zone_converges_in_few_batches(tmp_path: Path, aws: FakeAws) -> None:
     async with run_harness(tmp_path, aws) as world:
         await converges(world, effort(1_200, full=5_000))
         units = await world.client.list(ZONE_UNITS, namespace=TEAM)
-        assert len(units.items) > 1, "the ledger has several parts"
+        assert len(units.items) > 1, "expected several ZoneUnit parts"

@@ -1,4 +1,4 @@
-"""No credential, account, role or text of AWS where people and programs read: logs, events, conditions, whole objects."""
+"""Tests that credentials, account IDs, ARNs and AWS error text do not leak into logs, Events or status."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from tests.controllers.providers.route53.harness import (
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/planted-role"
 EXTERNAL_ID = "planted-external-id"
 KINDS = (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS, ROUTE53_IDENTITIES)
-WORDS_OF_AWS = ("not authorized", "security token", "FATAL problem", "Rate exceeded", "is not permitted")
+AWS_ERROR_TEXT = ("not authorized", "security token", "FATAL problem", "Rate exceeded", "is not permitted")
 
 
 @pytest.fixture
 def log() -> Iterator[list[str]]:
-    """Every line that is logged, tracebacks and all."""
+    """Capture all log lines, including tracebacks."""
     lines: list[str] = []
 
     def keep(_: object, __: str, event: structlog.types.EventDict) -> str:
@@ -50,8 +50,8 @@ def log() -> Iterator[list[str]]:
     structlog.configure(**before)
 
 
-async def everything(world: Harness) -> tuple[list[Object], list[str]]:
-    """All objects, and every message that people read."""
+async def objects_and_messages(world: Harness) -> tuple[list[Object], list[str]]:
+    """Return all objects, and all condition and Event messages."""
     objects = [each for ref in KINDS for each in (await world.client.list(ref, namespace=TEAM)).items]
     messages = [condition["message"] for each in objects for condition in _conditions(each)]
     messages += [event["message"] for event in await world.events()]
@@ -66,7 +66,7 @@ def _conditions(obj: Object) -> Iterator[Object]:
         yield from entry.get("conditions", ())
 
 
-async def test_planted_secrets_are_nowhere_to_be_read(world: Harness, log: list[str]) -> None:
+async def test_secrets_do_not_leak_to_objects_events_or_logs(world: Harness, log: list[str]) -> None:
     identities = world.aws.identities
     identities.add_role(ROLE, EXTERNAL_ID)
     chain = [{"roleARN": ROLE, "externalID": EXTERNAL_ID}]
@@ -110,20 +110,20 @@ async def test_planted_secrets_are_nowhere_to_be_read(world: Harness, log: list[
     await world.wait_for_condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
     await world.wait_until_programmed(RECORD_SETS, "www")
 
-    objects, messages = await everything(world)
+    objects, messages = await objects_and_messages(world)
     logged = "\n".join(log)
     assert messages
-    assert "route 53 could not be asked" in logged, "the log is looked at"
+    assert "Route 53 request failed" in logged, "logs must be captured"
     private = [*identities.secrets, EXTERNAL_ID]
-    assert len(identities.secrets) > 4, "sessions were begun"
+    assert len(identities.secrets) > 4, "roles must have been assumed"
     for secret in identities.secrets:
         assert secret not in json.dumps(objects)
     for text in (logged, *messages):
-        for secret in (*private, ACCOUNT, OTHER_ACCOUNT, "arn:", "planted-role", *WORDS_OF_AWS):
-            assert secret not in text, f"{secret[:4]}… stands in: {text[:200]}"
+        for secret in (*private, ACCOUNT, OTHER_ACCOUNT, "arn:", "planted-role", *AWS_ERROR_TEXT):
+            assert secret not in text, f"{secret[:4]}… leaked in: {text[:200]}"
 
 
-async def test_a_caller_reference_stays_in_the_private_state(world: Harness) -> None:
+async def test_caller_reference_appears_only_in_provider_state(world: Harness) -> None:
     await world.set_up(a("www"))
     reference = world.zone.reference
     for ref in (ZONE_CLASSES, ZONES, RECORD_SETS, ROUTE53_IDENTITIES, PROVIDERS):

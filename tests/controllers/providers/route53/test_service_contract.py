@@ -1,7 +1,6 @@
-"""What the product relies on in Route 53 and STS, asked of our fake and of moto by the unmodified SDK.
+"""Contract tests for the Route 53 and STS behavior that the provider relies on, run against the fake and moto.
 
-A fake is worth what it has in common with the service. moto is a second opinion on ours; where it cannot follow, `MOTO_CANNOT` says why,
-and a test says so too when it can again.
+moto cross-checks the fake. Its known differences are listed in `MOTO_GAPS` and marked xfail.
 """
 
 from __future__ import annotations
@@ -23,39 +22,39 @@ KEY_ID, SECRET = "AKIACONTRACT00000001", "secret"
 ACCOUNT, OTHER = "123456789012", "222222222222"
 ROLE = f"arn:aws:iam::{OTHER}:role/dns-api"
 
-MOTO_CANNOT = {
-    "test_a_zone_is_created_with_four_name_servers_and_its_own_records": "its hosted zone IDs do not begin with Z",
-    "test_a_deletion_of_nothing_is_refused": "it refuses it with another code",
-    "test_pages_go_on_by_name_type_and_identifier": "it never tells the identifier that a page begins with",
-    "test_a_caller_reference_makes_one_zone": "it does not compare caller references",
-    "test_a_change_is_pending_before_it_is_in_sync": "every change is INSYNC at once",
-    "test_an_unknown_change_is_refused": "it knows every change",
-    "test_an_asterisk_and_its_escape_are_one_record_set": "it keeps names as they were written",
-    "test_case_makes_no_other_record_set": "it keeps names as they were written",
-    "test_values_are_judged[A-1.2.3]": "it takes any address",
-    "test_values_are_judged[AAAA-192.0.2.1]": "it takes any address",
-    "test_values_are_judged[TXT-bare]": "it does not look for quotes",
-    "test_values_are_judged[MX-mx.example.net.]": "it takes any text as an MX",
-    "test_values_are_judged[CAA-0 issue x]": "it does not look for quotes",
-    "test_a_string_of_256_octets_is_refused": "it does not count octets",
-    "test_a_value_has_4000_characters_with_quotes_and_spaces": "it does not count characters",
-    "test_a_cname_stands_alone": "it takes a CNAME beside anything",
-    "test_a_cname_is_not_taken_at_the_apex": "it takes a CNAME anywhere",
-    "test_a_deletion_names_what_is_there": "it does not compare values",
-    "test_characters_are_counted": "it does not count characters",
-    "test_a_role_asks_for_its_external_id": "it assumes any role",
-    "test_an_unknown_key_is_refused": "it knows every key",
-    "test_an_alias_has_no_ttl": "it stores both",
-    "test_tags_are_set_ten_at_a_time": "it takes any number",
+MOTO_GAPS = {
+    "test_new_zone_has_four_name_servers_and_apex_records": "generates zone IDs without a leading Z",
+    "test_deleting_missing_record_set_is_rejected": "returns a different error code",
+    "test_pagination_uses_name_type_and_identifier": "omits NextRecordIdentifier",
+    "test_caller_reference_cannot_be_reused": "does not check caller references",
+    "test_change_is_pending_before_insync": "reports INSYNC immediately",
+    "test_unknown_change_is_not_found": "accepts any change ID",
+    "test_escaped_and_literal_wildcards_are_equal": "does not normalize names",
+    "test_record_names_are_case_insensitive": "does not normalize names",
+    "test_invalid_value_is_rejected[A-1.2.3]": "does not validate addresses",
+    "test_invalid_value_is_rejected[AAAA-192.0.2.1]": "does not validate addresses",
+    "test_invalid_value_is_rejected[TXT-bare]": "does not require quotes",
+    "test_invalid_value_is_rejected[MX-mx.example.net.]": "does not validate MX values",
+    "test_invalid_value_is_rejected[CAA-0 issue x]": "does not require quotes",
+    "test_txt_string_over_255_octets_is_rejected": "does not limit string length",
+    "test_value_is_limited_to_4000_characters": "does not limit value length",
+    "test_cname_cannot_coexist_with_other_types": "does not check CNAME conflicts",
+    "test_apex_cname_is_rejected": "allows a CNAME at the apex",
+    "test_delete_must_match_existing_values": "does not compare values",
+    "test_batch_is_limited_to_32000_characters": "does not count characters",
+    "test_assume_role_requires_external_id": "does not check external IDs",
+    "test_unknown_access_key_is_rejected": "accepts any key",
+    "test_alias_with_ttl_is_rejected": "allows a TTL on an alias",
+    "test_tag_request_is_limited_to_ten_tags": "does not limit tags",
 }
 
-# Its zone IDs are random letters, so that one in 36 begins with Z after all.
-NOW_AND_THEN = {"test_a_zone_is_created_with_four_name_servers_and_its_own_records"}
+# moto's zone IDs are random, so one in 36 does start with Z.
+NON_STRICT_XFAILS = {"test_new_zone_has_four_name_servers_and_apex_records"}
 
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """One implementation, by its address."""
+    """The name and URL of an AWS implementation."""
 
     name: str
     url: str
@@ -94,11 +93,9 @@ def moto() -> Iterator[Service]:
 def service(request: pytest.FixtureRequest) -> Service:
     if request.param == "moto":
         name = request.node.name.replace("[moto-", "[").replace("[moto]", "")
-        reason = MOTO_CANNOT.get(name)
+        reason = MOTO_GAPS.get(name)
         if reason is not None:
-            request.applymarker(
-                pytest.mark.xfail(reason=f"moto cannot follow: {reason}", strict=name not in NOW_AND_THEN)
-            )
+            request.applymarker(pytest.mark.xfail(reason=f"moto {reason}", strict=name not in NON_STRICT_XFAILS))
     found: Service = request.getfixturevalue(request.param)
     return found
 
@@ -136,14 +133,14 @@ def values(name: str, kind: str, *texts: str, ttl: int = 60, **more: Any) -> dic
     return {"Name": name, "Type": kind, "TTL": ttl, "ResourceRecords": [{"Value": text} for text in texts], **more}
 
 
-def refused(call: Any) -> str:
-    """The code of the refusal of a call."""
+def error_code(call: Any) -> str:
+    """Return the error code of a call that must fail."""
     with pytest.raises(ClientError) as rejection:
         call()
     return str(rejection.value.response["Error"]["Code"])
 
 
-def test_a_zone_is_created_with_four_name_servers_and_its_own_records(service: Service) -> None:
+def test_new_zone_has_four_name_servers_and_apex_records(service: Service) -> None:
     api = service.client("route53")
     answer = api.create_hosted_zone(Name="new.example.org", CallerReference=secrets.token_hex(8))
     assert answer["HostedZone"]["Id"].startswith("/hostedzone/Z")
@@ -157,14 +154,14 @@ def test_a_zone_is_created_with_four_name_servers_and_its_own_records(service: S
     assert [each["Type"] for each in listing["ResourceRecordSets"]] == ["NS", "SOA"]
 
 
-def test_a_caller_reference_makes_one_zone(service: Service) -> None:
+def test_caller_reference_cannot_be_reused(service: Service) -> None:
     api, reference = service.client("route53"), secrets.token_hex(8)
     api.create_hosted_zone(Name="one.example.org", CallerReference=reference)
-    code = refused(lambda: api.create_hosted_zone(Name="two.example.org", CallerReference=reference))
+    code = error_code(lambda: api.create_hosted_zone(Name="two.example.org", CallerReference=reference))
     assert code == "HostedZoneAlreadyExists"
 
 
-def test_zones_of_one_name_stand_beside_each_other(service: Service) -> None:
+def test_zones_with_same_name_can_coexist(service: Service) -> None:
     api, name = service.client("route53"), f"{secrets.token_hex(4)}.example.org"
     ids = {
         api.create_hosted_zone(Name=name, CallerReference=secrets.token_hex(8))["HostedZone"]["Id"] for _ in range(2)
@@ -175,7 +172,7 @@ def test_zones_of_one_name_stand_beside_each_other(service: Service) -> None:
     assert set(found) == ids
 
 
-def test_a_listing_by_name_tells_caller_references(service: Service) -> None:
+def test_list_by_name_includes_caller_reference(service: Service) -> None:
     api, name, reference = service.client("route53"), f"{secrets.token_hex(4)}.example.org", secrets.token_hex(8)
     api.create_hosted_zone(Name=name, CallerReference=reference)
     (found,) = (
@@ -184,23 +181,23 @@ def test_a_listing_by_name_tells_caller_references(service: Service) -> None:
     assert found["CallerReference"] == reference
 
 
-def test_a_zone_that_is_not_there_is_refused(service: Service) -> None:
+def test_unknown_zone_is_not_found(service: Service) -> None:
     api = service.client("route53")
-    assert refused(lambda: api.get_hosted_zone(Id="ZNOWHERE")) == "NoSuchHostedZone"
-    assert refused(lambda: api.list_resource_record_sets(HostedZoneId="ZNOWHERE")) == "NoSuchHostedZone"
-    assert refused(lambda: api.delete_hosted_zone(Id="ZNOWHERE")) == "NoSuchHostedZone"
+    assert error_code(lambda: api.get_hosted_zone(Id="ZNOWHERE")) == "NoSuchHostedZone"
+    assert error_code(lambda: api.list_resource_record_sets(HostedZoneId="ZNOWHERE")) == "NoSuchHostedZone"
+    assert error_code(lambda: api.delete_hosted_zone(Id="ZNOWHERE")) == "NoSuchHostedZone"
 
 
-def test_only_an_empty_zone_is_deleted(zone: Zone) -> None:
+def test_only_empty_zone_can_be_deleted(zone: Zone) -> None:
     wire = values(zone.name("www"), "A", "192.0.2.1")
     zone.change(("CREATE", wire))
-    assert refused(lambda: zone.api.delete_hosted_zone(Id=zone.id)) == "HostedZoneNotEmpty"
+    assert error_code(lambda: zone.api.delete_hosted_zone(Id=zone.id)) == "HostedZoneNotEmpty"
     zone.change(("DELETE", wire))
     zone.api.delete_hosted_zone(Id=zone.id)
-    assert refused(lambda: zone.api.get_hosted_zone(Id=zone.id)) == "NoSuchHostedZone"
+    assert error_code(lambda: zone.api.get_hosted_zone(Id=zone.id)) == "NoSuchHostedZone"
 
 
-def test_a_change_is_pending_before_it_is_in_sync(zone: Zone) -> None:
+def test_change_is_pending_before_insync(zone: Zone) -> None:
     first = zone.change(("CREATE", values(zone.name("a"), "A", "192.0.2.1")))["ChangeInfo"]
     second = zone.change(("CREATE", values(zone.name("b"), "A", "192.0.2.1")))["ChangeInfo"]
     assert first["Id"] != second["Id"]
@@ -209,8 +206,8 @@ def test_a_change_is_pending_before_it_is_in_sync(zone: Zone) -> None:
     assert states[-1] == "INSYNC"
 
 
-def test_an_unknown_change_is_refused(service: Service) -> None:
-    assert refused(lambda: service.client("route53").get_change(Id="CNOWHERE")) == "NoSuchChange"
+def test_unknown_change_is_not_found(service: Service) -> None:
+    assert error_code(lambda: service.client("route53").get_change(Id="CNOWHERE")) == "NoSuchChange"
 
 
 @pytest.mark.parametrize(
@@ -226,14 +223,14 @@ def test_an_unknown_change_is_refused(service: Service) -> None:
         ("NS", "ns1.example.net."),
     ],
 )
-def test_values_come_back_as_they_were_sent(zone: Zone, kind: str, text: str) -> None:
+def test_values_are_returned_verbatim(zone: Zone, kind: str, text: str) -> None:
     zone.change(("CREATE", values(zone.name("www"), kind, text)))
     listing = zone.api.list_resource_record_sets(HostedZoneId=zone.id)["ResourceRecordSets"]
     (found,) = (each for each in listing if each["Name"] == zone.name("www"))
     assert (found["Type"], found["TTL"], found["ResourceRecords"]) == (kind, 60, [{"Value": text}])
 
 
-def test_an_alias_has_a_target_and_no_values(zone: Zone) -> None:
+def test_alias_has_target_and_no_values(zone: Zone) -> None:
     target = {"HostedZoneId": "Z14GRHDCWA56QT", "DNSName": "lb.example.net.", "EvaluateTargetHealth": True}
     zone.change(("UPSERT", {"Name": zone.name("www"), "Type": "A", "AliasTarget": target}))
     (found,) = zone.records()
@@ -241,29 +238,29 @@ def test_an_alias_has_a_target_and_no_values(zone: Zone) -> None:
     assert not found.get("ResourceRecords")
 
 
-def test_an_alias_has_no_ttl(zone: Zone) -> None:
+def test_alias_with_ttl_is_rejected(zone: Zone) -> None:
     target = {"HostedZoneId": "Z14GRHDCWA56QT", "DNSName": "lb.example.net.", "EvaluateTargetHealth": True}
     wire = {"Name": zone.name("www"), "Type": "A", "TTL": 60, "AliasTarget": target}
-    assert refused(lambda: zone.change(("CREATE", wire))) == "InvalidInput"
+    assert error_code(lambda: zone.change(("CREATE", wire))) == "InvalidInput"
 
 
-def test_a_record_set_is_created_once(zone: Zone) -> None:
+def test_existing_record_set_rejects_create_and_accepts_upsert(zone: Zone) -> None:
     wire = values(zone.name("www"), "A", "192.0.2.1")
     zone.change(("CREATE", wire))
-    assert refused(lambda: zone.change(("CREATE", wire))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", wire))) == "InvalidChangeBatch"
     zone.change(("UPSERT", values(zone.name("www"), "A", "192.0.2.2", ttl=61)))
     (found,) = zone.records()
     assert (found["TTL"], found["ResourceRecords"]) == (61, [{"Value": "192.0.2.2"}])
 
 
-def test_a_batch_is_done_as_a_whole_or_not_at_all(zone: Zone) -> None:
+def test_batch_is_atomic(zone: Zone) -> None:
     good, bad = values(zone.name("good"), "A", "192.0.2.1"), values(zone.name("bad"), "A", "192.0.2.1")
     zone.change(("CREATE", bad))
-    assert refused(lambda: zone.change(("CREATE", good), ("CREATE", bad))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", good), ("CREATE", bad))) == "InvalidChangeBatch"
     assert [each["Name"] for each in zone.records()] == [zone.name("bad")]
 
 
-def test_a_type_is_changed_in_one_batch(zone: Zone) -> None:
+def test_type_can_be_changed_in_one_batch(zone: Zone) -> None:
     old, new = values(zone.name("www"), "A", "192.0.2.1"), values(zone.name("www"), "CNAME", "x.example.net.")
     zone.change(("CREATE", old))
     zone.change(("DELETE", old), ("CREATE", new))
@@ -271,16 +268,18 @@ def test_a_type_is_changed_in_one_batch(zone: Zone) -> None:
     assert found["Type"] == "CNAME"
 
 
-def test_an_asterisk_and_its_escape_are_one_record_set(zone: Zone) -> None:
+def test_escaped_and_literal_wildcards_are_equal(zone: Zone) -> None:
     zone.change(("CREATE", values(zone.name("*"), "A", "192.0.2.1")))
     zone.change(("UPSERT", values(zone.name("\\052"), "A", "192.0.2.2")))
     (found,) = zone.records()
     assert (found["Name"], found["ResourceRecords"]) == (zone.name("\\052"), [{"Value": "192.0.2.2"}])
 
 
-def test_case_makes_no_other_record_set(zone: Zone) -> None:
+def test_record_names_are_case_insensitive(zone: Zone) -> None:
     zone.change(("CREATE", values(zone.name("WWW"), "A", "192.0.2.1")))
-    assert refused(lambda: zone.change(("CREATE", values(zone.name("www"), "A", "192.0.2.1")))) == "InvalidChangeBatch"
+    assert (
+        error_code(lambda: zone.change(("CREATE", values(zone.name("www"), "A", "192.0.2.1")))) == "InvalidChangeBatch"
+    )
     assert [each["Name"] for each in zone.records()] == [zone.name("www")]
 
 
@@ -288,72 +287,72 @@ def test_case_makes_no_other_record_set(zone: Zone) -> None:
     ("kind", "text"),
     [("A", "1.2.3"), ("AAAA", "192.0.2.1"), ("TXT", "bare"), ("MX", "mx.example.net."), ("CAA", "0 issue x")],
 )
-def test_values_are_judged(zone: Zone, kind: str, text: str) -> None:
-    assert refused(lambda: zone.change(("CREATE", values(zone.name("www"), kind, text)))) == "InvalidChangeBatch"
+def test_invalid_value_is_rejected(zone: Zone, kind: str, text: str) -> None:
+    assert error_code(lambda: zone.change(("CREATE", values(zone.name("www"), kind, text)))) == "InvalidChangeBatch"
 
 
-def test_a_string_of_256_octets_is_refused(zone: Zone) -> None:
+def test_txt_string_over_255_octets_is_rejected(zone: Zone) -> None:
     text = '"' + "x" * 256 + '"'
-    assert refused(lambda: zone.change(("CREATE", values(zone.name("www"), "TXT", text)))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", values(zone.name("www"), "TXT", text)))) == "InvalidChangeBatch"
 
 
-def test_a_value_has_4000_characters_with_quotes_and_spaces(zone: Zone) -> None:
+def test_value_is_limited_to_4000_characters(zone: Zone) -> None:
     strings = ['"' + "x" * 255 + '"'] * 15
     longest = " ".join([*strings, '"' + "x" * 128 + '"'])
     zone.change(("CREATE", values(zone.name("www"), "TXT", longest)))
     longer = " ".join([*strings, '"' + "x" * 129 + '"'])
-    assert refused(lambda: zone.change(("CREATE", values(zone.name("api"), "TXT", longer)))) == "InvalidInput"
+    assert error_code(lambda: zone.change(("CREATE", values(zone.name("api"), "TXT", longer)))) == "InvalidInput"
 
 
-def test_a_cname_stands_alone(zone: Zone) -> None:
+def test_cname_cannot_coexist_with_other_types(zone: Zone) -> None:
     zone.change(("CREATE", values(zone.name("www"), "A", "192.0.2.1")))
     cname = values(zone.name("www"), "CNAME", "x.example.net.")
-    assert refused(lambda: zone.change(("CREATE", cname))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", cname))) == "InvalidChangeBatch"
 
 
-def test_a_cname_is_not_taken_at_the_apex(zone: Zone) -> None:
+def test_apex_cname_is_rejected(zone: Zone) -> None:
     cname = values(f"{zone.domain}.", "CNAME", "x.example.net.")
-    assert refused(lambda: zone.change(("CREATE", cname))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", cname))) == "InvalidChangeBatch"
 
 
-def test_a_deletion_names_what_is_there(zone: Zone) -> None:
+def test_delete_must_match_existing_values(zone: Zone) -> None:
     zone.change(("CREATE", values(zone.name("www"), "A", "192.0.2.1")))
     wrong = values(zone.name("www"), "A", "192.0.2.2")
-    assert refused(lambda: zone.change(("DELETE", wrong))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("DELETE", wrong))) == "InvalidChangeBatch"
     assert len(zone.records()) == 1
 
 
-def test_a_deletion_of_nothing_is_refused(zone: Zone) -> None:
+def test_deleting_missing_record_set_is_rejected(zone: Zone) -> None:
     wire = values(zone.name("www"), "A", "192.0.2.1")
-    assert refused(lambda: zone.change(("DELETE", wire))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("DELETE", wire))) == "InvalidChangeBatch"
 
 
-def test_a_thousand_changes_are_the_limit(zone: Zone) -> None:
+def test_batch_is_limited_to_1000_values(zone: Zone) -> None:
     wires = [values(zone.name(f"n{number}"), "A", "192.0.2.1") for number in range(1001)]
-    assert refused(lambda: zone.change(*(("CREATE", wire) for wire in wires))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(*(("CREATE", wire) for wire in wires))) == "InvalidChangeBatch"
     zone.change(*(("CREATE", wire) for wire in wires[:1000]))
     assert len(zone.records()) == 1000
 
 
-def test_an_upsert_counts_twice(zone: Zone) -> None:
+def test_upsert_counts_twice_against_limit(zone: Zone) -> None:
     wires = [values(zone.name(f"n{number}"), "A", "192.0.2.1") for number in range(501)]
-    assert refused(lambda: zone.change(*(("UPSERT", wire) for wire in wires))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(*(("UPSERT", wire) for wire in wires))) == "InvalidChangeBatch"
     zone.change(*(("UPSERT", wire) for wire in wires[:500]))
 
 
-def test_characters_are_counted(zone: Zone) -> None:
+def test_batch_is_limited_to_32000_characters(zone: Zone) -> None:
     long = " ".join(['"' + "x" * 255 + '"'] * 15)
     wires = [values(zone.name(f"n{number}"), "TXT", long) for number in range(9)]
-    assert refused(lambda: zone.change(*(("CREATE", wire) for wire in wires))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(*(("CREATE", wire) for wire in wires))) == "InvalidChangeBatch"
     zone.change(*(("CREATE", wire) for wire in wires[:8]))
 
 
-def test_a_name_outside_of_the_zone_is_refused(zone: Zone) -> None:
+def test_name_outside_zone_is_rejected(zone: Zone) -> None:
     wire = values("www.example.net.", "A", "192.0.2.1")
-    assert refused(lambda: zone.change(("CREATE", wire))) == "InvalidChangeBatch"
+    assert error_code(lambda: zone.change(("CREATE", wire))) == "InvalidChangeBatch"
 
 
-def test_pages_go_on_by_name_type_and_identifier(zone: Zone) -> None:
+def test_pagination_uses_name_type_and_identifier(zone: Zone) -> None:
     weighted = [
         values(zone.name("www"), "A", "192.0.2.1", SetIdentifier=f"set-{number}", Weight=1) for number in range(3)
     ]
@@ -365,7 +364,7 @@ def test_pages_go_on_by_name_type_and_identifier(zone: Zone) -> None:
     assert zone.records(PaginationConfig={"PageSize": 2}) == everything
 
 
-def test_tags_are_added_changed_and_left(zone: Zone) -> None:
+def test_tag_update_preserves_other_tags(zone: Zone) -> None:
     def tags() -> dict[str, str]:
         answer = zone.api.list_tags_for_resource(ResourceType="hostedzone", ResourceId=zone.id)
         return {each["Key"]: each["Value"] for each in answer["ResourceTagSet"]["Tags"]}
@@ -379,15 +378,15 @@ def test_tags_are_added_changed_and_left(zone: Zone) -> None:
     assert tags() == {"a": "1", "b": "3"}
 
 
-def test_tags_are_set_ten_at_a_time(zone: Zone) -> None:
+def test_tag_request_is_limited_to_ten_tags(zone: Zone) -> None:
     added = [{"Key": f"k{number}", "Value": "v"} for number in range(11)]
-    code = refused(
+    code = error_code(
         lambda: zone.api.change_tags_for_resource(ResourceType="hostedzone", ResourceId=zone.id, AddTags=added)
     )
     assert code == "InvalidInput"
 
 
-def test_sts_names_the_account_of_a_key_and_of_a_role(service: Service) -> None:
+def test_caller_identity_reports_account_of_key_and_role(service: Service) -> None:
     sts = service.client("sts")
     assert sts.get_caller_identity()["Account"] == ACCOUNT
     found = sts.assume_role(RoleArn=ROLE, RoleSessionName="dns-api", ExternalId="external")["Credentials"]
@@ -395,19 +394,19 @@ def test_sts_names_the_account_of_a_key_and_of_a_role(service: Service) -> None:
     assert role.get_caller_identity()["Account"] == OTHER
 
 
-def test_a_role_asks_for_its_external_id(service: Service) -> None:
+def test_assume_role_requires_external_id(service: Service) -> None:
     sts = service.client("sts")
-    code = refused(lambda: sts.assume_role(RoleArn=ROLE, RoleSessionName="dns-api", ExternalId="wrong"))
+    code = error_code(lambda: sts.assume_role(RoleArn=ROLE, RoleSessionName="dns-api", ExternalId="wrong"))
     assert code == "AccessDenied"
 
 
-def test_an_unknown_key_is_refused(service: Service) -> None:
+def test_unknown_access_key_is_rejected(service: Service) -> None:
     stranger = service.client("sts", "AKIASTRANGER", "x")
-    assert refused(stranger.get_caller_identity) == "InvalidClientTokenId"
+    assert error_code(stranger.get_caller_identity) == "InvalidClientTokenId"
 
 
-def test_zones_of_another_account_are_not_there(service: Service, zone: Zone) -> None:
+def test_zone_in_another_account_is_not_found(service: Service, zone: Zone) -> None:
     found = service.client("sts").assume_role(RoleArn=ROLE, RoleSessionName="dns-api", ExternalId="external")
     keys = found["Credentials"]
     other = service.client("route53", keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
-    assert refused(lambda: other.get_hosted_zone(Id=zone.id)) == "NoSuchHostedZone"
+    assert error_code(lambda: other.get_hosted_zone(Id=zone.id)) == "NoSuchHostedZone"

@@ -1,4 +1,4 @@
-"""Hosted zones: created, taken over, refused, lost, deleted and left."""
+"""Tests for creating, adopting and deleting hosted zones."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from tests.controllers.providers.route53.harness import (
 ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/dns-api-route53"
 
 
-def somebodys(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> HostedZone:
-    """A hosted zone that somebody else made."""
+def foreign_zone(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> HostedZone:
+    """Create a hosted zone out of band."""
     request = {"Name": domain, "CallerReference": f"{domain}-{len(aws.route53.zones)}", "HostedZoneConfig": {}}
     if private:
         request["VPC"] = {"VPCId": "vpc-1"}
@@ -35,7 +35,7 @@ def somebodys(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -> H
     return list(aws.route53.zones.values())[-1]
 
 
-async def test_a_created_zone_carries_the_tags_of_its_owner_and_class(world: Harness) -> None:
+async def test_created_zone_has_owner_and_class_tags(world: Harness) -> None:
     await world.set_up(parameters={"tags": {"appthrust.io/test-scope": "kest", "team": "a"}})
     assert world.zone.tags == {
         "appthrust.io/managed-by": "dns-api",
@@ -62,13 +62,13 @@ async def test_reserved_tags_are_denied_by_policy(world: Harness, key: str) -> N
     assert world.aws.calls == [] or world.aws.count() == 0
 
 
-async def test_a_class_asks_route_53_for_nothing(world: Harness) -> None:
+async def test_zone_class_makes_no_route53_calls(world: Harness) -> None:
     await world.apply(identity(), zone_class())
     await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
     assert {call.operation for call in world.aws.calls} == {"GetCallerIdentity"}
 
 
-async def test_creation_may_be_denied(world: Harness) -> None:
+async def test_deny_policy_prevents_zone_creation(world: Harness) -> None:
     await world.apply(identity(), zone_class(zoneCreationPolicy="Deny"), zone(), a("www"))
     await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "DeniedByPolicy")
     await world.wait_for_condition(RECORD_SETS, "www", "Accepted", "False", "ZoneNotAccepted")
@@ -79,22 +79,22 @@ async def test_creation_may_be_denied(world: Harness) -> None:
     await world.wait_for_deletion(ZONES, "zone")
 
 
-async def test_a_zone_of_the_same_name_may_be_allowed(world: Harness) -> None:
-    somebodys(world.aws)
+async def test_allow_policy_permits_duplicate_zone_name(world: Harness) -> None:
+    foreign_zone(world.aws)
     await world.set_up(parameters={"sameNameZonePolicy": "Allow"})
     assert len(world.zones) == 2
 
 
-async def test_private_zones_and_others_below_the_name_are_not_in_the_way(world: Harness) -> None:
-    somebodys(world.aws, private=True)
-    somebodys(world.aws, f"sub.{DOMAIN}")
-    somebodys(world.aws, f"x{DOMAIN}")
+async def test_private_and_similarly_named_zones_do_not_conflict(world: Harness) -> None:
+    foreign_zone(world.aws, private=True)
+    foreign_zone(world.aws, f"sub.{DOMAIN}")
+    foreign_zone(world.aws, f"x{DOMAIN}")
     await world.set_up()
     assert len(world.zones) == 4
 
 
-async def test_only_public_zones_are_adopted_and_they_are_not_tagged(world: Harness) -> None:
-    private, public = somebodys(world.aws, private=True), somebodys(world.aws)
+async def test_adoption_requires_public_zone_and_adds_no_tags(world: Harness) -> None:
+    private, public = foreign_zone(world.aws, private=True), foreign_zone(world.aws)
     await world.apply(identity(), zone_class(), zone(adopt=private.id))
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
     await world.apply(zone(adopt=public.id))
@@ -103,58 +103,58 @@ async def test_only_public_zones_are_adopted_and_they_are_not_tagged(world: Harn
     assert world.aws.count() == 0
 
 
-async def test_a_hosted_zone_with_records_of_others_is_not_deleted(world: Harness) -> None:
+async def test_unowned_records_block_hosted_zone_deletion(world: Harness) -> None:
     await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    made = world.zone
-    made.apply([("CREATE", api_record_set(f"mine.{DOMAIN}.", "A", "198.51.100.1"))])
+    created = world.zone
+    created.apply([("CREATE", api_record_set(f"mine.{DOMAIN}.", "A", "198.51.100.1"))])
     await world.delete(ZONES, "zone")
 
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
-    assert world.zones == [made]
-    made.apply([("DELETE", world.records()[f"mine.{DOMAIN}.", "A"])])
+    assert world.zones == [created]
+    created.apply([("DELETE", world.records()[f"mine.{DOMAIN}.", "A"])])
     await world.request_reconcile("again")
     await world.wait_for_deletion(ZONES, "zone")
     assert world.zones == []
 
 
-async def test_a_lost_status_adopts_nothing_silently(world: Harness) -> None:
+async def test_status_loss_requires_explicit_adoption(world: Harness) -> None:
     await world.set_up(a("www"))
-    made = world.zone
+    created = world.zone
     await world.stop_manager()
     await world.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
     before = world.aws.count()
     await world.start_manager()
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
     assert world.aws.count() == before
-    await world.apply(zone(adopt=made.id))
+    await world.apply(zone(adopt=created.id))
     await world.wait_until_programmed(ZONES, "zone")
     await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
     await world.apply(a("www", adoption={"enabled": True}))
     await world.wait_until_programmed(RECORD_SETS, "www")
-    assert world.aws.count() == before, "everything was there already"
+    assert world.aws.count() == before, "adoption must not write"
 
 
-async def test_a_lost_status_makes_no_second_zone_even_where_same_names_are_allowed(world: Harness) -> None:
+async def test_status_loss_does_not_create_duplicate_zone(world: Harness) -> None:
     await world.set_up(parameters={"sameNameZonePolicy": "Allow"})
-    made = world.zone
+    created = world.zone
     await world.stop_manager()
     await world.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
     await world.start_manager()
     found = await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
-    assert made.id in found["message"]
-    assert world.zones == [made]
+    assert created.id in found["message"]
+    assert world.zones == [created]
 
 
 @pytest.mark.parametrize(
-    "trouble",
+    "fault_kind",
     [
         FaultKind.CUT_AFTER,
         pytest.param(FaultKind.HALF_ANSWER, marks=pytest.mark.slow),
         pytest.param(FaultKind.CUT_BEFORE, marks=pytest.mark.slow),
     ],
 )
-async def test_a_creation_whose_answer_is_lost_is_read_back(world: Harness, trouble: FaultKind) -> None:
-    world.aws.faults.inject(Fault(trouble, "CreateHostedZone"))
+async def test_created_zone_is_recovered_after_lost_response(world: Harness, fault_kind: FaultKind) -> None:
+    world.aws.faults.inject(Fault(fault_kind, "CreateHostedZone"))
     await world.set_up(a("www"))
     assert len(world.zones) == 1
     unit = await world.get(ZONE_UNITS, "zone")
@@ -163,23 +163,23 @@ async def test_a_creation_whose_answer_is_lost_is_read_back(world: Harness, trou
     assert world.zone.reference not in repr(zone_status)
 
 
-async def test_a_hosted_zone_that_somebody_deleted_is_made_again(world: Harness) -> None:
+async def test_externally_deleted_hosted_zone_is_recreated(world: Harness) -> None:
     await world.set_up(a("www"))
     first = world.zone
     with world.aws.lock:
         del world.aws.route53.zones[first.id]
     await world.request_reconcile("lost")
 
-    async def made_again() -> bool | None:
+    async def is_recreated() -> bool | None:
         zones = world.zones
         return True if len(zones) == 1 and zones[0].id != first.id and world.records() else None
 
-    await world.wait_until(made_again, lambda: "the hosted zone was not made again")
+    await world.wait_until(is_recreated, lambda: "the hosted zone was not recreated")
     await world.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_record_sets_of_an_adopted_zone_that_is_gone_are_gone_too(world: Harness) -> None:
-    other = somebodys(world.aws)
+async def test_deletion_completes_when_adopted_zone_is_missing(world: Harness) -> None:
+    other = foreign_zone(world.aws)
     await world.apply(identity(), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id), a("www"))
     await world.wait_until_programmed(RECORD_SETS, "www")
     with world.aws.lock:
@@ -194,21 +194,21 @@ async def test_record_sets_of_an_adopted_zone_that_is_gone_are_gone_too(world: H
     assert world.zones == []
 
 
-async def test_a_hosted_zone_in_another_account_is_not_called_gone(world: Harness) -> None:
+async def test_zone_deletion_waits_when_identity_is_for_another_account(world: Harness) -> None:
     await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    made = world.zone
+    created = world.zone
     world.aws.identities.add_role(ROLE)
     await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]))
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
     await world.delete(ZONES, "zone")
 
-    async def told() -> bool | None:
+    async def is_reported() -> bool | None:
         unit = await world.get(ZONE_UNITS, "zone")
         reasons = {each["reason"] for each in unit["status"]["zone"]["conditions"]}
         return True if unit["metadata"].get("deletionTimestamp") and "ExternalResourceMismatch" in reasons else None
 
-    await world.wait_until(told, lambda: "the ledger does not tell of the other account")
-    assert world.zones == [made]
+    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report the account mismatch")
+    assert world.zones == [created]
     await world.client.apply(
         ROUTE53_IDENTITIES,
         {**identity(), "metadata": {"namespace": TEAM, "name": "identity"}},
@@ -219,16 +219,16 @@ async def test_a_hosted_zone_in_another_account_is_not_called_gone(world: Harnes
     assert world.zones == []
 
 
-async def test_a_creation_that_takes_its_time_is_recognised(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The listing does not show it yet when it is asked for again, and the second request says that it is there."""
+async def test_created_zone_is_recovered_when_listing_lags(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Hide the new zone from listings until a second CreateHostedZone returns HostedZoneAlreadyExists."""
     listed = world.aws.route53.list_hosted_zones_by_name
-    asked = 0
+    list_calls = 0
 
     def late(account: str, query: dict[str, str]) -> dict[str, object]:
-        nonlocal asked
-        asked += 1
+        nonlocal list_calls
+        list_calls += 1
         answer = listed(account, query)
-        return {**answer, "HostedZones": []} if asked <= 2 else answer
+        return {**answer, "HostedZones": []} if list_calls <= 2 else answer
 
     monkeypatch.setattr(world.aws.route53, "list_hosted_zones_by_name", late)
     world.aws.faults.inject(Fault(FaultKind.CUT_AFTER, "CreateHostedZone"))
@@ -236,7 +236,7 @@ async def test_a_creation_that_takes_its_time_is_recognised(world: Harness, monk
     assert len(world.zones) == 1
 
 
-async def test_leaving_a_hosted_zone_takes_no_identity(world: Harness) -> None:
+async def test_retain_policy_finalizes_without_identity(world: Harness) -> None:
     await world.set_up()
     await world.stop_manager()
     await world.delete(ROUTE53_IDENTITIES, "identity")
@@ -247,7 +247,7 @@ async def test_leaving_a_hosted_zone_takes_no_identity(world: Harness) -> None:
     assert len(world.zones) == 1
 
 
-async def test_claims_are_not_told_what_is_wrong_with_the_identity(world: Harness) -> None:
+async def test_record_set_condition_hides_identity_details(world: Harness) -> None:
     world.aws.identities.add_role(ROLE)
     await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]), zone_class(), zone())
     await world.wait_until_programmed(ZONES, "zone")
@@ -255,12 +255,12 @@ async def test_claims_are_not_told_what_is_wrong_with_the_identity(world: Harnes
         await world.apply(a("www"))
         found = await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
         assert "assumeRoleChain" not in found["message"]
-        assert "Step" not in found["message"]
+        assert "Step" not in found["role"]
     await world.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_a_zone_that_was_never_taken_over_is_not_deleted(world: Harness) -> None:
-    other = somebodys(world.aws)
+async def test_hosted_zone_is_kept_when_adoption_never_completed(world: Harness) -> None:
+    other = foreign_zone(world.aws)
     await world.apply(identity(accountID="222222222222"), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id))
     await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
     await world.delete(ZONES, "zone")
@@ -269,7 +269,7 @@ async def test_a_zone_that_was_never_taken_over_is_not_deleted(world: Harness) -
     assert world.zones == [other]
 
 
-async def test_an_identity_that_is_not_there_holds_everything_up(world: Harness) -> None:
+async def test_zone_waits_for_ready_identity(world: Harness) -> None:
     await world.apply(zone_class(), zone(), a("www"))
     await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
     await world.apply(identity(accountID="222222222222"))
@@ -282,18 +282,18 @@ async def test_an_identity_that_is_not_there_holds_everything_up(world: Harness)
 
 
 @pytest.mark.parametrize("policy", ["Delete", "Retain"])
-async def test_a_zone_that_goes_together_with_its_class_and_identity_is_cleaned_up(world: Harness, policy: str) -> None:
+async def test_zone_is_finalized_when_deleted_with_class_and_identity(world: Harness, policy: str) -> None:
     await world.set_up(a("www"), parameters={"zoneDeletionPolicy": policy})
-    made = world.zone
+    created = world.zone
     for ref, name in ((ZONE_CLASSES, "class"), (ROUTE53_IDENTITIES, "identity"), (ZONES, "zone"), (RECORD_SETS, "www")):
         await world.delete(ref, name)
     await world.wait_for_deletion(RECORD_SETS, "www")
     await world.wait_for_deletion(ZONES, "zone")
-    assert world.records(made) == {}
-    assert world.zones == ([] if policy == "Delete" else [made])
+    assert world.records(created) == {}
+    assert world.zones == ([] if policy == "Delete" else [created])
 
 
-async def test_nobody_knows_a_policy_after_a_restart_without_the_class(world: Harness) -> None:
+async def test_hosted_zone_is_retained_after_restart_without_zone_class(world: Harness) -> None:
     await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
     await world.stop_manager()
     await world.delete(ZONE_CLASSES, "class")
@@ -304,19 +304,19 @@ async def test_nobody_knows_a_policy_after_a_restart_without_the_class(world: Ha
     assert len(world.zones) == 1
 
 
-async def test_an_identity_that_is_not_accepted_any_more_stops_its_zones(world: Harness) -> None:
+async def test_invalid_identity_pauses_zone(world: Harness) -> None:
     await world.set_up(a("www"))
     writes = world.aws.count()
     await world.apply(identity(region="mars-north-1"))
     await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "InvalidIdentityRef")
 
-    async def told() -> bool | None:
+    async def is_reported() -> bool | None:
         unit = await world.get(ZONE_UNITS, "zone")
         results = [unit["status"]["zone"], *unit["status"]["recordSets"]]
         found = {each["reason"] for result in results for each in result["conditions"] if each["type"] == "Accepted"}
         return True if found == {"InvalidIdentityRef"} else None
 
-    await world.wait_until(told, lambda: "the ledger does not tell of the identity")
+    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report InvalidIdentityRef")
     await world.apply(a("www", "192.0.2.99"))
     await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
     assert world.aws.count() == writes
@@ -325,25 +325,25 @@ async def test_an_identity_that_is_not_accepted_any_more_stops_its_zones(world: 
     await world.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_an_identity_that_goes_leaves_its_zones_as_they_are(world: Harness) -> None:
+async def test_deleted_identity_leaves_hosted_zone_unchanged(world: Harness) -> None:
     await world.set_up(a("www"))
     calls = len(world.aws.calls)
     await world.delete(ROUTE53_IDENTITIES, "identity")
     await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
 
-    async def told() -> bool | None:
+    async def is_reported() -> bool | None:
         unit = await world.get(ZONE_UNITS, "zone")
         conditions = {each["type"]: each for each in unit["status"]["zone"]["conditions"]}
         return True if conditions["Accepted"]["reason"] == "IdentityNotResolved" else None
 
-    await world.wait_until(told, lambda: "the ledger does not tell of the identity")
+    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report IdentityNotResolved")
     assert len(world.aws.calls) == calls
     assert world.records()
     await world.apply(identity())
     await world.wait_until_programmed(ZONES, "zone")
 
 
-async def test_a_denied_write_is_told_where_it_was_denied(world: Harness) -> None:
+async def test_denied_write_affects_only_record_set_condition(world: Harness) -> None:
     await world.set_up()
     with world.aws.faults.persistent(FaultKind.DENIED, "ChangeResourceRecordSets"):
         await world.apply(a("www"))

@@ -1,4 +1,4 @@
-"""The embedded API and a manager that runs nothing but the notebook provider."""
+"""Test harness that runs the manager with the example provider against the embedded API server."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ POLL_INTERVAL_S = 0.02
 
 
 class Harness:
-    """Use as an asynchronous context manager."""
+    """An async context manager for one test environment."""
 
     def __init__(self, folder: Path) -> None:
         self.book = Notebook()
@@ -90,7 +90,7 @@ class Harness:
         return await self.client.get(ref, name=name, namespace=NAMESPACE)
 
     async def reason(self, ref: ResourceRef, name: str, kind: str = "Programmed") -> str | None:
-        """The reason that a condition of an object stands with."""
+        """Return the reason of an object's condition."""
         found = (await self.get(ref, name)).get("status", {}).get("conditions", [])
         return next((each["reason"] for each in found if each["type"] == kind), None)
 
@@ -115,12 +115,11 @@ class Harness:
             await attempt
         except KubeError as error:
             return error.message
-        raise AssertionError("nothing was refused")
+        raise AssertionError("the request was not rejected")
 
     async def wait_until(self, condition: Callable[[], Awaitable[bool]]) -> None:
-        """Return once the condition holds."""
         async with asyncio.timeout(TIMEOUT_S):
-            while not await condition():  # noqa: ASYNC110 - only the API knows
+            while not await condition():  # noqa: ASYNC110 - polls the API server
                 await asyncio.sleep(POLL_INTERVAL_S)
 
 

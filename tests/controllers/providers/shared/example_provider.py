@@ -1,4 +1,6 @@
-"""A provider written on the ledger package alone: it keeps zones in a notebook in memory, written with a pen that is its identity."""
+"""A minimal provider built on `providers.shared`. Its backend is an in-memory Notebook, and its identity kind is
+Pen.
+"""
 
 from __future__ import annotations
 
@@ -55,13 +57,13 @@ WRITTEN = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 
 
 class PenSpec(Model):
-    """What a pen is."""
+    """Desired state of the example identity."""
 
     colour: Annotated[str, Field(description="Colour of the ink.")]
 
 
 class PenStatus(Model):
-    """Pens have nothing to say."""
+    """Observed state of the example identity. It has no fields."""
 
 
 Pen = ApiObject[PenSpec, PenStatus]
@@ -69,15 +71,15 @@ Pen = ApiObject[PenSpec, PenStatus]
 
 @dataclass
 class Notebook:
-    """What the outside world holds, by domain: the page's number, and its lines by owner name and type."""
+    """The fake DNS service. `pages` maps domains to zone IDs, and `lines` maps them to record sets."""
 
     pages: dict[str, int] = field(default_factory=dict)
     lines: dict[str, dict[tuple[str, str], Any]] = field(default_factory=dict)
     torn: bool = False
-    """Whether writing is impossible at the moment."""
+    """Whether to simulate an outage."""
 
 
-def validate_pen(obj: Mapping[str, Any], former: Mapping[str, Any] | None) -> Sequence[FieldError]:
+def validate_pen(obj: Mapping[str, Any], old: Mapping[str, Any] | None) -> Sequence[FieldError]:
     colour = obj["spec"].get("colour")
     return [] if colour in {"blue", "black"} else [FieldError("spec.colour", f'"{colour}"', "blue or black")]
 
@@ -110,8 +112,6 @@ def provider_manifest() -> dict[str, Any]:
 
 
 class ZoneUnitReconciler:
-    """The reconciler of zones."""
-
     def __init__(self, client: Client, context: ControllerContext, identities: Informer[Pen], book: Notebook) -> None:
         self._client = client
         self._context = context
@@ -136,19 +136,19 @@ class ZoneUnitReconciler:
                 await send_patches(self._client, reporter.finalize(key, view.parts))
                 return None
         assert main is not None
-        passed_on = PROPAGATED_REASONS | IDENTITY_REASONS
-        evaluation = evaluate_unit_class(view, main, self._context.binding, self._rule, passed_on)
+        propagated = PROPAGATED_REASONS | IDENTITY_REASONS
+        evaluation = evaluate_unit_class(view, main, self._context.binding, self._rule, propagated)
         items, domain = basic_items(view.parts), main.spec.zone.domain_name
         if evaluation.parameters is None or book.torn:
-            down = condition_false(Reason.PROVIDER_UNAVAILABLE, "The notebook is torn.")
+            down = condition_false(Reason.PROVIDER_UNAVAILABLE, "The notebook backend is unavailable.")
             results = [[ItemResult(down) for _ in part] for part in items]
             await send_patches(
                 self._client, reporter.report(key, view.parts, ZoneResult(evaluation.condition, down), items, results)
             )
             return reporter.requeue_after(key, RESYNC_S)
         await send_patches(self._client, reporter.add_finalizers(view.parts))
-        noted = reporter.get_status(main).provider
-        page = (noted.state or {}).get("page") if noted is not None else None
+        saved = reporter.get_status(main).provider
+        page = (saved.state or {}).get("page") if saved is not None else None
         if page is None:
             page = book.pages.setdefault(domain, len(book.pages) + 1)
             await send_patches(self._client, reporter.save_state(main, {"page": page}))
@@ -169,7 +169,7 @@ class ZoneUnitReconciler:
 
 def resolve_pen(pens: Informer[Pen], zone_class: ZoneClass) -> PenSpec | ConditionResult:
     pen = pens.get(key) if (key := identity_key(zone_class)) else None
-    return pen.spec if pen is not None else condition_unknown(Reason.IDENTITY_NOT_RESOLVED, "There is no such pen.")
+    return pen.spec if pen is not None else condition_unknown(Reason.IDENTITY_NOT_RESOLVED, "The Pen does not exist.")
 
 
 def setup_zone_class_controller(
@@ -220,12 +220,11 @@ async def lead(
 
 
 def registration(book: Notebook) -> ProviderRegistration:
-    """The provider as a part of the product."""
 
-    def configure(choice: ProviderOptions) -> EnabledProvider:
+    def configure(options: ProviderOptions) -> EnabledProvider:
         def attach(context: ProviderContext) -> AttachedProvider:
             pens = Informer(context.client, PENS, make_parser(PenSpec, PenStatus))
-            return AttachedProvider(lambda: lead(context, pens, book, choice.binding), (pens,))
+            return AttachedProvider(lambda: lead(context, pens, book, options.binding), (pens,))
 
         return EnabledProvider(attach, KINDS)
 

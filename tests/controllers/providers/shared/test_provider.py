@@ -1,4 +1,4 @@
-"""A provider that is written on the ledger package, in a real manager: claims, facts, identity, deletion, admission of its own kind."""
+"""Tests for the shared provider helpers, using the example provider in a real manager."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.controllers.providers.shared.conftest import NAMESPACE, Harness
 
 
-async def test_claims_are_programmed_with_the_public_facts_of_the_provider(world: Harness) -> None:
+async def test_provider_data_is_copied_to_zone_and_record_sets(world: Harness) -> None:
     await world.pen()
     await world.zone("a", "b")
     for name in ("a", "b"):
@@ -14,17 +14,17 @@ async def test_claims_are_programmed_with_the_public_facts_of_the_provider(world
     await world.wait_for_reason(ZONES, "zone", "Programmed")
     record_set, zone = await world.get(RECORD_SETS, "b"), await world.get(ZONES, "zone")
 
-    async def told() -> bool:
+    async def has_provider_data() -> bool:
         return bool((await world.get(RECORD_SETS, "b"))["status"].get("provider") == {"data": {"line": 1}})
 
-    await world.wait_until(told)
+    await world.wait_until(has_provider_data)
     assert zone["status"]["provider"] == {"data": {"page": 1}}
     assert zone["status"]["nameServers"] == ["shelf.example"]
     assert "state" not in str(record_set["status"]) + str(zone["status"])
     assert set(world.book.lines["example.test"]) == {("a", "A"), ("b", "A")}
 
 
-async def test_notes_of_the_provider_stay_in_the_ledger(world: Harness) -> None:
+async def test_provider_state_is_stored_in_zone_unit(world: Harness) -> None:
     await world.pen()
     await world.zone("a")
     await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
@@ -34,7 +34,7 @@ async def test_notes_of_the_provider_stay_in_the_ledger(world: Harness) -> None:
     assert status["recordSets"][0]["provider"] == {"data": {"line": 0}, "state": {"secret": True}}
 
 
-async def test_facts_outlive_an_outage(world: Harness) -> None:
+async def test_provider_data_survives_outage(world: Harness) -> None:
     await world.pen()
     await world.zone("a")
     await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
@@ -57,7 +57,7 @@ async def test_class_and_its_zones_wait_for_the_identity(world: Harness) -> None
     await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
 
 
-async def test_deletion_is_complete_when_nothing_is_left_outside(world: Harness) -> None:
+async def test_deletion_removes_provider_resources(world: Harness) -> None:
     await world.pen()
     await world.zone("a", "b")
     await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
@@ -71,7 +71,7 @@ async def test_deletion_is_complete_when_nothing_is_left_outside(world: Harness)
     assert world.book.lines == {}
 
 
-async def test_class_of_another_controller_is_left_alone(world: Harness) -> None:
+async def test_other_controllers_zone_class_is_ignored(world: Harness) -> None:
     await world.pen()
     await world.zone("a")
     await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
@@ -83,7 +83,7 @@ async def test_class_of_another_controller_is_left_alone(world: Harness) -> None
     assert "status" not in await world.get(ZONE_CLASSES, "foreign")
 
 
-async def test_own_kind_is_judged_at_admission(world: Harness) -> None:
-    refused = await world.admission_error(world.pen("pink"))
-    assert "spec.colour" in refused
-    assert 'found "pink", expected blue or black' in refused
+async def test_provider_kind_is_validated_at_admission(world: Harness) -> None:
+    message = await world.admission_error(world.pen("pink"))
+    assert "spec.colour" in message
+    assert 'found "pink", expected blue or black' in message

@@ -1,4 +1,4 @@
-"""Statuses are written onto what is known of them, never over what another manager has noted meanwhile."""
+"""Tests for StatusReporter's preconditions and its handling of rejected writes."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ async def client(tmp_path: Path) -> AsyncIterator[Client]:
 
 
 def reporter(client: Client) -> StatusReporter:
-    """A manager's own: it remembers its own writes, and knows of others' what its caches show."""
+    """Create a reporter with its own caches, like that of a separate manager."""
     informers = SharedInformers(
         Informer(client, PROVIDERS, parse_provider),
         Informer(client, ZONE_CLASSES, parse_zone_class),
@@ -65,7 +65,7 @@ def reporter(client: Client) -> StatusReporter:
     return StatusReporter(context.for_controllers(BINDING))
 
 
-async def made(client: Client) -> ZoneUnit:
+async def create_unit(client: Client) -> ZoneUnit:
     metadata = {"namespace": NAMESPACE, "name": "zone"}
     body = {"apiVersion": API_VERSION, "kind": "ZoneUnit", "metadata": metadata, "spec": SPEC}
     return parse_zone_unit(await client.create(ZONE_UNITS, body))
@@ -76,28 +76,28 @@ async def state(client: Client) -> Any:
     return found["status"]["provider"]["state"]
 
 
-async def test_an_intent_that_the_cache_does_not_show_is_not_written_over(client: Client) -> None:
-    stale = await made(client)
-    former, successor = reporter(client), reporter(client)
-    await send_patches(client, former.save_state(stale, {"callerReference": "first"}))
+async def test_stale_cache_cannot_overwrite_first_intent(client: Client) -> None:
+    stale = await create_unit(client)
+    previous, successor = reporter(client), reporter(client)
+    await send_patches(client, previous.save_state(stale, {"callerReference": "first"}))
     with pytest.raises(Conflict):
         await send_patches(client, successor.save_state(stale, {"callerReference": "second"}))
     assert await state(client) == {"callerReference": "first"}
 
 
-async def test_a_later_intent_is_not_written_over_either(client: Client) -> None:
-    unit = await made(client)
-    former, successor = reporter(client), reporter(client)
-    await send_patches(client, former.save_state(unit, {"step": "one"}))
+async def test_stale_cache_cannot_overwrite_updated_intent(client: Client) -> None:
+    unit = await create_unit(client)
+    previous, successor = reporter(client), reporter(client)
+    await send_patches(client, previous.save_state(unit, {"step": "one"}))
     stale = parse_zone_unit(await client.get(ZONE_UNITS, name="zone", namespace=NAMESPACE))
-    await send_patches(client, former.save_state(unit, {"step": "two"}))
+    await send_patches(client, previous.save_state(unit, {"step": "two"}))
     with pytest.raises(Conflict):
         await send_patches(client, successor.save_state(stale, {"step": "mine"}))
     assert await state(client) == {"step": "two"}
 
 
-async def test_own_writes_that_the_cache_does_not_show_are_no_obstacle(client: Client) -> None:
-    unit = await made(client)
+async def test_consecutive_writes_succeed_before_cache_updates(client: Client) -> None:
+    unit = await create_unit(client)
     writer = reporter(client)
     await send_patches(client, writer.add_finalizers([unit]))
     await send_patches(client, writer.save_state(unit, {"step": "one"}))
@@ -105,18 +105,16 @@ async def test_own_writes_that_the_cache_does_not_show_are_no_obstacle(client: C
     assert await state(client) == {"step": "two"}
 
 
-async def test_a_status_that_is_refused_is_not_tried_again_before_it_is_another_one(
-    client: Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    unit, writer = await made(client), reporter(client)
+async def test_rejected_status_is_not_resent_until_it_changes(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    unit, writer = await create_unit(client), reporter(client)
     tried: list[str] = []
 
-    async def refuse(*_: Any, **__: Any) -> dict[str, Any]:
+    async def reject(*_: Any, **__: Any) -> dict[str, Any]:
         tried.append("once more")
         raise Invalid("no", code=422, reason="Invalid", causes=(StatusCause("status", "FieldValueInvalid", "no"),))
 
     with monkeypatch.context() as patch:
-        patch.setattr(client, "patch_json", refuse)
+        patch.setattr(client, "patch_json", reject)
         for _ in range(3):
             with pytest.raises(Invalid, match="no"):
                 await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
@@ -131,23 +129,23 @@ async def test_a_status_that_is_refused_is_not_tried_again_before_it_is_another_
 
 
 @pytest.mark.parametrize("moved", ["provider", "status"])
-async def test_a_status_that_is_refused_is_tried_again_when_the_provider_or_what_stands_there_is_another_one(
+async def test_rejected_status_is_retried_when_provider_or_stored_status_changes(
     client: Client, monkeypatch: pytest.MonkeyPatch, moved: str
 ) -> None:
-    """Also when that came while the refused request was under way."""
-    unit, writer = await made(client), reporter(client)
+    """Include a Provider change that happens while the rejected request is in flight."""
+    unit, writer = await create_unit(client), reporter(client)
     generation = 1
     monkeypatch.setattr(
         ControllerContext, "provider", lambda _: SimpleNamespace(meta=SimpleNamespace(uid="one", generation=generation))
     )
 
-    async def refuse(*_: Any, **__: Any) -> dict[str, Any]:
+    async def reject(*_: Any, **__: Any) -> dict[str, Any]:
         nonlocal generation
         generation += moved == "provider"
         raise Invalid("no", code=422, reason="Invalid", causes=(StatusCause("status", "FieldValueInvalid", "no"),))
 
     with monkeypatch.context() as patch:
-        patch.setattr(client, "patch_json", refuse)
+        patch.setattr(client, "patch_json", reject)
         with pytest.raises(Invalid, match="no"):
             await send_patches(client, writer.report(unit.spec.zone.ref.key, [unit], RESULT, [()], [()]))
     if moved == "status":
@@ -160,7 +158,7 @@ async def test_a_status_that_is_refused_is_tried_again_when_the_provider_or_what
 
 
 async def test_oversize_status_falls_back_to_an_error_condition(client: Client) -> None:
-    unit, writer = await made(client), reporter(client)
+    unit, writer = await create_unit(client), reporter(client)
     [sequence] = writer.report(unit.key, [unit], RESULT, [()], [()])
     next(sequence)
     fallback = sequence.throw(TooLarge("request is too large"))
@@ -170,7 +168,7 @@ async def test_oversize_status_falls_back_to_an_error_condition(client: Client) 
 
 
 async def test_deleted_zone_unit_fails_finalizer_patch_but_not_status_patch(client: Client) -> None:
-    unit, writer = await made(client), reporter(client)
+    unit, writer = await create_unit(client), reporter(client)
     await client.delete(ZONE_UNITS, name="zone", namespace=NAMESPACE)
     await send_patches(client, writer.report(unit.key, [unit], RESULT, [()], [()]))
     assert writer.get_status(unit) == unit.status

@@ -1,4 +1,4 @@
-"""A withdrawal of an address as it stands in a ledger, for tests of what is made of it."""
+"""A sample withdrawal item of a ZoneUnit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Errors that the fake answers with: HTTP status, code and message as Cloudflare's API does, and faults that a test orders."""
+"""Error responses and injectable faults of the fake Cloudflare API."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from enum import Enum, auto
 
 @dataclass(frozen=True)
 class ApiError(Exception):
-    """One refusal, told in the envelope's `errors`."""
+    """An error returned in a response's `errors` field."""
 
     status: int
     code: int
@@ -32,40 +32,37 @@ IDENTICAL = ApiError(400, 81058, "An identical record already exists.")
 
 
 class FaultKind(Enum):
-    """What goes wrong with one request; `AFTER_…` ones do so once it has taken effect."""
+    """An injected failure. The `AFTER_*` kinds occur after the request has taken effect."""
 
-    SERVER_ERROR = auto()  # 500 in an envelope
-    BAD_GATEWAY_HTML = auto()  # 502 with a page instead of an envelope
-    OK_HTML = auto()  # 200 with a page instead of an envelope
-    NOT_FOUND_HTML = auto()  # 404 with a page instead of an envelope
-    UNAUTHORIZED = auto()  # 401 in an envelope, whatever the token
-    NOT_THERE = auto()  # 404 in an envelope: what the request names is not there
+    SERVER_ERROR = auto()  # 500 with a JSON error
+    BAD_GATEWAY_HTML = auto()  # 502 with an HTML body
+    OK_HTML = auto()  # 200 with an HTML body
+    NOT_FOUND_HTML = auto()  # 404 with an HTML body
+    UNAUTHORIZED = auto()  # 401 with a JSON error, even for a valid token
+    NOT_THERE = auto()  # 404 with a JSON error
     TOO_MANY = auto()  # 429 with Retry-After
     NOT_SUCCESS = auto()  # 200 with success: false
     NO_RESULT = auto()  # 200 with success: true and result: null
-    HANG_UP = auto()  # the connection is closed without an answer
+    HANG_UP = auto()  # the connection closes without a response
     AFTER_HANG_UP = auto()
     AFTER_SERVER_ERROR = auto()
     AFTER_HTML = auto()
     AFTER_NO_RESULT = auto()
-    MALFORMED_ID = auto()  # an identifier in the answer is not one
-    DUPLICATE_ID = auto()  # two objects in the answer have one identifier
+    MALFORMED_ID = auto()  # the response contains an invalid ID
+    DUPLICATE_ID = auto()  # two objects in the response share an ID
 
     @property
     def takes_effect(self) -> bool:
-        """Whether the request takes effect."""
         return self.name.startswith("AFTER") or self in {FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID}
 
     @property
     def is_rejection(self) -> bool:
-        """Whether the API says that nothing was done, and why."""
+        """Whether the response shows that the request was not applied."""
         return self in {FaultKind.UNAUTHORIZED, FaultKind.NOT_THERE}
 
 
 @dataclass(frozen=True)
 class Call:
-    """One request, as faults choose among them."""
-
     method: str
     path: str
     query: dict[str, str]
@@ -77,7 +74,7 @@ class Call:
 
 @dataclass
 class Fault:
-    """A fault for the next `times` calls that `chosen` says yes to, after the first `skip` of them."""
+    """A fault injected into `times` calls that match `predicate`, after skipping the first `skip`."""
 
     kind: FaultKind
     predicate: Callable[[Call], bool] = lambda _: True

@@ -1,7 +1,4 @@
-"""DNS records of the fake: what is accepted, how it is kept, how it reads back.
-
-Follows the DNS record section of Cloudflare's public API reference; codes and messages are those that it answers with.
-"""
+"""Record validation and formatting of the fake, following Cloudflare's API reference."""
 
 from __future__ import annotations
 
@@ -25,7 +22,7 @@ _QUOTED = re.compile(r'"((?:[^"\\]|\\.)*)"')
 
 
 class TextForm(Enum):
-    """How TXT content reads back."""
+    """The format of TXT content in responses."""
 
     AS_SENT = auto()
     QUOTED = auto()  # one quoted string, however long
@@ -46,7 +43,7 @@ def apply_patch(record: Record, body: Record) -> Record:
 
 
 def validate_record(body: Record, zone_name: str, *, tags_allowed: int) -> Record:
-    """Return the writable fields as they are kept. Raises ApiError."""
+    """Return the normalized writable fields, or raise ApiError."""
     kind = body.get("type")
     if kind not in TYPES:
         raise ApiError(400, 9000, "DNS record type is invalid.")
@@ -134,7 +131,7 @@ def _caa(data: Record) -> Record:
 
 
 def check_conflict(record: Record, others: list[Record]) -> None:
-    """Raise ApiError when a record cannot stand beside the others of its zone."""
+    """Raise ApiError if the record conflicts with another in the zone."""
     kind = record["type"]
     for other in others:
         if other["name"] != record["name"]:
@@ -157,27 +154,26 @@ def _identity(record: Record) -> tuple[Any, ...]:
 
 
 def txt_octets(content: str) -> bytes:
-    """What a TXT content says, quoted or not."""
+    """Decode quoted or unquoted TXT content."""
     strings = _QUOTED.findall(content)
     if not content.startswith('"') or not strings:
         return content.encode()
     pieces = re.split(r"\\(\d{3}|.)", "".join(strings))
-    said = (
+    decoded = (
         bytes((int(piece),)) if number % 2 and len(piece) == 3 else piece.encode()
         for number, piece in enumerate(pieces)
     )
-    return b"".join(said)
+    return b"".join(decoded)
 
 
 def to_response(record: Record, form: TextForm) -> Record:
-    """Return a record as a response shows it."""
     if record["type"] != "TXT" or form is TextForm.AS_SENT:
         return dict(record)
-    said = txt_octets(record["content"]).decode()
+    decoded = txt_octets(record["content"]).decode()
     if form is TextForm.BARE:
-        return {**record, "content": said}
-    size = CHARACTER_STRING_OCTETS if form is TextForm.SPLIT else max(len(said), 1)
-    pieces = [said[at : at + size] for at in range(0, len(said), size)]
+        return {**record, "content": decoded}
+    size = CHARACTER_STRING_OCTETS if form is TextForm.SPLIT else max(len(decoded), 1)
+    pieces = [decoded[at : at + size] for at in range(0, len(decoded), size)]
     return {**record, "content": " ".join('"' + _escape(piece) + '"' for piece in pieces)}
 
 

@@ -1,8 +1,4 @@
-"""The fake as an HTTP server: routes, tokens, envelopes, pages, and the faults that a test orders.
-
-Shapes are those of Cloudflare's public API reference. With `strict` each answer is parsed with the models of Cloudflare's own SDK before
-it is sent, so that the fake cannot answer what the service would not.
-"""
+"""HTTP server of the fake Cloudflare API. With `strict`, responses are validated against the SDK's models."""
 
 from __future__ import annotations
 
@@ -35,7 +31,7 @@ DEFAULT_PER_PAGE = 100
 
 
 class FakeCloudflare:
-    """Use as an asynchronous context manager; `calls` are all requests so far, `faults` are struck in order."""
+    """An async context manager that serves the fake API and records requests in `calls`."""
 
     def __init__(self, *, strict: bool = False) -> None:
         self.state = State()
@@ -75,9 +71,9 @@ class FakeCloudflare:
         if self._runner is not None:
             await self._runner.cleanup()
 
-    def fail(self, kind: FaultKind, chosen: Callable[[Call], bool] = lambda _: True, **more: Any) -> Fault:
-        """Order a fault."""
-        fault = Fault(kind, chosen, **more)
+    def fail(self, kind: FaultKind, predicate: Callable[[Call], bool] = lambda _: True, **more: Any) -> Fault:
+        """Inject a fault into matching requests."""
+        fault = Fault(kind, predicate, **more)
         self.faults.append(fault)
         return fault
 
@@ -151,8 +147,8 @@ class FakeCloudflare:
         for name in ("expires_on", "not_before"):
             if getattr(token, name) is not None:
                 result[name] = getattr(token, name)
-        said = [{"code": 10000, "message": "This API Token is valid and active", "type": None}]
-        return {"result": self._typed(result, TokenVerifyResponse), "messages": said}
+        messages = [{"code": 10000, "message": "This API Token is valid and active", "type": None}]
+        return {"result": self._typed(result, TokenVerifyResponse), "messages": messages}
 
     def _accounts(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
         found = [self.state.accounts[each] for each in token.accounts]
@@ -225,7 +221,7 @@ def _envelope(
 
 
 def _corrupt_payload(payload: dict[str, Any], kind: FaultKind) -> dict[str, Any]:
-    """Return a payload whose objects have wrong identifiers, when that is the fault."""
+    """Corrupt an ID in the payload if the fault requires it."""
     result = payload.get("result")
     if kind not in {FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID} or not result:
         return payload
@@ -238,7 +234,6 @@ def _corrupt_payload(payload: dict[str, Any], kind: FaultKind) -> dict[str, Any]
 
 
 def _corrupt_last_id(objects: list[dict[str, Any]], kind: FaultKind) -> list[dict[str, Any]]:
-    """Return objects of which the last has a wrong identifier."""
     if not objects:
         return objects
     wrong = "not-an-identifier" if kind is FaultKind.MALFORMED_ID else objects[0]["id"]

@@ -1,7 +1,4 @@
-"""What the fake keeps: accounts, tokens, zones and their records, and the verbs that change them.
-
-Stateful and strict. Every verb raises ApiError where Cloudflare would refuse; a batch takes effect as a whole or not at all.
-"""
+"""Accounts, tokens, zones and records of the fake. Operations that Cloudflare would reject raise ApiError."""
 
 from __future__ import annotations
 
@@ -39,13 +36,13 @@ def new_id() -> str:
 
 
 def to_unicode(name: str) -> str:
-    """Return the form that zones are kept, shown and found in, whichever they were made with."""
+    """Return the Unicode form in which Cloudflare stores zone names."""
     return name.encode("idna").decode("idna")
 
 
 @dataclass
 class Token:
-    """An API token and what it may see."""
+    """An API token and its permissions."""
 
     accounts: list[str]
     id: str = field(default_factory=new_id)
@@ -57,7 +54,7 @@ class Token:
 
 @dataclass
 class State:
-    """Everything in the fake; `text_form` is how TXT contents read back, `plan` is that of new zones."""
+    """The fake's data. `plan` is the subscription plan of new zones."""
 
     accounts: dict[str, dict[str, Any]] = field(default_factory=dict)
     tokens: dict[str, Token] = field(default_factory=dict)
@@ -69,9 +66,9 @@ class State:
     quotas: dict[str, int] = field(default_factory=lambda: dict(RECORD_QUOTAS))
     new_id: Callable[[], str] = new_id
     alter: Callable[[Record], None] = lambda _: None
-    """What the service makes of a record that it takes."""
+    """Hook that modifies each record before it is stored."""
     unlisted: set[str] = field(default_factory=set)
-    """Identifiers of records that are there and that listings lack."""
+    """IDs of existing records to omit from list responses."""
 
     def add_account(self, name: str = "Example Inc.") -> str:
         account: dict[str, Any] = {
@@ -89,7 +86,7 @@ class State:
         return token
 
     def add_zone(self, account: str, name: str, *, kind: str = "full", status: str | None = None) -> str:
-        """Put a zone there as a person would; returns its identifier."""
+        """Create a zone out of band and return its ID."""
         found = self.accounts[account]
         servers = [] if kind != "full" else [f"{who}.ns.cloudflare.test" for who in ("ada", "bob")]
         zone: dict[str, Any] = {
@@ -119,7 +116,7 @@ class State:
         return str(zone["id"])
 
     def add_record(self, zone_id: str, **body: Any) -> str:
-        """Put a record there as a person would; returns its identifier."""
+        """Create a record out of band and return its ID."""
         return str(self._post(zone_id, self.records[zone_id], body)["id"])
 
     def list_zones(self, token: Token, name: str | None, account: str | None) -> list[dict[str, Any]]:
@@ -150,7 +147,7 @@ class State:
         if any(zone["name"] == to_unicode(name) and zone["account"]["id"] == account for zone in self.zones.values()):
             raise ApiError(400, 1061, f"{name} already exists")
         if body.get("jump_start"):
-            raise AssertionError("jump_start imports records that nobody declared")
+            raise AssertionError("jump_start would import undeclared records")
         return self.zones[self.add_zone(account, name, kind=body.get("type", "full"))]
 
     def delete_zone(self, token: Token, zone_id: str) -> dict[str, Any]:
@@ -175,7 +172,7 @@ class State:
         return to_response(self.records[zone_id][record_id], self.text_form)
 
     def batch(self, token: Token, zone_id: str, body: dict[str, Any]) -> dict[str, Any]:
-        """Delete, patch, put and post, in this order, all or nothing."""
+        """Apply deletes, patches, puts and posts atomically, in that order."""
         zone = self.zone(token, zone_id)
         if not token.may_write:
             raise UNAUTHORIZED
@@ -205,24 +202,24 @@ class State:
             yield "posts", self._post(zone_id, draft, each)
 
     def _put(self, zone_id: str, draft: dict[str, Record], before: Record, body: Record) -> Record:
-        kept = self._kept(zone_id, body)
-        check_conflict(kept, [record for key, record in draft.items() if key != before["id"]])
+        fields = self._normalize(zone_id, body)
+        check_conflict(fields, [record for key, record in draft.items() if key != before["id"]])
         own = {key: before[key] for key in ("id", "meta", "created_on")}
-        draft[before["id"]] = record = {**own, **kept, "modified_on": timestamp()}
+        draft[before["id"]] = record = {**own, **fields, "modified_on": timestamp()}
         return record
 
     def _post(self, zone_id: str, draft: dict[str, Record], body: Record) -> Record:
         zone = self.zones[zone_id]
-        kept = self._kept(zone_id, body)
-        check_conflict(kept, list(draft.values()))
+        fields = self._normalize(zone_id, body)
+        check_conflict(fields, list(draft.values()))
         if len(draft) >= self.quotas[zone["plan"]["legacy_id"]]:
             raise QUOTA
         now = timestamp()
-        record = {"id": self.new_id(), "meta": {}, "created_on": now, "modified_on": now, **kept}
+        record = {"id": self.new_id(), "meta": {}, "created_on": now, "modified_on": now, **fields}
         draft[record["id"]] = record
         return record
 
-    def _kept(self, zone_id: str, body: Record) -> Record:
+    def _normalize(self, zone_id: str, body: Record) -> Record:
         zone = self.zones[zone_id]
         record = validate_record(
             body, zone["name"].encode("idna").decode(), tags_allowed=TAG_LIMITS[zone["plan"]["legacy_id"]]

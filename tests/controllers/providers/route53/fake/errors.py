@@ -1,7 +1,4 @@
-"""Refusals as the services word them.
-
-Faults on demand: which call goes wrong, how, and how often.
-"""
+"""Error responses and injectable faults of the fake AWS services."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ from enum import StrEnum
 
 
 class AwsError(Exception):
-    """One refusal: HTTP status, code and message."""
+    """An AWS error response."""
 
     def __init__(self, code: str, message: str, status: int = 400) -> None:
         super().__init__(f"{code}: {message}")
@@ -39,11 +36,9 @@ def access_denied(who: str, action: str, resource: str) -> AwsError:
 
 
 class FaultKind(StrEnum):
-    """How a call goes wrong."""
-
-    CUT_BEFORE = "cut before"  # the connection ends and nothing was done
-    CUT_AFTER = "cut after"  # the connection ends and everything was done
-    HALF_ANSWER = "half answer"  # the connection ends in the middle of the answer
+    CUT_BEFORE = "cut before"  # disconnect before applying the request
+    CUT_AFTER = "cut after"  # disconnect after applying the request
+    HALF_ANSWER = "half answer"  # disconnect partway through the response
     THROTTLING = "throttling"
     PRIOR_REQUEST = "prior request"
     UNAVAILABLE = "unavailable"
@@ -54,7 +49,7 @@ class FaultKind(StrEnum):
 
 @dataclass(slots=True)
 class Fault:
-    """One kind of trouble for the next `times` calls of an operation (any for ""), after `skip` calls have passed."""
+    """A fault injected into `times` calls of `operation` (any if empty), after skipping the first `skip`."""
 
     fault_kind: FaultKind
     operation: str = ""
@@ -65,7 +60,7 @@ class Fault:
 
 
 class FaultInjector:
-    """The faults that are due, in the order in which they were planned."""
+    """A thread-safe queue of pending faults."""
 
     def __init__(self) -> None:
         self._planned: list[Fault] = []
@@ -80,7 +75,7 @@ class FaultInjector:
             self._planned.clear()
 
     def take(self, operation: str) -> Fault | None:
-        """Return the fault of this call, if it has one."""
+        """Consume and return the fault for this call, if any."""
         with self._lock:
             for fault in self._planned:
                 if fault.operation not in {"", operation}:
@@ -96,7 +91,7 @@ class FaultInjector:
 
     @contextmanager
     def persistent(self, fault_kind: FaultKind, operation: str = "") -> Iterator[None]:
-        """Have every call of an operation go wrong for a while."""
+        """Fail every call of an operation while the context is active."""
         fault = Fault(fault_kind, operation, times=10**9)
         self.inject(fault)
         try:

@@ -1,4 +1,4 @@
-"""Who calls: access keys, roles and sessions, and the two operations of STS that speak of them."""
+"""Access keys, roles and the STS operations of the fake."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SESSION_S = 3600
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """Whose key a request is signed with."""
+    """The principal that signed a request."""
 
     account: str
     arn: str
@@ -26,17 +26,17 @@ class Caller:
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """One access key; a session's has a token and an end."""
+    """An access key. Session keys also have a token and an expiry time."""
 
     caller: Caller
     secret: str
     token: str | None = None
-    ends: datetime | None = None
+    expires: datetime | None = None
 
 
 @dataclass(slots=True)
 class Identities:
-    """All keys and roles; `sessions` records (role ARN, session name) of each session that was begun."""
+    """All keys and roles. `sessions` records the role ARN and session name of each AssumeRole call."""
 
     keys: dict[str, Key] = field(default_factory=dict)
     roles: dict[str, str | None] = field(default_factory=dict)
@@ -52,17 +52,17 @@ class Identities:
         self.roles[arn] = external_id
 
     def authenticate(self, authorization: str, token: str | None) -> Caller:
-        """Return who signed a request. Raises AwsError."""
+        """Return the caller that signed a request, or raise AwsError."""
         found = CREDENTIAL.search(authorization)
         key = self.keys.get(found[1]) if found is not None else None
         if key is None or key.token != token:
             raise AwsError("InvalidClientTokenId", "The security token included in the request is invalid.", 403)
-        if key.ends is not None and key.ends < datetime.now(UTC):
+        if key.expires is not None and key.expires < datetime.now(UTC):
             raise AwsError("ExpiredToken", "The security token included in the request is expired", 403)
         return key.caller
 
     def handle(self, caller: Caller, form: dict[str, str]) -> tuple[str, dict[str, Any]]:
-        """Answer a call of STS. Raises AwsError."""
+        """Handle an STS request, or raise AwsError."""
         action = form.get("Action", "")
         match action:
             case "GetCallerIdentity":
@@ -81,15 +81,15 @@ class Identities:
         self.sessions.append((arn, name))
         key_id = f"ASIA{secrets.token_hex(8).upper()}"
         secret, token = secrets.token_urlsafe(30), secrets.token_urlsafe(60)
-        ends = datetime.now(UTC) + timedelta(seconds=self.session_s)
+        expires = datetime.now(UTC) + timedelta(seconds=self.session_s)
         session_arn = f"arn:aws:sts::{found[1]}:assumed-role/{found[2]}/{name}"
-        self.keys[key_id] = Key(Caller(found[1], session_arn), secret, token, ends)
+        self.keys[key_id] = Key(Caller(found[1], session_arn), secret, token, expires)
         self.secrets += [key_id, secret, token]
         credentials = {
             "AccessKeyId": key_id,
             "SecretAccessKey": secret,
             "SessionToken": token,
-            "Expiration": ends.strftime("%Y-%m-%dT%H:%M:%SZ"),
+            "Expiration": expires.strftime("%Y-%m-%dT%H:%M:%SZ"),
         }
         user = {"AssumedRoleId": f"AROAEXAMPLE:{name}", "Arn": session_arn}
         return {"Credentials": credentials, "AssumedRoleUser": user}

@@ -1,7 +1,4 @@
-"""Names as Route 53 takes and gives them: any octet in, lowercase and three-digit octal escapes out.
-
-"Domain name format" in the Route 53 developer guide: everything but a-z, 0-9, hyphen and underscore comes back escaped.
-"""
+"""Domain name parsing and escaping, following "DNS domain name format" in the Route 53 Developer Guide."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ PLAIN = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_")
 
 
 def parse_name(text: str) -> Labels:
-    """Return the lowercase labels, leftmost first; a last dot is optional."""
+    """Return the lowercase labels, leftmost first. The trailing dot is optional."""
     labels: list[bytes] = []
     label = bytearray()
     at = 0
@@ -41,12 +38,11 @@ def parse_name(text: str) -> Labels:
 
 
 def format_name(labels: Labels) -> str:
-    """Return the name as the service writes it, with its last dot."""
     return "".join(f"{_escape(label)}." for label in labels)
 
 
 def sort_key(labels: Labels) -> str:
-    """Return what listings are sorted by: the labels in reverse, each with its dot."""
+    """Return Route 53's sort key for listings: the labels in reverse order."""
     return "".join(f"{_escape(label)}." for label in reversed(labels))
 
 

@@ -1,4 +1,4 @@
-"""Route 53 itself: hosted zones, changes and tags of several accounts, one operation at a time."""
+"""The Route 53 operations of the fake."""
 
 from __future__ import annotations
 
@@ -20,24 +20,24 @@ MAX_ID_CHARS = 32
 MAX_TAGS_PER_CALL = 10
 MAX_TAGS = 50
 
-Answer = dict[str, Any]
+Body = dict[str, Any]
 
 
 @dataclass(slots=True)
 class Change:
-    """A change that is on its way until it was asked about `polls` more times."""
+    """A change that stays PENDING for `polls` more GetChange calls."""
 
     id: str
     polls: int
     submitted: str = field(default_factory=lambda: datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
 
-    def info(self) -> Answer:
+    def info(self) -> Body:
         status = "PENDING" if self.polls > 0 else "INSYNC"
         return {"Id": f"/change/{self.id}", "Status": status, "SubmittedAt": self.submitted}
 
 
 class Route53:
-    """The service; `polls_until_insync` is how often a change answers PENDING, `page_limit` bounds every page."""
+    """The Route 53 state of all accounts. `page_limit` caps the size of record set pages."""
 
     def __init__(self) -> None:
         self.zones: dict[str, HostedZone] = {}
@@ -52,7 +52,7 @@ class Route53:
             raise no_such_zone(zone_id)
         return found
 
-    def create_hosted_zone(self, account: str, request: Answer) -> Answer:
+    def create_hosted_zone(self, account: str, request: Body) -> Body:
         labels, reference = _zone_name(request["Name"]), request["CallerReference"]
         if (account, reference) in self._references:
             message = "A hosted zone has already been created with the specified caller reference."
@@ -70,34 +70,34 @@ class Route53:
         self._references.add((account, reference))
         return {
             "HostedZone": _to_response(zone),
-            "ChangeInfo": self._begin().info(),
+            "ChangeInfo": self._new_change().info(),
             "DelegationSet": {"NameServers": list(NAME_SERVERS)},
         }
 
-    def get_hosted_zone(self, account: str, zone_id: str) -> Answer:
+    def get_hosted_zone(self, account: str, zone_id: str) -> Body:
         zone = self.zone(account, zone_id)
-        answer: Answer = {"HostedZone": _to_response(zone)}
+        response: Body = {"HostedZone": _to_response(zone)}
         if not zone.private:
-            answer["DelegationSet"] = {"NameServers": list(NAME_SERVERS)}
-        return answer
+            response["DelegationSet"] = {"NameServers": list(NAME_SERVERS)}
+        return response
 
-    def delete_hosted_zone(self, account: str, zone_id: str) -> Answer:
+    def delete_hosted_zone(self, account: str, zone_id: str) -> Body:
         zone = self.zone(account, zone_id)
         if not zone.is_empty:
-            words = "The specified hosted zone contains non-required resource record sets and so cannot be deleted."
-            raise AwsError("HostedZoneNotEmpty", words, 400)
+            message = "The specified hosted zone contains non-required resource record sets and so cannot be deleted."
+            raise AwsError("HostedZoneNotEmpty", message, 400)
         del self.zones[zone_id]
-        return {"ChangeInfo": self._begin().info()}
+        return {"ChangeInfo": self._new_change().info()}
 
-    def list_hosted_zones_by_name(self, account: str, query: dict[str, str]) -> Answer:
+    def list_hosted_zones_by_name(self, account: str, query: dict[str, str]) -> Body:
         limit = _limit(query, 100, 100)
-        zones = sorted(self._of(account), key=lambda zone: (sort_key(zone.labels), zone.id))
+        zones = sorted(self._zones_in(account), key=lambda zone: (sort_key(zone.labels), zone.id))
         if "hostedzoneid" in query and "dnsname" not in query:
             raise invalid_input("A hosted zone ID needs a DNS name")
         if "dnsname" in query:
             floor = (sort_key(parse_name(query["dnsname"])), query.get("hostedzoneid", ""))
             zones = [zone for zone in zones if (sort_key(zone.labels), zone.id) >= floor]
-        answer: Answer = {
+        response: Body = {
             "HostedZones": [_to_response(zone) for zone in zones[:limit]],
             "DNSName": query.get("dnsname"),
             "HostedZoneId": query.get("hostedzoneid"),
@@ -105,33 +105,33 @@ class Route53:
             "MaxItems": str(limit),
         }
         if len(zones) > limit:
-            answer["NextDNSName"], answer["NextHostedZoneId"] = zones[limit].name, zones[limit].id
-        return answer
+            response["NextDNSName"], response["NextHostedZoneId"] = zones[limit].name, zones[limit].id
+        return response
 
-    def list_record_sets(self, account: str, zone_id: str, query: dict[str, str]) -> Answer:
+    def list_record_sets(self, account: str, zone_id: str, query: dict[str, str]) -> Body:
         zone = self.zone(account, zone_id)
         limit = min(_limit(query, MAX_PAGE_ITEMS, MAX_PAGE_ITEMS), self.page_limit)
         if "type" in query and "name" not in query:
             raise invalid_input("A record type needs a record name")
         start = (query["name"], query.get("type", ""), query.get("identifier", "")) if "name" in query else None
         records, following = zone.page(start, limit)
-        answer: Answer = {
+        response: Body = {
             "ResourceRecordSets": [record.to_response() for record in records],
             "IsTruncated": following is not None,
             "MaxItems": str(limit),
         }
         if following is not None:
-            answer["NextRecordName"], answer["NextRecordType"] = format_name(following.labels), following.type
-            answer["NextRecordIdentifier"] = following.identifier or None
-        return answer
+            response["NextRecordName"], response["NextRecordType"] = format_name(following.labels), following.type
+            response["NextRecordIdentifier"] = following.identifier or None
+        return response
 
-    def change_record_sets(self, account: str, zone_id: str, request: Answer) -> Answer:
+    def change_record_sets(self, account: str, zone_id: str, request: Body) -> Body:
         zone = self.zone(account, zone_id)
         batch = request.get("ChangeBatch") or {}
         zone.apply([(each["Action"], each["ResourceRecordSet"]) for each in batch.get("Changes", ())])
-        return {"ChangeInfo": self._begin().info()}
+        return {"ChangeInfo": self._new_change().info()}
 
-    def get_change(self, change_id: str) -> Answer:
+    def get_change(self, change_id: str) -> Body:
         if len(change_id) > MAX_ID_CHARS:
             raise invalid_input(f"Member must have length less than or equal to {MAX_ID_CHARS}")
         change = self.changes.get(change_id)
@@ -141,7 +141,7 @@ class Route53:
         change.polls -= 1
         return {"ChangeInfo": info}
 
-    def change_tags(self, account: str, zone_id: str, request: Answer) -> Answer:
+    def change_tags(self, account: str, zone_id: str, request: Body) -> Body:
         zone = self.zone(account, zone_id)
         added, removed = request.get("AddTags", []), request.get("RemoveTagKeys", [])
         if len(added) > MAX_TAGS_PER_CALL or len(removed) > MAX_TAGS_PER_CALL or not (added or removed):
@@ -153,19 +153,19 @@ class Route53:
         zone.tags = tags
         return {}
 
-    def list_tags(self, account: str, zone_id: str) -> Answer:
+    def list_tags(self, account: str, zone_id: str) -> Body:
         tags = [{"Key": key, "Value": value} for key, value in sorted(self.zone(account, zone_id).tags.items())]
         return {"ResourceTagSet": {"ResourceType": "hostedzone", "ResourceId": zone_id, "Tags": tags}}
 
     def complete_changes(self) -> None:
-        """Have every change be INSYNC."""
+        """Mark all changes INSYNC."""
         for change in self.changes.values():
             change.polls = 0
 
-    def _of(self, account: str) -> Iterator[HostedZone]:
+    def _zones_in(self, account: str) -> Iterator[HostedZone]:
         return (zone for zone in self.zones.values() if zone.account == account)
 
-    def _begin(self) -> Change:
+    def _new_change(self) -> Change:
         change_id = next(each for each in map(_change_id, itertools.count()) if each not in self.changes)
         change = self.changes[change_id] = Change(change_id, self.polls_until_insync)
         return change
@@ -189,7 +189,7 @@ def _limit(query: dict[str, str], default: int, highest: int) -> int:
     return min(int(text), highest)
 
 
-def _to_response(zone: HostedZone) -> Answer:
+def _to_response(zone: HostedZone) -> Body:
     return {
         "Id": f"/hostedzone/{zone.id}",
         "Name": zone.name,

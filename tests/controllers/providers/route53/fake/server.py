@@ -1,4 +1,4 @@
-"""Both services on one HTTP port, in a thread of their own; every call is noted, and goes wrong when a fault is due."""
+"""HTTP server for the fake Route 53 and STS, with request recording and fault injection."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ WRITES = frozenset({"CreateHostedZone", "DeleteHostedZone", "ChangeResourceRecor
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call as it came; `code` is the code of the refusal, "" when there was none."""
+    """A recorded request. `code` is the error code, or empty on success."""
 
     operation: str
     account: str
@@ -52,25 +52,23 @@ class Call:
 
 
 class FakeAws:
-    """The two services, the calls that they had and the faults that are due."""
-
     def __init__(self) -> None:
         self.route53 = Route53()
         self.identities = Identities()
         self.faults = FaultInjector()
         self.bare_batch_errors = False
-        """Whether a refused batch is answered with its messages alone, as in the API reference, and not as an error with a code."""
+        """Whether to return InvalidChangeBatch without an error code, as the API reference shows it."""
         self.calls: list[Call] = []
         self.url = ""
         self.lock = threading.RLock()
 
     def count(self, *operations: str) -> int:
-        """Say how many calls of these operations there were; without names, how many that write."""
+        """Count the calls of these operations, or of all write operations by default."""
         names = operations or tuple(WRITES)
         return sum(call.operation in names for call in self.calls)
 
     def handle(self, operation: str, caller: Caller, zone_id: str, query: dict[str, str], body: bytes) -> bytes:
-        """Do one call of Route 53. Raises AwsError."""
+        """Handle a Route 53 request, or raise AwsError."""
         request = xml.read(body) if body else {}
         code = ""
         try:
@@ -111,7 +109,7 @@ class FakeAws:
 
 @contextmanager
 def serving(fake: FakeAws) -> Iterator[FakeAws]:
-    """Serve on a free port until the end of the block; `fake.url` is where."""
+    """Serve the fake from a thread on a free port, and set `fake.url`."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, daemon=True)
     thread.start()
@@ -201,8 +199,8 @@ def _immediate_fault(request: web.Request, fault: Fault) -> web.Response | None:
         case FaultKind.THROTTLING:
             return _error_response(AwsError("Throttling", "Rate exceeded", 400), headers=headers)
         case FaultKind.PRIOR_REQUEST:
-            words = "The request was rejected because Route 53 was still processing a prior request."
-            return _error_response(AwsError("PriorRequestNotComplete", words, 400), headers=headers)
+            message = "The request was rejected because Route 53 was still processing a prior request."
+            return _error_response(AwsError("PriorRequestNotComplete", message, 400), headers=headers)
         case FaultKind.UNAVAILABLE:
             return _error_response(AwsError("ServiceUnavailable", "Service is unavailable", 503), headers=headers)
         case FaultKind.NO_XML:

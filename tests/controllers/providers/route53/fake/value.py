@@ -1,7 +1,4 @@
-"""Whether a value is one for its type, with the words that the service refuses it with; and values as they are compared.
-
-Only the types that the product programs are judged; others are taken as they come.
-"""
+"""Record value validation with Route 53's error messages. Types that the provider lacks are not validated."""
 
 from __future__ import annotations
 
@@ -16,17 +13,17 @@ STRING = re.compile(r'"((?:[^"\\]|\\[0-7]{3}|\\.)*)"')
 
 
 class InvalidValueError(Exception):
-    """Why a value is refused."""
+    """A record value that Route 53 would reject."""
 
 
 def check_value(rdtype: str, value: str) -> object:
-    """Return what the value is compared by. Raises ValueFaultError."""
+    """Return the normalized value, or raise InvalidValueError."""
     check = CHECKS.get(rdtype)
     return check(value) if check is not None else value
 
 
 def parse_strings(value: str) -> list[bytes]:
-    """Return the character-strings of a TXT value. Raises ValueFaultError."""
+    """Return the character strings of a TXT value, or raise InvalidValueError."""
     strings: list[bytes] = []
     at = 0
     while at < len(value):
@@ -110,8 +107,8 @@ def _txt(value: str) -> object:
     return tuple(parse_strings(value))
 
 
-def _invalid_value(code: str, words: str, value: str) -> InvalidValueError:
-    return InvalidValueError(f"Invalid Resource Record: 'FATAL problem: {code} ({words}) encountered with '{value}''")
+def _invalid_value(code: str, message: str, value: str) -> InvalidValueError:
+    return InvalidValueError(f"Invalid Resource Record: 'FATAL problem: {code} ({message}) encountered with '{value}''")
 
 
 CHECKS: dict[str, Callable[[str], object]] = {

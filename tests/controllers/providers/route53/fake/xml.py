@@ -1,4 +1,4 @@
-"""The XML of both services, from and to plain values."""
+"""Conversion between AWS XML documents and Python values."""
 
 from __future__ import annotations
 
@@ -40,7 +40,6 @@ def _local(tag: str) -> str:
 
 
 def write(root: str, value: dict[str, Any], namespace: str = NAMESPACE) -> bytes:
-    """Return a document of one root element."""
     return f'<?xml version="1.0"?>\n<{root} xmlns="{namespace}">{_content("", value)}</{root}>'.encode()
 
 

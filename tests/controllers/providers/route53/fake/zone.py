@@ -1,4 +1,4 @@
-"""One hosted zone: its record sets, and the batches that change all of them or none."""
+"""A fake hosted zone with atomic change batches."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Wire = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class RecordSet:
-    """A record set as it was written, and what it is compared by."""
+    """A record set in raw and normalized form."""
 
     labels: Labels
     type: str
@@ -70,7 +70,7 @@ class HostedZone:
         return sorted(self.records.values(), key=lambda each: (sort_key(each.labels), each.type, each.identifier))
 
     def page(self, start: tuple[str, str, str] | None, limit: int) -> tuple[list[RecordSet], RecordSet | None]:
-        """Return the record sets from a name, type and identifier on, and the one that the next page begins with."""
+        """Return one page from `start` (name, type, set identifier), and the first record set of the next page."""
         records = self.sorted()
         if start is not None:
             name, rdtype, identifier = start
@@ -79,22 +79,22 @@ class HostedZone:
         return records[:limit], records[limit] if len(records) > limit else None
 
     def apply(self, changes: list[tuple[str, Wire]]) -> None:
-        """Apply a batch as a whole. Raises AwsError when anything about it is wrong; then nothing has changed."""
+        """Apply a batch atomically, or raise AwsError."""
         _check_limits(changes)
-        faults: list[str] = []
+        errors: list[str] = []
         after = dict(self.records)
         for action, wire in changes:
             try:
                 record = parse_record_set(wire)
-            except InvalidValueError as fault:
-                faults.append(str(fault))
+            except InvalidValueError as error:
+                errors.append(str(error))
                 continue
-            faults += self._change(after, action, record)
+            errors += self._change(after, action, record)
         if len(after) > max(self.quota, len(self.records)):
-            faults.append(f"Number of resource record sets limit of {self.quota} exceeded.")
-        faults = faults or list(self._conflicts(after, {each for _, each in _keys(changes)}))
-        if faults:
-            raise invalid_batch(faults)
+            errors.append(f"Number of resource record sets limit of {self.quota} exceeded.")
+        errors = errors or list(self._conflicts(after, {each for _, each in _keys(changes)}))
+        if errors:
+            raise invalid_batch(errors)
         self.records = after
 
     def _change(self, after: dict[RecordKey, RecordSet], action: str, record: RecordSet) -> Iterator[str]:
@@ -130,18 +130,18 @@ class HostedZone:
             if "CNAME" in types and labels == self.labels:
                 yield f"RRSet of type CNAME with DNS name {name} is not permitted at apex in zone {self.name}"
             elif "CNAME" in types and len(types) > 1:
-                words = "is not permitted as it conflicts with other records with the same DNS name in zone"
-                yield f"RRSet of type CNAME with DNS name {name} {words} {self.name}"
+                message = "is not permitted as it conflicts with other records with the same DNS name in zone"
+                yield f"RRSet of type CNAME with DNS name {name} {message} {self.name}"
             for record in records:
                 if record.type == "CNAME" and len(record.values) > 1:
                     yield f"The {name} CNAME record must have exactly one value"
                 if not record.identifier and any(each.identifier and each.type == record.type for each in records):
-                    words = "is not permitted because of a conflicting RRSet with a set identifier in zone"
-                    yield f"RRSet with DNS name {name}, type {record.type} {words} {self.name}"
+                    message = "is not permitted because of a conflicting RRSet with a set identifier in zone"
+                    yield f"RRSet with DNS name {name}, type {record.type} {message} {self.name}"
 
 
 def parse_record_set(wire: Wire) -> RecordSet:
-    """Return a record set that a request holds. Raises AwsError, or ValueFaultError for what is a fault of the batch."""
+    """Parse a ResourceRecordSet. Raises AwsError for schema errors and InvalidValueError for invalid values."""
     labels = parse_name(wire["Name"])
     rdtype = wire["Type"]
     alias = wire.get("AliasTarget")
