@@ -12,7 +12,7 @@ from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
-from controllers.probe.address import Address, ServerName, parse_server
+from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
@@ -113,7 +113,7 @@ PARAMETERS_PATH: Final = "spec.parameters"
 MIN_INTERVAL_S: Final = 10
 MAX_INTERVAL_S: Final = 86_400
 MAX_TIMEOUT_S: Final = 30
-RESOLVER_DESCRIPTION: Final = "the address of a resolver, with :port if it is not 53"
+RESOLVER_DESCRIPTION: Final = "an IP address with an optional :port"
 
 T = TypeVar("T", bound=Address | ServerName)
 
@@ -128,8 +128,10 @@ def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResul
         return invalid_parameters(_schema_errors(error))
     errors: list[FieldError] = []
     settings = ProbeSettings(
-        name_servers=tuple(_parse_unique("nameServers", parameters.name_servers, _parse_name_server, errors)),
-        resolvers=tuple(_parse_unique("resolvers", parameters.resolvers, _parse_resolver, errors)),
+        name_servers=tuple(_parse_unique("nameServers", parameters.name_servers, parse_server, ADDRESS_SYNTAX, errors)),
+        resolvers=tuple(
+            _parse_unique("resolvers", parameters.resolvers, _parse_resolver, RESOLVER_DESCRIPTION, errors)
+        ),
         interval_s=_parse_bounded_duration(
             "probeInterval", parameters.probe_interval, MIN_INTERVAL_S, MAX_INTERVAL_S, errors
         ),
@@ -141,7 +143,7 @@ def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResul
 
 
 def _parse_unique(
-    name: str, texts: tuple[str, ...], parse: Callable[[str], T], errors: list[FieldError]
+    name: str, texts: tuple[str, ...], parse: Callable[[str], T], syntax: str, errors: list[FieldError]
 ) -> Iterator[T]:
     """Yield parsed entries, appending invalid and duplicate ones to `errors`."""
     first: dict[T, int] = {}
@@ -149,8 +151,8 @@ def _parse_unique(
         path = f"{PARAMETERS_PATH}.{name}[{index}]"
         try:
             parsed = parse(text)
-        except ValueError as error:
-            errors.append(FieldError(path, describe_value(text), str(error).partition("allowed: ")[2]))
+        except ValueError:
+            errors.append(FieldError(path, describe_value(text), syntax))
             continue
         if parsed in first:
             expected = f"each server once; it is the same as {PARAMETERS_PATH}.{name}[{first[parsed]}]"
@@ -160,14 +162,10 @@ def _parse_unique(
         yield parsed
 
 
-def _parse_name_server(text: str) -> Address | ServerName:
-    return parse_server(text)
-
-
 def _parse_resolver(text: str) -> Address:
     server = parse_server(text)
     if isinstance(server, ServerName):
-        raise ValueError(f"found {text!r}, allowed: {RESOLVER_DESCRIPTION}")
+        raise ValueError(f"must be {RESOLVER_DESCRIPTION}, got {text!r}")
     return server
 
 
