@@ -24,9 +24,7 @@ def validate_spec(new: Manifest, old: Manifest | None) -> list[FieldError]:
     if key.text and not _SECRET_KEY.match(key.text):
         errors.append(key.error(SECRET_KEY_DESCRIPTION))
     errors += [
-        ref.child(name).error(
-            "nothing; the Secret is looked up in the namespace of the identity", FieldErrorType.FORBIDDEN
-        )
+        ref.child(name).error("no value (the Secret must be in the identity's namespace)", FieldErrorType.FORBIDDEN)
         for name in ref.names()
         if name not in {"name", "key"}
     ]
@@ -56,7 +54,7 @@ def _validate_condition(item: Field) -> Iterator[FieldError]:
     allowed = next(each for pair, each in IDENTITY_CONDITIONS.items() if pair == (kind.value, status.value))
     if reason.value not in allowed:
         reasons = ", ".join(sorted(each.value for each in allowed))
-        yield reason.error(f"with {kind.value}={status.value} one of {reasons}", FieldErrorType.NOT_SUPPORTED)
+        yield reason.error(f"one of {reasons} for {kind.value}={status.value}", FieldErrorType.NOT_SUPPORTED)
 
 
 KINDS: Final = (ExtensionKind(IDENTITY_KIND, validate_spec, validate_status),)

@@ -155,7 +155,7 @@ def _parse_unique(
             errors.append(FieldError(path, describe_value(text), syntax))
             continue
         if parsed in first:
-            expected = f"each server once; it is the same as {PARAMETERS_PATH}.{name}[{first[parsed]}]"
+            expected = f"a unique server; it is the same as {PARAMETERS_PATH}.{name}[{first[parsed]}]"
             errors.append(FieldError(path, describe_value(text), expected, FieldErrorType.DUPLICATE))
             continue
         first[parsed] = index
@@ -184,11 +184,9 @@ def _schema_errors(error: ValidationError) -> Iterator[FieldError]:
     for each in error.errors(include_url=False):
         path = PARAMETERS_PATH + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in each["loc"])
         if each["type"] == "extra_forbidden":
-            yield FieldError(
-                path, describe_value(each["input"]), "nothing, since there is no such field", FieldErrorType.FORBIDDEN
-            )
+            yield FieldError(path, describe_value(each["input"]), "no value (unknown field)", FieldErrorType.FORBIDDEN)
         else:
-            message = each["msg"]
+            message = each["msg"].removeprefix("Input should be ")
             yield FieldError(
                 path, describe_value(each["input"]), message[0].lower() + message[1:], FieldErrorType.TYPE_INVALID
             )

@@ -247,7 +247,7 @@ def _validate_name_servers(parameters: Parameters) -> Iterator[FieldError]:
         if error := validate_domain_name(server.name):
             yield FieldError(f"{path}.name", describe_value(server.name), f"a domain name; it {error}")
         elif server.name in first:
-            expected = f"each name once; it is the same as {PARAMETERS_PATH}.nameServers[{first[server.name]}].name"
+            expected = f"a unique name; it is the same as {PARAMETERS_PATH}.nameServers[{first[server.name]}].name"
             yield FieldError(f"{path}.name", describe_value(server.name), expected, FieldErrorType.DUPLICATE)
         first.setdefault(server.name, index)
         yield from _validate_unique(f"{path}.addresses", server.addresses, ADDRESS_DESCRIPTION, _parse_address)
@@ -258,7 +258,7 @@ def _validate_soa(parameters: Parameters) -> Iterator[FieldError]:
     if soa.mname is not None and (error := validate_domain_name(soa.mname)):
         yield FieldError(f"{PARAMETERS_PATH}.soa.mname", describe_value(soa.mname), f"a domain name; it {error}")
     if soa.rname is not None and (error := validate_target_name(soa.rname)):
-        hint = ", with a dot where a mail address has the @" if "@" in soa.rname else ""
+        hint = ", with the @ replaced by a dot" if "@" in soa.rname else ""
         yield FieldError(
             f"{PARAMETERS_PATH}.soa.rname", describe_value(soa.rname), f"a mailbox as a domain name{hint}; it {error}"
         )
@@ -279,7 +279,7 @@ def _validate_unique(
             yield FieldError(f"{path}[{index}]", describe_value(text), allowed)
             continue
         if parsed in first:
-            expected = f"each entry once; it is the same as {path}[{first[parsed]}]"
+            expected = f"a unique entry; it is the same as {path}[{first[parsed]}]"
             yield FieldError(f"{path}[{index}]", describe_value(text), expected, FieldErrorType.DUPLICATE)
         first.setdefault(parsed, index)
 
@@ -320,10 +320,10 @@ def _schema_error(error: ErrorDetails) -> FieldError:
     kind, limits = error["type"], error.get("ctx", {})
     match kind:
         case "missing":
-            return FieldError(path, "nothing", "a value, since the field is required", FieldErrorType.REQUIRED)
+            return FieldError(path, "nothing", "a value (required field)", FieldErrorType.REQUIRED)
         case "extra_forbidden":
             return FieldError(
-                path, describe_value(error["input"]), "nothing, since there is no such field", FieldErrorType.FORBIDDEN
+                path, describe_value(error["input"]), "no value (unknown field)", FieldErrorType.FORBIDDEN
             )
         case "too_short":
             return FieldError(

@@ -171,7 +171,7 @@ def _schema_error(field: str, found: object) -> FieldError:
     }
     name = field.partition(".")[0]
     known = name in allowed
-    expected = allowed.get(name, "nothing, since there is no such parameter")
+    expected = allowed.get(name, "no value (unknown field)")
     return FieldError(
         f"{PARAMETERS_PATH}.{field}",
         describe_value(found),

@@ -40,7 +40,7 @@ class IdentityFieldError:
     reason: IdentityReason
 
     def __str__(self) -> str:
-        return f"{self.field}: expected {self.allowed}, got {self.found}"
+        return f"{self.field}: found {self.found}, expected {self.allowed}"
 
 
 def validate_syntax(spec: IdentitySpec) -> Iterator[IdentityFieldError]:
@@ -152,7 +152,7 @@ def _validate_condition(condition: Field, generation: int) -> Iterator[FieldErro
     if allowed is None:
         yield status.error("True or False", FieldErrorType.NOT_SUPPORTED)
     elif reason.text not in {each.value for each in allowed}:
-        expected = f"with {kind.text}={status.text} one of {', '.join(sorted(allowed))}"
+        expected = f"one of {', '.join(sorted(allowed))} for {kind.text}={status.text}"
         yield reason.error(expected, FieldErrorType.NOT_SUPPORTED)
     if condition.child("observedGeneration").present:
         yield from require_integer(condition.child("observedGeneration"), 0, generation)

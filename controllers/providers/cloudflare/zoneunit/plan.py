@@ -117,7 +117,7 @@ def plan_item(item: DesiredRecordSet, state: RecordSetState, observed: ObservedR
         condition = condition_false(
             Reason.PROVIDER_CONFLICT,
             f"{item.source.type} {item.name} has {len(foreign)} record(s) at Cloudflare that no RecordSet manages; "
-            "adopt them by spec.adoption.recordIDs, or remove them.",
+            "adopt them with spec.adoption.recordIDs, or remove them.",
         )
         others = tuple(each.id for each in foreign)
         return ItemPlan(

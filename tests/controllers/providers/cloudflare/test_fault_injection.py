@@ -87,43 +87,43 @@ def call_filter(where: str) -> Any:
 class Run:
     """One run of a schedule. `foreign` holds the original content of unowned records."""
 
-    def __init__(self, world: Harness) -> None:
-        self.world = world
+    def __init__(self, env: Harness) -> None:
+        self.env = env
         self.foreign: dict[str, Object] = {}
 
     async def play(self, steps: Sequence[Step]) -> None:
-        await self.world.set_up()
+        await self.env.set_up()
         for step in steps:
             await self._do(step)
-        self.world.cloudflare.faults.clear()
-        await self.world.wait_until(lambda: self.world.has_reason(self.world.zone, "Programmed", "True", "Programmed"))
-        await self.world.request_reconcile()  # out-of-band changes do not trigger a reconcile
-        await self.world.wait_until_async(self._converged, LIMIT_S)
-        await self.world.wait_until_idle()
-        writes = len(self.world.cloudflare.writes)
-        await self.world.request_reconcile()
-        assert len(self.world.cloudflare.writes) == writes
+        self.env.cloudflare.faults.clear()
+        await self.env.wait_until(lambda: self.env.has_reason(self.env.zone, "Programmed", "True", "Programmed"))
+        await self.env.request_reconcile()  # out-of-band changes do not trigger a reconcile
+        await self.env.wait_until_async(self._converged, LIMIT_S)
+        await self.env.wait_until_idle()
+        writes = len(self.env.cloudflare.writes)
+        await self.env.request_reconcile()
+        assert len(self.env.cloudflare.writes) == writes
         assert await self._converged()
         self._assert_others_untouched()
 
     async def _do(self, step: Step) -> None:
-        world = self.world
+        env = self.env
         match step.verb:
             case "apply":
                 with suppress(Conflict):  # the RecordSet is terminating
-                    await world.apply(claim(step))
+                    await env.apply(claim(step))
             case "delete":
                 with suppress(NotFound):
-                    await world.delete(RECORD_SETS, claim_name(step.kind, step.owner))
+                    await env.delete(RECORD_SETS, claim_name(step.kind, step.owner))
             case "fault":
-                world.cloudflare.fail(step.fault, call_filter(step.where), times=step.times)
+                env.cloudflare.fail(step.fault, call_filter(step.where), times=step.times)
             case "foreign":
                 self._add_foreign(step)
             case "drift":
                 self._drift(step)
             case "restart":
-                await world.stop_manager()
-                await world.start_manager()
+                await env.stop_manager()
+                await env.start_manager()
             case "crash":
                 await self._crash_at_the_next_write()
             case "pause":
@@ -131,15 +131,15 @@ class Run:
 
     def _drift(self, step: Step) -> None:
         """Modify a record whose ID is already in a RecordSet's status."""
-        listed = [self.world.record_ids(each.meta.name) for _, each in self.world.record_sets.items()]
+        listed = [self.env.record_ids(each.meta.name) for _, each in self.env.record_sets.items()]
         managed = {each for ids in listed for each in ids}
-        found = [each for zone in self.world.cloudflare.state.records.values() for each in zone.values()]
+        found = [each for zone in self.env.cloudflare.state.records.values() for each in zone.values()]
         own = [each for each in found if each["id"] in managed]
         if own:
             own[step.times % len(own)]["ttl"] = 3600
 
     def _add_foreign(self, step: Step) -> None:
-        state = self.world.cloudflare.state
+        state = self.env.cloudflare.state
         for zone_id, records in state.records.items():
             name = DOMAIN if step.owner == "@" else f"{step.owner}.{DOMAIN}"
             content = "198.51.100.1" if step.kind == "A" else '"theirs"'
@@ -154,18 +154,18 @@ class Run:
     async def _crash_at_the_next_write(self) -> None:
         """Restart the manager during its next write, if one happens soon."""
         write_started = asyncio.Event()
-        self.world.cloudflare.before_write = lambda _: write_started.set()
+        self.env.cloudflare.before_write = lambda _: write_started.set()
         with suppress(TimeoutError):
             async with asyncio.timeout(0.2):
                 await write_started.wait()
-        self.world.cloudflare.before_write = lambda _: None
-        await self.world.stop_manager()
-        await self.world.start_manager()
+        self.env.cloudflare.before_write = lambda _: None
+        await self.env.stop_manager()
+        await self.env.start_manager()
 
     async def _converged(self) -> bool:
         """Return whether every RecordSet is in sync or has a real conflict, and no records have leaked."""
-        world = self.world
-        listing = await world.client.list(RECORD_SETS, namespace=TEAM)
+        env = self.env
+        listing = await env.client.list(RECORD_SETS, namespace=TEAM)
         claims = [obj for obj in listing.items if "deletionTimestamp" not in obj["metadata"]]
         if len(claims) < len(listing.items):
             return False
@@ -175,7 +175,7 @@ class Run:
             if not self._is_reconciled(obj, ids):
                 return False
             expected |= ids
-        return {each["id"] for each in world.records()} == expected | self.foreign.keys()
+        return {each["id"] for each in env.records()} == expected | self.foreign.keys()
 
     def _is_reconciled(self, obj: Object, ids: set[str]) -> bool:
         conditions = {
@@ -196,7 +196,7 @@ class Run:
 
     def _records_match(self, obj: Object, ids: set[str]) -> bool:
         spec = obj["spec"]
-        records = [each for each in self.world.records() if each["id"] in ids]
+        records = [each for each in self.env.records() if each["id"] in ids]
         body = spec[spec["type"].lower()]
         desired = body.get("addresses") or [f'"{each}"' for each in body.get("values", ())] or [body["target"]]
         return (
@@ -206,7 +206,7 @@ class Run:
         )
 
     def _assert_others_untouched(self) -> None:
-        now = {each["id"]: each for each in self.world.records()}
+        now = {each["id"]: each for each in self.env.records()}
         assert {key: now.get(key) for key in self.foreign} == self.foreign
 
 
@@ -216,8 +216,8 @@ QUICK = replace(INTERVALS, credential_retry_s=0.3)
 
 async def play(steps: Sequence[Step]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        async with Harness(Path(folder), intervals=QUICK) as world:
-            await Run(world).play(steps)
+        async with Harness(Path(folder), intervals=QUICK) as env:
+            await Run(env).play(steps)
 
 
 SCHEDULES = st.lists(STEPS, min_size=3, max_size=14)

@@ -56,71 +56,71 @@ class TestBackend(BackendContract):
             await client.close()
 
 
-async def backend_of(world: Harness) -> tuple[CloudflareBackend, CloudflareClient]:
-    client = CloudflareClient(TOKEN, ApiEndpoint(world.cloudflare.url), RateLimiter(RATE_LIMIT))
-    return CloudflareBackend(client, world.zone_id, Fqdn(DOMAIN)), client
+async def backend_of(env: Harness) -> tuple[CloudflareBackend, CloudflareClient]:
+    client = CloudflareClient(TOKEN, ApiEndpoint(env.cloudflare.url), RateLimiter(RATE_LIMIT))
+    return CloudflareBackend(client, env.zone_id, Fqdn(DOMAIN)), client
 
 
-async def owner_kind_of(world: Harness, owner: OwnerID = ME) -> OwnerKind:
-    backend, client = await backend_of(world)
+async def owner_kind_of(env: Harness, owner: OwnerID = ME) -> OwnerKind:
+    backend, client = await backend_of(env)
     found = (await read_ownership(backend, owner)).lookup(WWW, MemberType.A)
     await client.close()
     return found.owner_kind
 
 
-def addresses(world: Harness) -> set[str]:
-    return {each["content"] for each in world.records() if each["type"] == "A"}
+def addresses(env: Harness) -> set[str]:
+    return {each["content"] for each in env.records() if each["type"] == "A"}
 
 
-async def test_ownership_is_published_before_write_and_removed_after_delete(world: Harness) -> None:
-    await world.ready_zone(parameters=PARAMETERS)
-    await world.publish(a("www", "192.0.2.1", "192.0.2.2"))
-    assert await owner_kind_of(world) is OwnerKind.SELF
-    posted = [body["posts"][0]["name"] for call, body in world.cloudflare.bodies if "posts" in body]
+async def test_ownership_is_published_before_write_and_removed_after_delete(env: Harness) -> None:
+    await env.ready_zone(parameters=PARAMETERS)
+    await env.publish(a("www", "192.0.2.1", "192.0.2.2"))
+    assert await owner_kind_of(env) is OwnerKind.SELF
+    posted = [body["posts"][0]["name"] for call, body in env.cloudflare.bodies if "posts" in body]
     assert posted.index(owner_state_name(Fqdn(DOMAIN), ME)) < posted.index(WWW)
-    await world.publish(a("www", "192.0.2.2"))
-    writes = len(world.cloudflare.writes)
-    await world.request_reconcile()
-    assert len(world.cloudflare.writes) <= writes + 4, "only the old ownership entry may be removed"
-    await world.request_reconcile()
-    settled = len(world.cloudflare.writes)
-    await world.request_reconcile()
-    assert len(world.cloudflare.writes) == settled
-    await world.delete_and_wait(RECORD_SETS, "www")
-    assert addresses(world) == set()
-    assert await owner_kind_of(world) is OwnerKind.UNOWNED
+    await env.publish(a("www", "192.0.2.2"))
+    writes = len(env.cloudflare.writes)
+    await env.request_reconcile()
+    assert len(env.cloudflare.writes) <= writes + 4, "only the old ownership entry may be removed"
+    await env.request_reconcile()
+    settled = len(env.cloudflare.writes)
+    await env.request_reconcile()
+    assert len(env.cloudflare.writes) == settled
+    await env.delete_and_wait(RECORD_SETS, "www")
+    assert addresses(env) == set()
+    assert await owner_kind_of(env) is OwnerKind.UNOWNED
 
 
-async def test_owned_records_are_recovered_after_status_loss(world: Harness) -> None:
-    await world.ready_zone(parameters=PARAMETERS)
-    await world.publish(a("www", "192.0.2.1"))
-    await world.wait_until_idle()
-    await world.stop_manager()
-    ids = world.record_ids("www")
+async def test_owned_records_are_recovered_after_status_loss(env: Harness) -> None:
+    await env.ready_zone(parameters=PARAMETERS)
+    await env.publish(a("www", "192.0.2.1"))
+    await env.wait_until_idle()
+    await env.stop_manager()
+    ids = env.record_ids("www")
     patch = [{"op": "replace", "path": "/status/recordSets", "value": []}]
-    await world.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name=ZONE, subresource="status")
-    await world.start_manager()
-    await world.request_reconcile()
-    await world.wait_until(lambda: world.is_programmed("www") and world.record_ids("www") == ids)
+    await env.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name=ZONE, subresource="status")
+    await env.start_manager()
+    await env.request_reconcile()
+    await env.wait_until(lambda: env.is_programmed("www") and env.record_ids("www") == ids)
 
 
-async def test_new_cluster_recovers_only_its_own_records(world: Harness, tmp_path: Path) -> None:
+async def test_new_cluster_recovers_only_its_own_records(env: Harness, tmp_path: Path) -> None:
     own = (a("www", "192.0.2.1", "192.0.2.2"), txt("text", "one", "x" * 300), cname("alias", "web.example.net"))
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
+    zone_id = await env.ready_zone(parameters=PARAMETERS)
     for each in own:
-        await world.publish(each)
+        await env.publish(each)
     for name in ("theirs", "unowned"):
-        world.cloudflare.state.add_record(zone_id, type="A", name=f"{name}.{DOMAIN}", content="198.51.100.1", ttl=300)
-    backend, client = await backend_of(world)
+        env.cloudflare.state.add_record(zone_id, type="A", name=f"{name}.{DOMAIN}", content="198.51.100.1", ttl=300)
+    backend, client = await backend_of(env)
     await Publisher(backend, OTHER).add(
         [build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))]
     )
     await client.close()
-    await world.stop_manager()
-    before = world.contents()
+    await env.stop_manager()
+    before = env.contents()
     (tmp_path / "again").mkdir()
     async with Harness(tmp_path / "again") as restored:
-        restored.cloudflare.state = world.cloudflare.state
+        restored.cloudflare.state = env.cloudflare.state
         await restored.set_up(parameters=PARAMETERS, adoption={"zoneID": zone_id})
         for each in (*own, a("theirs", "198.51.100.1"), a("unowned", "198.51.100.1")):
             await restored.apply(each)
@@ -138,59 +138,59 @@ async def test_new_cluster_recovers_only_its_own_records(world: Harness, tmp_pat
         assert left == {f"theirs.{DOMAIN}", f"unowned.{DOMAIN}"}
 
 
-async def test_shared_ownership_blocks_replacement_and_zone_deletion(world: Harness) -> None:
-    await world.ready_zone(parameters={**PARAMETERS, "zoneDeletionPolicy": "Delete"})
-    await world.publish(a("www", "198.51.100.1"))
-    backend, client = await backend_of(world)
+async def test_shared_ownership_blocks_replacement_and_zone_deletion(env: Harness) -> None:
+    await env.ready_zone(parameters={**PARAMETERS, "zoneDeletionPolicy": "Delete"})
+    await env.publish(a("www", "198.51.100.1"))
+    backend, client = await backend_of(env)
     shared = build_entry(OTHER, WWW, Member(MemberType.A, "198.51.100.1"))
     await Publisher(backend, OTHER).add([shared])
-    await world.apply(a("www", "192.0.2.1"))
-    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
-    assert addresses(world) == {"198.51.100.1"}
+    await env.apply(a("www", "192.0.2.1"))
+    await env.wait_until(lambda: env.record_has_reason("www", "False", "ProviderConflict"))
+    assert addresses(env) == {"198.51.100.1"}
     await Publisher(backend, OTHER).remove([shared])
-    await world.request_reconcile()
-    await world.wait_until(lambda: world.is_programmed("www"))
+    await env.request_reconcile()
+    await env.wait_until(lambda: env.is_programmed("www"))
     other = build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
     await Publisher(backend, OTHER).add([other])
-    await world.delete_and_wait(RECORD_SETS, "www")
-    await world.delete(ZONES, ZONE)
-    await world.wait_until(lambda: world.has_reason(world.zone, "Programmed", "False", "ProviderConflict"))
-    assert world.zone_id
+    await env.delete_and_wait(RECORD_SETS, "www")
+    await env.delete(ZONES, ZONE)
+    await env.wait_until(lambda: env.has_reason(env.zone, "Programmed", "False", "ProviderConflict"))
+    assert env.zone_id
     await Publisher(backend, OTHER).remove([other])
     await client.close()
-    await world.wait_for_deletion(ZONES, ZONE)
+    await env.wait_for_deletion(ZONES, ZONE)
 
 
-async def test_corrupt_ownership_manifest_blocks_only_deletions(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
-    await world.publish(a("www", "192.0.2.1"))
+async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
+    zone_id = await env.ready_zone(parameters=PARAMETERS)
+    await env.publish(a("www", "192.0.2.1"))
     name = owner_state_name(Fqdn(DOMAIN), OTHER)
-    garbage = world.cloudflare.state.add_record(
+    garbage = env.cloudflare.state.add_record(
         zone_id, type="TXT", name=name, content='"dnsweaver-state=v1:garbage"', ttl=300
     )
-    await world.publish(a("more", "192.0.2.9"))
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_until(lambda: world.record_has_reason("www", "False", "ProviderConflict"))
-    assert "192.0.2.1" in addresses(world)
-    del world.cloudflare.state.records[zone_id][garbage]
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert addresses(world) == {"192.0.2.9"}
+    await env.publish(a("more", "192.0.2.9"))
+    await env.delete(RECORD_SETS, "www")
+    await env.wait_until(lambda: env.record_has_reason("www", "False", "ProviderConflict"))
+    assert "192.0.2.1" in addresses(env)
+    del env.cloudflare.state.records[zone_id][garbage]
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    assert addresses(env) == {"192.0.2.9"}
 
 
-async def test_ownership_publication_recovers_from_api_faults(world: Harness) -> None:
-    await world.ready_zone(parameters=PARAMETERS)
+async def test_ownership_publication_recovers_from_api_faults(env: Harness) -> None:
+    await env.ready_zone(parameters=PARAMETERS)
     for kind in (FaultKind.SERVER_ERROR, FaultKind.AFTER_HANG_UP, FaultKind.TOO_MANY, FaultKind.AFTER_SERVER_ERROR):
-        world.cloudflare.fail(kind, lambda call: call.path.endswith("/batch"))
-    await world.publish(a("www", "192.0.2.1"))
-    assert addresses(world) == {"192.0.2.1"}
-    assert await owner_kind_of(world) is OwnerKind.SELF
+        env.cloudflare.fail(kind, lambda call: call.path.endswith("/batch"))
+    await env.publish(a("www", "192.0.2.1"))
+    assert addresses(env) == {"192.0.2.1"}
+    assert await owner_kind_of(env) is OwnerKind.SELF
 
 
-async def test_ownership_show_command_reads_cloudflare_zone(world: Harness) -> None:
-    zone_id = await world.ready_zone(parameters=PARAMETERS)
-    await world.publish(a("www", "192.0.2.1"))
+async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> None:
+    zone_id = await env.ready_zone(parameters=PARAMETERS)
+    await env.publish(a("www", "192.0.2.1"))
     args = ("ownership", "show", "--cloudflare", zone_id, "--claims")
-    cli = Cli({"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_BASE_URL": world.cloudflare.url})
+    cli = Cli({"CLOUDFLARE_API_TOKEN": TOKEN, "CLOUDFLARE_BASE_URL": env.cloudflare.url})
     output = await asyncio.to_thread(cli.ok, *args)
     assert output.splitlines()[-1].split() == [WWW, "A", "team", "192.0.2.1"]
     no_token = Cli({"CLOUDFLARE_API_TOKEN": ""})

@@ -34,30 +34,30 @@ async def test_name_servers_are_rediscovered_on_each_probe(tmp_path: Path) -> No
             "knot", tmp_path / "one", {DOMAIN: zone_text(DOMAIN, one, names=("ns1",))}, FIRST, port
         ) as first,
         run_reference_server("nsd", tmp_path / "two", {DOMAIN: zone_text(DOMAIN, two)}, SECOND, port) as second,
-        Harness(tmp_path, config) as world,
+        Harness(tmp_path, config) as env,
     ):
-        await world.zone(resolvers=[str(parent.address)])
-        await world.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
-        message = await world.wait_for_condition(ZONES, "shop", "False", "ExternalResourceNotFound")
+        await env.zone(resolvers=[str(parent.address)])
+        await env.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
+        message = await env.wait_for_condition(ZONES, "shop", "False", "ExternalResourceNotFound")
         assert (
             message == f"No name servers were found for {DOMAIN}. Warnings: no name server of test delegates {DOMAIN}."
         )
-        await world.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
+        await env.wait_for_condition(RECORD_SETS, "www", "False", "ProviderUnavailable")
 
         await parent.edit("test", zone_text("test", parent_records("ns1"), 2), 2)
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
-        assert (await world.get(ZONES, "shop"))["status"]["nameServers"] == [f"ns1.{DOMAIN}"]
+        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        assert (await env.get(ZONES, "shop"))["status"]["nameServers"] == [f"ns1.{DOMAIN}"]
 
         # Add a second server to the apex NS set. It lacks the record and is not yet in the parent's delegation.
         await first.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        message = await world.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", reprobe=True)
+        message = await env.wait_for_condition(RECORD_SETS, "www", "False", "ExternalResourceNotFound", reprobe=True)
         assert message == f"Expected 192.0.2.1; not found on 1 of 2 servers: ns2.{DOMAIN} NXDOMAIN."
-        await world.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers are authoritative for the zone.")
-        reported = (await world.condition(ZONES, "shop"))["message"]
+        await env.wait_for_message(ZONES, "shop", "Programmed", "2 of 2 servers are authoritative for the zone.")
+        reported = (await env.condition(ZONES, "shop"))["message"]
         assert f"the apex NS records include ns2.{DOMAIN}, which the parent zone does not delegate to" in reported
         await parent.edit("test", zone_text("test", parent_records("ns1", "ns2"), 3), 3)
         await second.edit(DOMAIN, zone_text(DOMAIN, f"{two}{www}", 2), 2)
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
-        status = (await world.get(ZONES, "shop"))["status"]
+        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed", reprobe=True)
+        status = (await env.get(ZONES, "shop"))["status"]
         assert status["nameServers"] == [f"ns1.{DOMAIN}", f"ns2.{DOMAIN}"]
         assert [each["server"] for each in status["provider"]["data"]["servers"]] == status["nameServers"]

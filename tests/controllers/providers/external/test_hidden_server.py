@@ -23,36 +23,36 @@ def apex(*names: str) -> str:
 async def test_withdrawal_checks_servers_from_every_ns_set(tmp_path: Path) -> None:
     both, all_three = apex("ns1", "ns2"), apex("ns1", "ns2", "ns3")
     network = build_network(PARENT, {ONE: both, TWO: all_three, THREE: all_three + WITH_ADDRESS})
-    async with Harness(tmp_path, ExternalConfig(queries_per_s=1000.0), network) as world:
+    async with Harness(tmp_path, ExternalConfig(queries_per_s=1000.0), network) as env:
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
-            await world.next_round()
-            return await world.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
+            await env.next_round()
+            return await env.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
 
-        await world.zone(resolvers=[str(RESOLVER)])
-        await world.withdrawal("old", "old", ADDRESS)
+        await env.zone(resolvers=[str(RESOLVER)])
+        await env.withdrawal("old", "old", ADDRESS)
         # Only ns3 serves the address, and only ns2's apex NS set lists ns3.
         message = await until("False", "StillPublished")
         assert message == f"1 of 3 servers still serve {ADDRESS} for old: ns3.{DOMAIN}."
 
         offline = network.hosts.pop(THREE)
         assert f"ns3.{DOMAIN} TIMEOUT" in await until("Unknown", "DNSProbeFailed")
-        world.advance_time(4000)
+        env.advance_time(4000)
         await until("Unknown", "DNSProbeFailed")
 
         # Replace ns3 with a server that has no address.
         network.serve(TWO, DOMAIN, apex("ns1", "ns2", "gone.example."))
-        await world.next_round()
+        await env.next_round()
         reported = "1 of 3 servers gave no answer: gone.example NOADDRESS. NOADDRESS: the server has no address."
-        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", reported)
-        await world.record("www", "www", "A", {"addresses": ["192.0.2.2"]})
-        await world.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
-        await world.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
+        await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", reported)
+        await env.record("www", "www", "A", {"addresses": ["192.0.2.2"]})
+        await env.wait_for_condition(RECORD_SETS, "www", "Unknown", "ProviderUnavailable")
+        await env.wait_for_condition(ZONES, "shop", "Unknown", "ProviderUnavailable")
 
         network.serve(TWO, DOMAIN, both)
         await until("Unknown", "Reconciling")
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
-        world.advance_time(301)
+        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+        env.advance_time(301)
         await until("True", "Verified")
 
         # ns3 returns in ns1's apex NS set, still serving the address.

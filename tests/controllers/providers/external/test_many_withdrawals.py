@@ -24,12 +24,12 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
     last = f"c{limit - 1:03}"
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BODY)}) as peer,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
 
         async def accepted() -> dict[str, int]:
             found: dict[str, int] = {}
-            for claim in (await world.client.list(RECORD_WITHDRAWALS, namespace=NAMESPACE)).items:
+            for claim in (await env.client.list(RECORD_WITHDRAWALS, namespace=NAMESPACE)).items:
                 conditions = claim.get("status", {}).get("conditions", [])
                 reason = next((each["reason"] for each in conditions if each["type"] == "Accepted"), "none")
                 found[reason] = found.get(reason, 0) + 1
@@ -39,37 +39,37 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
             async def holds() -> bool:
                 return await accepted() == desired
 
-            await world.wait_until(holds)
+            await env.wait_until(holds)
 
         async def items() -> list[dict[str, Any]]:
-            found = await world.get(ZONE_UNITS, "shop")
+            found = await env.get(ZONE_UNITS, "shop")
             return list(found["spec"]["withdrawals"])
 
-        await world.zone(peer.address)
+        await env.zone(peer.address)
         for start in range(0, limit, 32):
             await asyncio.gather(
                 *(
-                    world.withdrawal(f"c{number:03}", f"h{number}", "192.0.2.1")
+                    env.withdrawal(f"c{number:03}", f"h{number}", "192.0.2.1")
                     for number in range(start, min(start + 32, limit))
                 )
             )
         await until({"Accepted": limit})
-        await world.wait_for_condition(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, last, "False", "StillPublished", "Withdrawn")
         assert len(await items()) == limit
 
-        await world.withdrawal("one-more", "h256", "192.0.2.1")
+        await env.withdrawal("one-more", "h256", "192.0.2.1")
         await until({"InvalidWithdrawal": limit + 1})
         kept = await items()
         assert [each["claimName"] for each in kept] == [f"c{number:03}" for number in range(limit)]
         assert not any(each["allowed"] for each in kept)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
-        message = (await world.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
+        message = (await env.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
         assert (
             message
             == f"The Zone has {limit + 1} RecordWithdrawals, but the limit is {limit}. Delete some to resume verification."
         )
 
-        await world.delete(RECORD_WITHDRAWALS, "c003")
+        await env.delete(RECORD_WITHDRAWALS, "c003")
         await until({"Accepted": limit})
         assert {each["claimName"] for each in await items()} >= {"one-more", "c000", last}
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "one-more", "False", "StillPublished", "Withdrawn")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "one-more", "False", "StillPublished", "Withdrawn")

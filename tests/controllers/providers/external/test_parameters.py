@@ -70,8 +70,8 @@ def test_all_errors_are_reported_with_field_paths() -> None:
     assert (found.status, found.reason) == ("False", "InvalidParameters")
     for part in (
         'spec.parameters.nameServers[1]: found "192.0.2.1:53"',
-        'spec.parameters.nameServers[2]: found "a b"',
-        'spec.parameters.resolvers[0]: found "dns.example", expected the address of a resolver',
+        'spec.parameters.nameServers[2]: found "a b", expected an IP address or hostname',
+        'spec.parameters.resolvers[0]: found "dns.example", expected an IP address with an optional :port',
         'spec.parameters.probeInterval: found "9s", expected a duration of 10 s to 86400 s',
         'spec.parameters.probeTimeout: found "31s"',
     ):

@@ -118,19 +118,19 @@ async def test_provider_sends_only_queries_and_reads_no_secrets(tmp_path: Path) 
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, BODY)}) as peer,
         dns_proxy(peer.address) as (address, proxy),
-        RecordingHarness(tmp_path) as world,
+        RecordingHarness(tmp_path) as env,
     ):
-        await world.zone(address)
-        await world.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
-        await world.record("missing", "missing", "TXT", {"values": ["x"]})
-        await world.withdrawal("old", "old", "192.0.2.9")
-        await world.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
-        await world.wait_for_condition(RECORD_SETS, "missing", "False", "ExternalResourceNotFound")
-        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address")
-        await world.delete(RECORD_SETS, "missing")
-        await world.wait_for_deletion(RECORD_SETS, "missing")
-        await world.request_reconcile()
-        await world.wait_for_condition(ZONES, "shop", "True", "Programmed")
+        await env.zone(address)
+        await env.record("www", "www", "A", {"addresses": ["192.0.2.1"]})
+        await env.record("missing", "missing", "TXT", {"values": ["x"]})
+        await env.withdrawal("old", "old", "192.0.2.9")
+        await env.wait_for_condition(RECORD_SETS, "www", "True", "Programmed")
+        await env.wait_for_condition(RECORD_SETS, "missing", "False", "ExternalResourceNotFound")
+        await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address")
+        await env.delete(RECORD_SETS, "missing")
+        await env.wait_for_deletion(RECORD_SETS, "missing")
+        await env.request_reconcile()
+        await env.wait_for_condition(ZONES, "shop", "True", "Programmed")
         await peer.edit(DOMAIN, zone_text(DOMAIN, BODY, 2), 2)
 
     queried = {
@@ -146,9 +146,9 @@ async def test_provider_sends_only_queries_and_reads_no_secrets(tmp_path: Path) 
     assert len({message.id for _, message in proxy.seen}) > len(proxy.seen) * 0.9
     assert len({port for port, _ in proxy.seen}) > len(proxy.seen) * 0.5
 
-    assert ("GET", "/apis/dns.appthrust.io/v1alpha1/zoneunits") in world.requests
-    assert not [path for _, path in world.requests if "secrets" in path]
-    written = {_resource(path) for method, path in world.requests if method != "GET"}
+    assert ("GET", "/apis/dns.appthrust.io/v1alpha1/zoneunits") in env.requests
+    assert not [path for _, path in env.requests if "secrets" in path]
+    written = {_resource(path) for method, path in env.requests if method != "GET"}
     assert written <= WRITES, written - WRITES
 
 

@@ -17,60 +17,60 @@ WITH_ADDRESS = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A {ADDRESS}\n
 WITHOUT_ADDRESS = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A 192.0.2.2\nother IN A {ADDRESS}\n"
 
 
-def withdrawal_condition(world: Harness, name: str, kind: str) -> Any:
-    return world.condition(RECORD_WITHDRAWALS, name, kind)
+def withdrawal_condition(env: Harness, name: str, kind: str) -> Any:
+    return env.condition(RECORD_WITHDRAWALS, name, kind)
 
 
 async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
         run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as other,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
 
         async def until(status: str, reason: str, kind: str = "Withdrawn") -> str:
-            return await world.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
+            return await env.wait_for_condition(RECORD_WITHDRAWALS, "old", status, reason, kind)
 
-        await world.zone(one.address, other.address)
-        await world.withdrawal("old", "www", ADDRESS)
+        await env.zone(one.address, other.address)
+        await env.withdrawal("old", "www", ADDRESS)
         await until("True", "Accepted", "Accepted")
         message = await until("False", "StillPublished")
         assert message == f"2 of 2 servers still serve {ADDRESS} for www: {one.address}, {other.address}."
         await until("False", "NotWithdrawn", "Ready")
-        evidence = (await world.get(RECORD_WITHDRAWALS, "old"))["status"]["provider"]["data"]
+        evidence = (await env.get(RECORD_WITHDRAWALS, "old"))["status"]["provider"]["data"]
         assert [each["rcode"] for each in evidence["servers"]] == ["NOERROR", "NOERROR"]
         assert evidence["serial"] == 1
 
         # Removing the address from one server is not enough, however much time passes.
         await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
-        world.advance_time(3600)
-        await world.next_round()
+        env.advance_time(3600)
+        await env.next_round()
         message = await until("False", "StillPublished")
-        await world.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "1 of 2 servers")
+        await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", "1 of 2 servers")
 
         # The wait is the largest TTL in the chain: 600 s for the CNAME and 900 s for its target.
         await other.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
-        await world.next_round()
+        await env.next_round()
         await until("Unknown", "Reconciling")
         await until("False", "NotWithdrawn", "Ready")
-        world.advance_time(890)
-        await world.next_round()
+        env.advance_time(890)
+        await env.next_round()
         await until("Unknown", "Reconciling")
         # An unreachable server cannot confirm the withdrawal.
         await other.stop()
-        world.advance_time(20)
-        await world.next_round()
+        env.advance_time(20)
+        await env.next_round()
         await until("Unknown", "DNSProbeFailed")
         await until("False", "DNSProbeFailed", "Ready")
         await other.start()
-        await world.next_round()
+        await env.next_round()
         message = await until("True", "Verified")
         assert message == "None of 2 servers returned the address in two probes at least 900 s apart."
         await until("True", "Withdrawn", "Ready")
 
         # Republishing the address revokes the verification immediately.
         await one.edit(DOMAIN, zone_text(DOMAIN, WITH_ADDRESS, 3), 3)
-        await world.next_round()
+        await env.next_round()
         await until("False", "StillPublished")
         await until("False", "NotWithdrawn", "Ready")
 
@@ -78,59 +78,59 @@ async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Pa
 async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
-        await world.zone(one.address)
-        await world.withdrawal("old", "app", ADDRESS)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
+        await env.zone(one.address)
+        await env.withdrawal("old", "app", ADDRESS)
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
         await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
-        await world.next_round()
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
-        world.advance_time(901)
-        await world.restart()
+        await env.next_round()
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        env.advance_time(901)
+        await env.restart()
         # The restart resets the timer but keeps the observed TTL.
-        await world.next_round()
-        await world.wait_for_message(
+        await env.next_round()
+        await env.wait_for_message(
             RECORD_WITHDRAWALS, "old", "Withdrawn", "None of 1 servers returned the address; waiting"
         )
-        world.advance_time(890)
-        await world.next_round()
-        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "Reconciling"
-        world.advance_time(20)
-        await world.next_round()
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
-        await world.restart()
-        await world.next_round()
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        env.advance_time(890)
+        await env.next_round()
+        assert (await withdrawal_condition(env, "old", "Withdrawn"))["reason"] == "Reconciling"
+        env.advance_time(20)
+        await env.next_round()
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        await env.restart()
+        await env.next_round()
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
 async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
-        await world.zone(one.address)
-        await world.withdrawal("old", "www", ADDRESS)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
-        world.advance_wall_clock(7200)
-        world.advance_time(59)
-        await world.next_round()
-        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "Reconciling"
-        world.advance_wall_clock(-14_400)
-        world.advance_time(2)
-        await world.next_round()
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
+        await env.zone(one.address)
+        await env.withdrawal("old", "www", ADDRESS)
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        env.advance_wall_clock(7200)
+        env.advance_time(59)
+        await env.next_round()
+        assert (await withdrawal_condition(env, "old", "Withdrawn"))["reason"] == "Reconciling"
+        env.advance_wall_clock(-14_400)
+        env.advance_time(2)
+        await env.next_round()
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
 async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
-        await world.zone(one.address)
-        await world.withdrawal("old", "www", ADDRESS)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
-        claim = parse_record_withdrawal(await world.get(RECORD_WITHDRAWALS, "old"))
+        await env.zone(one.address)
+        await env.withdrawal("old", "www", ADDRESS)
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "StillPublished", "Withdrawn")
+        claim = parse_record_withdrawal(await env.get(RECORD_WITHDRAWALS, "old"))
         spec = {
             "claimRef": {"name": "old", "uid": claim.meta.uid},
             "specDigest": spec_digest(claim),
@@ -138,72 +138,70 @@ async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -
             "reason": "The other server is permanently unreachable.",
             "reservationRef": {"group": "ipam.example.com", "kind": "IPReservation", "name": "edge", "uid": "r-1"},
         }
-        await world.create(RECORD_WITHDRAWAL_WAIVERS, "wrong", {**spec, "specDigest": "sha256:" + "0" * 64})
-        await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "wrong", "False", "InvalidWaiver", "Accepted")
-        assert (await withdrawal_condition(world, "old", "Ready"))["status"] == "False"
-        await world.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
-        await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "True", "Accepted", "Accepted")
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
-        await world.wait_for_condition(
-            RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "OverrideAccepted"
-        )
-        assert (await withdrawal_condition(world, "old", "Withdrawn"))["reason"] == "StillPublished"
-        await world.delete(RECORD_WITHDRAWAL_WAIVERS, "release")
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotWithdrawn", "Ready")
-        assert await withdrawal_condition(world, "old", "OverrideAccepted") == {}
+        await env.create(RECORD_WITHDRAWAL_WAIVERS, "wrong", {**spec, "specDigest": "sha256:" + "0" * 64})
+        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "wrong", "False", "InvalidWaiver", "Accepted")
+        assert (await withdrawal_condition(env, "old", "Ready"))["status"] == "False"
+        await env.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
+        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "True", "Accepted", "Accepted")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "OverrideAccepted")
+        assert (await withdrawal_condition(env, "old", "Withdrawn"))["reason"] == "StillPublished"
+        await env.delete(RECORD_WITHDRAWAL_WAIVERS, "release")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotWithdrawn", "Ready")
+        assert await withdrawal_condition(env, "old", "OverrideAccepted") == {}
 
         # Zone deletion waits for the withdrawal to be deleted, which then invalidates the waiver.
-        await world.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
-        await world.delete(ZONES, "shop")
-        message = await world.wait_for_condition(ZONES, "shop", "False", "ProviderChangePending")
+        await env.create(RECORD_WITHDRAWAL_WAIVERS, "release", spec)
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "OperatorAuthorizedRelease", "Ready")
+        await env.delete(ZONES, "shop")
+        message = await env.wait_for_condition(ZONES, "shop", "False", "ProviderChangePending")
         assert message == (f"Waiting for 1 RecordWithdrawals to be archived and deleted manually: {NAMESPACE}/old.")
         await one.edit(DOMAIN, zone_text(DOMAIN, WITHOUT_ADDRESS, 2), 2)
-        await world.request_reconcile()
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
-        await world.delete(RECORD_WITHDRAWALS, "old")
-        await world.wait_for_deletion(ZONES, "shop")
-        await world.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
+        await env.request_reconcile()
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        await env.delete(RECORD_WITHDRAWALS, "old")
+        await env.wait_for_deletion(ZONES, "shop")
+        await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
 
 
 async def test_withdrawal_handles_wildcards_cnames_and_unreachable_servers(tmp_path: Path) -> None:
     body = BASE + f"*.app IN A {ADDRESS}\nloop IN CNAME loop2\nloop2 IN CNAME loop\nout IN CNAME www.elsewhere.test.\n"
     async with (
         run_reference_server("bind", tmp_path / "bind", {DOMAIN: zone_text(DOMAIN, body)}) as one,
-        Harness(tmp_path) as world,
+        Harness(tmp_path) as env,
     ):
         with blackhole_server() as unreachable:
-            await world.zone(one.address)
-            await world.withdrawal("made", "shop1.app", ADDRESS)
-            await world.withdrawal("out", "out", ADDRESS)
-            await world.withdrawal("other-family", "shop1.app", "2001:db8::1")
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "made", "False", "StillPublished", "Withdrawn")
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "Reconciling", "Withdrawn")
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "other-family", "Unknown", "Reconciling", "Withdrawn")
-            await world.withdrawal("star", "*.app", ADDRESS)
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "NotAllowed", "Accepted")
+            await env.zone(one.address)
+            await env.withdrawal("made", "shop1.app", ADDRESS)
+            await env.withdrawal("out", "out", ADDRESS)
+            await env.withdrawal("other-family", "shop1.app", "2001:db8::1")
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "made", "False", "StillPublished", "Withdrawn")
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "Reconciling", "Withdrawn")
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "other-family", "Unknown", "Reconciling", "Withdrawn")
+            await env.withdrawal("star", "*.app", ADDRESS)
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "NotAllowed", "Accepted")
             grant = {
                 "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": NAMESPACE}}},
                 "records": [{"name": {"pattern": r"\*\.app"}, "types": ["A"]}],
             }
-            await world.patch(ZONES, "shop", {"spec": {"allowedRecordSets": [grant]}})
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "True", "Accepted", "Accepted")
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
+            await env.patch(ZONES, "shop", {"spec": {"allowedRecordSets": [grant]}})
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "True", "Accepted", "Accepted")
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
             class_patch = {"spec": {"parameters": {"nameServers": [str(one.address), str(unreachable)]}}}
-            await world.patch(ZONE_CLASSES, "external", class_patch)
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "DNSProbeFailed", "Withdrawn")
+            await env.patch(ZONE_CLASSES, "external", class_patch)
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "out", "Unknown", "DNSProbeFailed", "Withdrawn")
             # A server that returns the address takes precedence over one that times out.
-            await world.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
+            await env.wait_for_condition(RECORD_WITHDRAWALS, "star", "False", "StillPublished", "Withdrawn")
 
 
 async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path) -> None:
-    async with Harness(tmp_path) as world:
-        await world.zone("127.0.0.1:9")
-        provider = await world.client.get(PROVIDERS, name="external.dns.appthrust.io")
+    async with Harness(tmp_path) as env:
+        await env.zone("127.0.0.1:9")
+        provider = await env.client.get(PROVIDERS, name="external.dns.appthrust.io")
         version = {key: value for key, value in provider["spec"]["versions"][0].items() if key != "recordWithdrawal"}
-        await world.client.patch_merge(PROVIDERS, {"spec": {"versions": [version]}}, name="external.dns.appthrust.io")
-        await world.withdrawal("old", "www", ADDRESS)
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "UnsupportedProvider", "Accepted")
-        message = await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
+        await env.client.patch_merge(PROVIDERS, {"spec": {"versions": [version]}}, name="external.dns.appthrust.io")
+        await env.withdrawal("old", "www", ADDRESS)
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "UnsupportedProvider", "Accepted")
+        message = await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         assert message == "Name servers are not queried because the claim is not accepted."
-        await world.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
+        await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")

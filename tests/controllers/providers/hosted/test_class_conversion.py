@@ -22,12 +22,12 @@ TO_STORAGE = "{'parameters': {'nameServers': self.parameters.servers.map(s, {'na
 OLDER: dict[str, Any] = {"provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha0"}, "parameters": SERVERS}
 
 
-def accepted(world: Harness) -> Condition | None:
-    found = world.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
+def accepted(env: Harness) -> Condition | None:
+    found = env.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
     return find_condition(found.status.conditions, "Accepted") if found is not None else None
 
 
-async def add_version(world: Harness, to_storage: dict[str, Any]) -> None:
+async def add_version(env: Harness, to_storage: dict[str, Any]) -> None:
     """Add a served version v1alpha0 whose parameters are a list of server names."""
     (version,) = provider_manifest()["spec"]["versions"]
     names = {"type": "array", "maxItems": 16, "items": {"type": "string", "maxLength": 253}}
@@ -44,16 +44,16 @@ async def add_version(world: Harness, to_storage: dict[str, Any]) -> None:
         },
     }
     spec = {"spec": {"versions": [version, older]}}
-    await world.client.patch_merge(PROVIDERS, spec, name=world.config.binding.provider_name)
+    await env.client.patch_merge(PROVIDERS, spec, name=env.config.binding.provider_name)
 
 
-async def test_parameters_are_converted_by_cel(world: Harness) -> None:
-    await add_version(world, {"cel": TO_STORAGE})
-    await world.start_servers("ns-a")
-    await world.zone_class(**OLDER)
-    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
-    await world.unit("example", [item("www")])
-    await world.wait_until(lambda: world.is_programmed("example", "www"))
+async def test_parameters_are_converted_by_cel(env: Harness) -> None:
+    await add_version(env, {"cel": TO_STORAGE})
+    await env.start_servers("ns-a")
+    await env.zone_class(**OLDER)
+    await env.wait_until(lambda: env.has_reason(accepted(env), "True", "Accepted"))
+    await env.unit("example", [item("www")])
+    await env.wait_until(lambda: env.is_programmed("example", "www"))
 
 
 @pytest.mark.parametrize(
@@ -70,17 +70,17 @@ async def test_parameters_are_converted_by_cel(world: Harness) -> None:
     ],
 )
 async def test_unconvertible_parameters_are_invalid(
-    world: Harness, parameters: dict[str, Any], expression: str, expected: str
+    env: Harness, parameters: dict[str, Any], expression: str, expected: str
 ) -> None:
-    await add_version(world, {"cel": expression})
-    await world.zone_class(**{**OLDER, "parameters": parameters})
-    await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
-    found = accepted(world)
+    await add_version(env, {"cel": expression})
+    await env.zone_class(**{**OLDER, "parameters": parameters})
+    await env.wait_until(lambda: env.has_reason(accepted(env), "False", "InvalidParameters"))
+    found = accepted(env)
     assert found is not None
     assert expected in found.message
 
 
-async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Path) -> None:
+async def test_parameters_are_converted_by_webhook(env: Harness, tmp_path: Path) -> None:
     (tmp_path / "tls").mkdir()
     async with ConversionServer(CertificateAuthority(), tmp_path / "tls") as webhook:
         down = True
@@ -92,25 +92,23 @@ async def test_parameters_are_converted_by_webhook(world: Harness, tmp_path: Pat
         webhook.convert_payload = lambda request: {
             "parameters": {"nameServers": [{"name": name} for name in request["payload"]["parameters"]["servers"]]}
         }
-        await add_version(world, {"webhook": webhook.declaration()})
-        await world.start_servers("ns-a")
-        await world.zone_class(**OLDER)
-        await world.wait_until(
-            lambda: world.has_reason(accepted(world), "Unknown", "ProviderStorageVersionNotResolved")
-        )
-        found = accepted(world)
+        await add_version(env, {"webhook": webhook.declaration()})
+        await env.start_servers("ns-a")
+        await env.zone_class(**OLDER)
+        await env.wait_until(lambda: env.has_reason(accepted(env), "Unknown", "ProviderStorageVersionNotResolved"))
+        found = accepted(env)
         assert found is not None
         assert "is not available: Service dns-system/convert returned HTTP status 503." in found.message
         assert webhook.requests[0]["request"]["target"] == "ZoneClass"
         assert webhook.requests[0]["request"]["context"] == {}
 
         down = False
-        await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
-        await world.unit("example", [item("www")])
-        await world.wait_until(lambda: world.is_programmed("example", "www"))
+        await env.wait_until(lambda: env.has_reason(accepted(env), "True", "Accepted"))
+        await env.unit("example", [item("www")])
+        await env.wait_until(lambda: env.is_programmed("example", "www"))
 
 
-async def test_webhook_rejection_makes_parameters_invalid(world: Harness, tmp_path: Path) -> None:
+async def test_webhook_rejection_makes_parameters_invalid(env: Harness, tmp_path: Path) -> None:
     (tmp_path / "tls").mkdir()
     async with ConversionServer(CertificateAuthority(), tmp_path / "tls") as webhook:
 
@@ -118,9 +116,9 @@ async def test_webhook_rejection_makes_parameters_invalid(world: Harness, tmp_pa
             return web.json_response(failure(await uid_of(request), retryable=False, message="too old"))
 
         webhook.handler = reject
-        await add_version(world, {"webhook": webhook.declaration()})
-        await world.zone_class(**OLDER)
-        await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidParameters"))
-        found = accepted(world)
+        await add_version(env, {"webhook": webhook.declaration()})
+        await env.zone_class(**OLDER)
+        await env.wait_until(lambda: env.has_reason(accepted(env), "False", "InvalidParameters"))
+        found = accepted(env)
         assert found is not None
         assert "failed: the webhook returned Unsupported: too old." in found.message

@@ -19,131 +19,131 @@ def text(number: int, *, generation: int = 1) -> dict[str, Any]:
     return found
 
 
-async def published(world: Harness, items: list[dict[str, Any]]) -> None:
-    await world.start_servers("ns-a", "ns-b")
-    await world.zone_class()
-    await world.unit("zone", items)
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
+async def published(env: Harness, items: list[dict[str, Any]]) -> None:
+    await env.start_servers("ns-a", "ns-b")
+    await env.zone_class()
+    await env.unit("zone", items)
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_edit_replaces_only_affected_page(world: Harness) -> None:
+async def test_edit_replaces_only_affected_page(env: Harness) -> None:
     items = [text(number) for number in range(600)]
-    await published(world, items)
-    before = await world.pages()
+    await published(env, items)
+    before = await env.pages()
     assert len(before) == 2
     items[7] = text(7, generation=2)
-    await world.edit("zone", items)
-    await world.wait_until(lambda: world.is_programmed("zone", "t7", generation=2))
+    await env.edit("zone", items)
+    await env.wait_until(lambda: env.is_programmed("zone", "t7", generation=2))
 
     async def old_pages_deleted() -> bool:
-        return len(await world.pages()) == 2
+        return len(await env.pages()) == 2
 
-    await world.wait_until_async(old_pages_deleted)
-    after = await world.pages()
+    await env.wait_until_async(old_pages_deleted)
+    after = await env.pages()
     assert len(after & before) == 1
-    hosted = await world.hosted("zone")
+    hosted = await env.hosted("zone")
     assert hosted is not None
     assert {page["name"] for page in hosted["spec"]["pages"]} == after
     assert "recordSets" not in hosted["spec"]
-    served = world.servers["ns-a"].records(ZONE)
+    served = env.servers["ns-a"].records(ZONE)
     assert len(served) == 600
     assert served["t7", "TXT"].txt.values[0].startswith("7.2 ")
 
 
-async def test_old_page_is_kept_while_a_server_lags(world: Harness) -> None:
+async def test_old_page_is_kept_while_a_server_lags(env: Harness) -> None:
     items = [text(number) for number in range(200)]
-    await published(world, items)
-    before = await world.pages()
-    world.servers["ns-b"].paused = True
-    await world.edit("zone", [text(0, generation=2), *items[1:]])
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "t0"), "False", "ProviderChangePending"))
-    await world.wait_until_idle()
-    assert before < await world.pages()
-    world.servers["ns-b"].resume()
-    await world.wait_until(lambda: world.is_programmed("zone", "t0", generation=2))
+    await published(env, items)
+    before = await env.pages()
+    env.servers["ns-b"].paused = True
+    await env.edit("zone", [text(0, generation=2), *items[1:]])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "t0"), "False", "ProviderChangePending"))
+    await env.wait_until_idle()
+    assert before < await env.pages()
+    env.servers["ns-b"].resume()
+    await env.wait_until(lambda: env.is_programmed("zone", "t0", generation=2))
 
     async def old_pages_deleted() -> bool:
-        return not before & await world.pages()
+        return not before & await env.pages()
 
-    await world.wait_until_async(old_pages_deleted)
+    await env.wait_until_async(old_pages_deleted)
 
 
-async def test_deleted_page_is_recreated(world: Harness) -> None:
-    await published(world, [text(number) for number in range(200)])
-    (page,) = await world.pages()
-    serials = list(world.servers["ns-a"].serials)
-    await world.client.delete(world.hosted_ref, namespace=TEAM, name=page)
+async def test_deleted_page_is_recreated(env: Harness) -> None:
+    await published(env, [text(number) for number in range(200)])
+    (page,) = await env.pages()
+    serials = list(env.servers["ns-a"].serials)
+    await env.client.delete(env.hosted_ref, namespace=TEAM, name=page)
 
     async def is_back() -> bool:
-        return await world.pages() == {page}
+        return await env.pages() == {page}
 
-    await world.wait_until_async(is_back)
-    await world.wait_until_idle()
-    assert world.servers["ns-a"].serials == serials
-
-
-async def test_restart_of_a_paged_zone_writes_nothing(world: Harness) -> None:
-    await published(world, [text(number) for number in range(600)])
-    await world.wait_until_idle()
-    hosted, pages = await world.hosted("zone"), await world.pages()
-    await world.stop("manager")
-    await world.start_manager()
-    await world.wait_until_idle()
-    assert await world.hosted("zone") == hosted
-    assert await world.pages() == pages
+    await env.wait_until_async(is_back)
+    await env.wait_until_idle()
+    assert env.servers["ns-a"].serials == serials
 
 
-async def test_shrunk_zone_is_stored_inline(world: Harness) -> None:
-    await published(world, [text(number) for number in range(200)])
-    await world.edit("zone", [text(number) for number in range(20)])
+async def test_restart_of_a_paged_zone_writes_nothing(env: Harness) -> None:
+    await published(env, [text(number) for number in range(600)])
+    await env.wait_until_idle()
+    hosted, pages = await env.hosted("zone"), await env.pages()
+    await env.stop("manager")
+    await env.start_manager()
+    await env.wait_until_idle()
+    assert await env.hosted("zone") == hosted
+    assert await env.pages() == pages
+
+
+async def test_shrunk_zone_is_stored_inline(env: Harness) -> None:
+    await published(env, [text(number) for number in range(200)])
+    await env.edit("zone", [text(number) for number in range(20)])
 
     async def is_inline() -> bool:
-        hosted = await world.hosted("zone")
-        return hosted is not None and "pages" not in hosted["spec"] and not await world.pages()
+        hosted = await env.hosted("zone")
+        return hosted is not None and "pages" not in hosted["spec"] and not await env.pages()
 
-    await world.wait_until_async(is_inline)
-    assert len(world.servers["ns-a"].records(ZONE)) == 20
+    await env.wait_until_async(is_inline)
+    assert len(env.servers["ns-a"].records(ZONE)) == 20
 
 
-async def test_multi_part_zone_is_published_with_status_per_part(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class()
-    await world.unit("zone", [item("www")], parts=(1,))
-    await world.wait_until_idle()
-    assert await world.hosted("zone") is None, "publication must wait for part 1"
+async def test_multi_part_zone_is_published_with_status_per_part(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class()
+    await env.unit("zone", [item("www")], parts=(1,))
+    await env.wait_until_idle()
+    assert await env.hosted("zone") is None, "publication must wait for part 1"
 
-    await world.unit("zone", [item("mail")], part=1)
-    await world.wait_until(lambda: world.is_programmed("zone", "www") and world.is_programmed("zone.part-1", "mail"))
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www", "mail"}
-    second_part = world.cached_unit("zone.part-1")
+    await env.unit("zone", [item("mail")], part=1)
+    await env.wait_until(lambda: env.is_programmed("zone", "www") and env.is_programmed("zone.part-1", "mail"))
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www", "mail"}
+    second_part = env.cached_unit("zone.part-1")
     assert second_part is not None
     assert second_part.status.zone is None
-    assert world.entry("zone", "mail") is None
+    assert env.entry("zone", "mail") is None
 
 
-async def test_empty_part_is_finalized(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class()
-    await world.unit("zone", [item("www")], parts=(1,))
-    await world.unit("zone", [item("mail")], part=1)
-    await world.wait_until(lambda: world.is_programmed("zone.part-1", "mail"))
-    await world.edit("zone.part-1", [item("mail", deletionRequested=True)])
-    await world.wait_until(lambda: world.entry("zone.part-1", "mail") is None and world.caught_up("zone.part-1"))
-    await world.client.patch_merge(ZONE_UNITS, {"spec": {"parts": []}}, namespace=TEAM, name="zone")
-    await world.edit("zone.part-1", [])
-    await world.delete_unit("zone.part-1")
-    await world.wait_until(lambda: world.cached_unit("zone.part-1") is None)
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
+async def test_empty_part_is_finalized(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class()
+    await env.unit("zone", [item("www")], parts=(1,))
+    await env.unit("zone", [item("mail")], part=1)
+    await env.wait_until(lambda: env.is_programmed("zone.part-1", "mail"))
+    await env.edit("zone.part-1", [item("mail", deletionRequested=True)])
+    await env.wait_until(lambda: env.entry("zone.part-1", "mail") is None and env.caught_up("zone.part-1"))
+    await env.client.patch_merge(ZONE_UNITS, {"spec": {"parts": []}}, namespace=TEAM, name="zone")
+    await env.edit("zone.part-1", [])
+    await env.delete_unit("zone.part-1")
+    await env.wait_until(lambda: env.cached_unit("zone.part-1") is None)
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www"}
 
 
-async def test_zone_deletion_finalizes_all_parts(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class()
-    await world.unit("zone", [text(number) for number in range(200)], parts=(1,))
-    await world.unit("zone", [item("mail")], part=1)
-    await world.wait_until(lambda: world.is_programmed("zone.part-1", "mail"))
-    await world.client.delete(ZONE_UNITS, namespace=TEAM, name="zone.part-1")
-    await world.delete_unit("zone")
-    await world.delete_unit("zone.part-1")
-    assert await world.hosted("zone") is None
-    assert not await world.pages()
+async def test_zone_deletion_finalizes_all_parts(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class()
+    await env.unit("zone", [text(number) for number in range(200)], parts=(1,))
+    await env.unit("zone", [item("mail")], part=1)
+    await env.wait_until(lambda: env.is_programmed("zone.part-1", "mail"))
+    await env.client.delete(ZONE_UNITS, namespace=TEAM, name="zone.part-1")
+    await env.delete_unit("zone")
+    await env.delete_unit("zone.part-1")
+    assert await env.hosted("zone") is None
+    assert not await env.pages()

@@ -16,43 +16,39 @@ def alias(generation: int = 1) -> dict[str, Any]:
     return item("ns1", claim="alias", type="CNAME", cname=body, a=None, generation=generation)
 
 
-async def test_conflicting_cname_is_rejected_without_blocking_zone(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class(parameters=INSIDE)
-    await world.unit("zone", [item("www"), alias()])
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "alias"), "False", "ProviderInvalidRequest")
-    )
-    await world.wait_until(lambda: world.is_programmed("zone", "www"))
-    await world.edit("zone", [item("www", "192.0.2.9", generation=2), alias()])
-    await world.wait_until(lambda: world.is_programmed("zone", "www", generation=2))
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
-    assert world.has_reason(world.zone_condition("zone"), "True", "Programmed")
+async def test_conflicting_cname_is_rejected_without_blocking_zone(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters=INSIDE)
+    await env.unit("zone", [item("www"), alias()])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "alias"), "False", "ProviderInvalidRequest"))
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
+    await env.edit("zone", [item("www", "192.0.2.9", generation=2), alias()])
+    await env.wait_until(lambda: env.is_programmed("zone", "www", generation=2))
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www"}
+    assert env.has_reason(env.zone_condition("zone"), "True", "Programmed")
 
 
-async def test_existing_cname_defers_name_server_addresses(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class()
-    await world.unit("zone", [item("www"), alias()])
-    await world.wait_until(lambda: world.is_programmed("zone", "alias"))
+async def test_existing_cname_defers_name_server_addresses(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class()
+    await env.unit("zone", [item("www"), alias()])
+    await env.wait_until(lambda: env.is_programmed("zone", "alias"))
 
     patch = {"spec": {"parameters": INSIDE}}
-    await world.client.patch_merge(world.class_ref, patch, namespace=TEAM, name="hosted")
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "alias"), "False", "ProviderInvalidRequest")
-    )
-    await world.edit("zone", [item("www", "192.0.2.9", generation=2), alias(generation=2)])
-    await world.wait_until(lambda: world.is_programmed("zone", "www", generation=2))
-    served = world.servers["ns-a"].records(ZONE)
+    await env.client.patch_merge(env.class_ref, patch, namespace=TEAM, name="hosted")
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "alias"), "False", "ProviderInvalidRequest"))
+    await env.edit("zone", [item("www", "192.0.2.9", generation=2), alias(generation=2)])
+    await env.wait_until(lambda: env.is_programmed("zone", "www", generation=2))
+    served = env.servers["ns-a"].records(ZONE)
     assert served["ns1", "CNAME"].cname.target == "target-1.test"
-    assert await _name_servers(world) == [{"name": "ns1.example.test"}]
+    assert await _name_servers(env) == [{"name": "ns1.example.test"}]
 
-    await world.edit("zone", [item("www", "192.0.2.9", generation=2)])
-    await world.wait_until(lambda: keys(world.servers["ns-a"].records(ZONE)) == {"www"})
-    assert await _name_servers(world) == INSIDE["nameServers"]
+    await env.edit("zone", [item("www", "192.0.2.9", generation=2)])
+    await env.wait_until(lambda: keys(env.servers["ns-a"].records(ZONE)) == {"www"})
+    assert await _name_servers(env) == INSIDE["nameServers"]
 
 
-async def _name_servers(world: Harness) -> list[dict[str, Any]]:
-    hosted = await world.hosted("zone")
+async def _name_servers(env: Harness) -> list[dict[str, Any]]:
+    hosted = await env.hosted("zone")
     assert hosted is not None
     return [{name: each for name, each in server.items() if each} for server in hosted["spec"]["nameServers"]]

@@ -76,9 +76,7 @@ def test_only_in_zone_name_servers_need_addresses() -> None:
 
 @pytest.mark.parametrize("payload", [None, {}])
 def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
-    assert errors_of(payload) == [
-        "spec.parameters.nameServers: found nothing, expected a value, since the field is required"
-    ]
+    assert errors_of(payload) == ["spec.parameters.nameServers: found nothing, expected a value (required field)"]
 
 
 @pytest.mark.parametrize(
@@ -86,7 +84,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
     [
         ({"nameServers": []}, "nameServers: found [], expected at least 1 item"),
         ({"nameServers": "ns1"}, 'nameServers: found "ns1", expected a list'),
-        ({"nameServers": [{"name": 5}]}, "nameServers[0].name: found 5, expected a text"),
+        ({"nameServers": [{"name": 5}]}, "nameServers[0].name: found 5, expected a string"),
         ({"nameServers": ["ns1"]}, 'nameServers[0]: found "ns1", expected an object'),
         (
             {"nameServers": [{"name": "NS1.dns.test"}]},
@@ -95,7 +93,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         (
             {"nameServers": [*SERVERS, *SERVERS]},
             (
-                'nameServers[1].name: found "ns1.dns.test", expected each name once; '
+                'nameServers[1].name: found "ns1.dns.test", expected a unique name; '
                 "it is the same as spec.parameters.nameServers[0].name"
             ),
         ),
@@ -106,7 +104,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         (
             {"nameServers": [{"name": "ns1.dns.test", "addresses": ["2001:db8::1", "2001:DB8:0::1"]}]},
             (
-                'nameServers[0].addresses[1]: found "2001:DB8:0::1", expected each entry once; '
+                'nameServers[0].addresses[1]: found "2001:DB8:0::1", expected a unique entry; '
                 "it is the same as spec.parameters.nameServers[0].addresses[0]"
             ),
         ),
@@ -116,7 +114,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         ({"nameServers": SERVERS, "soa": {"ttl": True}}, "soa.ttl: found true, expected an integer"),
         (
             {"nameServers": SERVERS, "negativeTtl": 60},
-            "negativeTtl: found 60, expected nothing, since there is no such field",
+            "negativeTtl: found 60, expected no value (unknown field)",
         ),
         (
             {"nameServers": SERVERS, "negativeTTL": 60, "soa": {"minimum": 30}},
@@ -133,8 +131,8 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         (
             {"nameServers": SERVERS, "transfer": {"notify": ["2001:db8::1:65536:1:2:3:4:5"]}},
             (
-                'transfer.notify[0]: found "2001:db8::1:65536:1:2:3:4:5", expected an IPv4 or IPv6 address, '
-                "with a port as 192.0.2.1:5300 or [2001:db8::1]:5300 when it is not 53"
+                'transfer.notify[0]: found "2001:db8::1:65536:1:2:3:4:5", expected an IPv4 or IPv6 address '
+                "with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
             ),
         ),
     ],
@@ -145,7 +143,7 @@ def test_error_includes_path_value_and_expectation(payload: dict[str, Any], expe
 
 def test_email_address_in_rname_gets_format_hint() -> None:
     (error,) = errors_of({"nameServers": SERVERS, "soa": {"rname": "admin@example.test"}})
-    assert "with a dot where a mail address has the @" in error
+    assert "with the @ replaced by a dot" in error
 
 
 def test_all_errors_are_reported_together() -> None:

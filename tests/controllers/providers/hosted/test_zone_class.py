@@ -13,22 +13,22 @@ from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness
 
 
-def accepted(world: Harness) -> Condition | None:
-    found = world.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
+def accepted(env: Harness) -> Condition | None:
+    found = env.informers.zone_classes.get(ObjectKey(TEAM, "hosted"))
     return find_condition(found.status.conditions, "Accepted") if found is not None else None
 
 
-async def test_accepted_condition_tracks_generation(world: Harness) -> None:
-    await world.zone_class()
-    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
+async def test_accepted_condition_tracks_generation(env: Harness) -> None:
+    await env.zone_class()
+    await env.wait_until(lambda: env.has_reason(accepted(env), "True", "Accepted"))
     patch = {"spec": {"parameters": {"negativeTTL": 60}}}
-    await world.client.patch_merge(world.class_ref, patch, namespace=TEAM, name="hosted")
+    await env.client.patch_merge(env.class_ref, patch, namespace=TEAM, name="hosted")
 
     def is_current() -> bool:
-        found = accepted(world)
+        found = accepted(env)
         return found is not None and found.observed_generation == 2
 
-    await world.wait_until(is_current)
+    await env.wait_until(is_current)
 
 
 @pytest.mark.parametrize(
@@ -57,27 +57,27 @@ async def test_accepted_condition_tracks_generation(world: Harness) -> None:
         ),
     ],
 )
-async def test_invalid_zone_class_is_rejected(world: Harness, spec: dict[str, Any], reason: str, expected: str) -> None:
-    await world.zone_class(**spec)
-    await world.wait_until(lambda: world.has_reason(accepted(world), "False", reason))
-    found = accepted(world)
+async def test_invalid_zone_class_is_rejected(env: Harness, spec: dict[str, Any], reason: str, expected: str) -> None:
+    await env.zone_class(**spec)
+    await env.wait_until(lambda: env.has_reason(accepted(env), "False", reason))
+    found = accepted(env)
     assert found is not None
     assert expected in found.message
 
 
-async def test_class_waits_for_the_provider(world: Harness) -> None:
-    await world.client.delete(PROVIDERS, name=world.config.binding.provider_name)
-    await world.zone_class()
-    await world.wait_until(lambda: world.has_reason(accepted(world), "Unknown", "ProviderStorageVersionNotResolved"))
-    await world.client.create(PROVIDERS, provider_manifest())
-    await world.wait_until(lambda: world.has_reason(accepted(world), "True", "Accepted"))
+async def test_class_waits_for_the_provider(env: Harness) -> None:
+    await env.client.delete(PROVIDERS, name=env.config.binding.provider_name)
+    await env.zone_class()
+    await env.wait_until(lambda: env.has_reason(accepted(env), "Unknown", "ProviderStorageVersionNotResolved"))
+    await env.client.create(PROVIDERS, provider_manifest())
+    await env.wait_until(lambda: env.has_reason(accepted(env), "True", "Accepted"))
 
 
-async def test_unsupported_storage_version_is_rejected(world: Harness) -> None:
+async def test_unsupported_storage_version_is_rejected(env: Harness) -> None:
     manifest = provider_manifest()
     (version,) = manifest["spec"]["versions"]
     newer = {**version, "name": "v1"}
     versions = {"spec": {"versions": [{**version, "storage": False}, newer]}}
-    await world.client.patch_merge(PROVIDERS, versions, name=world.config.binding.provider_name)
-    await world.zone_class()
-    await world.wait_until(lambda: world.has_reason(accepted(world), "False", "InvalidProvider"))
+    await env.client.patch_merge(PROVIDERS, versions, name=env.config.binding.provider_name)
+    await env.zone_class()
+    await env.wait_until(lambda: env.has_reason(accepted(env), "False", "InvalidProvider"))

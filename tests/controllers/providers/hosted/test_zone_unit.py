@@ -11,40 +11,40 @@ from tests.controllers.providers.hosted.harness import INTERVALS, TEAM, Harness,
 ZONE = ObjectKey(TEAM, "zone")
 
 
-async def served_zone(world: Harness, *claims: str) -> None:
+async def served_zone(env: Harness, *claims: str) -> None:
     """Create a zone and wait until two servers serve it."""
-    await world.start_servers("ns-a", "ns-b")
-    await world.zone_class()
-    await world.unit("zone", [item(claim) for claim in claims])
-    await world.wait_until(lambda: all(world.is_programmed("zone", claim) for claim in claims))
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
+    await env.start_servers("ns-a", "ns-b")
+    await env.zone_class()
+    await env.unit("zone", [item(claim) for claim in claims])
+    await env.wait_until(lambda: all(env.is_programmed("zone", claim) for claim in claims))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_zone_unit_is_published_and_programmed_once_served(world: Harness) -> None:
-    await world.start_servers("ns-a", "ns-b")
-    await world.zone_class()
-    await world.unit("zone", [item("www"), item("mail", "192.0.2.2", ttl=None)])
+async def test_zone_unit_is_published_and_programmed_once_served(env: Harness) -> None:
+    await env.start_servers("ns-a", "ns-b")
+    await env.zone_class()
+    await env.unit("zone", [item("www"), item("mail", "192.0.2.2", ttl=None)])
 
-    await world.wait_until(lambda: world.is_programmed("zone", "www") and world.is_programmed("zone", "mail"))
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
+    await env.wait_until(lambda: env.is_programmed("zone", "www") and env.is_programmed("zone", "mail"))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
-    served = world.servers["ns-b"].records(ZONE)
+    served = env.servers["ns-b"].records(ZONE)
     assert keys(served) == {"www", "mail"}
     assert served["mail", "A"].ttl == 300
-    unit = world.cached_unit("zone")
+    unit = env.cached_unit("zone")
     assert unit is not None
     assert unit.status.zone is not None
     assert unit.status.zone.name_servers == ("ns1.dns.test", "ns2.dns.test")
     assert unit.status.zone.provider is not None
     assert unit.status.zone.provider.data == {"hostedZone": "zone"}
     assert unit.status.conditions[0].status == "True"
-    assert world.has_reason(world.zone_condition("zone", "Accepted"), "True", "Accepted")
-    await world.wait_until_async(lambda: _has_events(world, {"HostedZoneCreated", "Programmed"}))
+    assert env.has_reason(env.zone_condition("zone", "Accepted"), "True", "Accepted")
+    await env.wait_until_async(lambda: _has_events(env, {"HostedZoneCreated", "Programmed"}))
 
 
-async def test_manifest_is_owned_by_source_zone_unit(world: Harness) -> None:
-    await served_zone(world, "www")
-    unit, hosted = world.cached_unit("zone"), await world.hosted("zone")
+async def test_manifest_is_owned_by_source_zone_unit(env: Harness) -> None:
+    await served_zone(env, "www")
+    unit, hosted = env.cached_unit("zone"), await env.hosted("zone")
     assert unit is not None
     assert hosted is not None
     (owner,) = hosted["metadata"]["ownerReferences"]
@@ -52,64 +52,64 @@ async def test_manifest_is_owned_by_source_zone_unit(world: Harness) -> None:
     assert hosted["spec"]["source"] == {"name": "zone", "uid": unit.meta.uid, "generation": 1}
 
 
-async def test_edit_updates_only_its_own_status_entry(world: Harness) -> None:
-    await served_zone(world, "www", "mail", "ftp")
-    await world.wait_until_idle()
+async def test_edit_updates_only_its_own_status_entry(env: Harness) -> None:
+    await served_zone(env, "www", "mail", "ftp")
+    await env.wait_until_idle()
     seen = []
-    world.informers.zone_units.subscribe(lambda change: seen.append(change.new))
+    env.informers.zone_units.subscribe(lambda change: seen.append(change.new))
     seen.clear()
-    serial = world.servers["ns-a"].serials[-1]
+    serial = env.servers["ns-a"].serials[-1]
 
-    await world.edit("zone", [item("www"), item("mail", "192.0.2.9", generation=2), item("ftp")])
-    await world.wait_until(lambda: world.is_programmed("zone", "mail", generation=2))
-    await world.wait_until_idle()
+    await env.edit("zone", [item("www"), item("mail", "192.0.2.9", generation=2), item("ftp")])
+    await env.wait_until(lambda: env.is_programmed("zone", "mail", generation=2))
+    await env.wait_until_idle()
 
-    assert world.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.9",)
-    assert world.servers["ns-a"].serials[-1] > serial
+    assert env.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.9",)
+    assert env.servers["ns-a"].serials[-1] > serial
     untouched = {entry for unit in seen if unit for entry in unit.status.record_sets if entry.record_set_name != "mail"}
     assert len(untouched) == 2
     status_versions = [unit.meta.resource_version for unit in seen if unit is not None]
     assert len(status_versions) == 2, "expected one spec write and one status write"
 
 
-async def test_record_is_pending_until_every_live_server_serves_it(world: Harness) -> None:
-    await served_zone(world, "www")
-    world.servers["ns-b"].paused = True
-    await world.edit("zone", [item("www"), item("mail")])
+async def test_record_is_pending_until_every_live_server_serves_it(env: Harness) -> None:
+    await served_zone(env, "www")
+    env.servers["ns-b"].paused = True
+    await env.edit("zone", [item("www"), item("mail")])
 
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderChangePending"))
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "False", "ProviderChangePending"))
-    zone = world.zone_condition("zone")
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderChangePending"))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "False", "ProviderChangePending"))
+    zone = env.zone_condition("zone")
     assert zone is not None
     assert "ns-b" in zone.message
-    assert world.is_programmed("zone", "www"), "unchanged records must stay Programmed"
+    assert env.is_programmed("zone", "www"), "unchanged records must stay Programmed"
 
-    world.servers["ns-b"].resume()
-    await world.wait_until(lambda: world.is_programmed("zone", "mail"))
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
+    env.servers["ns-b"].resume()
+    await env.wait_until(lambda: env.is_programmed("zone", "mail"))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
 
-async def test_zone_stays_programmed_while_rollout_advances(world: Harness) -> None:
+async def test_zone_stays_programmed_while_rollout_advances(env: Harness) -> None:
     """Keep one server lagging at all times while both make progress."""
-    await served_zone(world, "www")
-    before = world.zone_condition("zone")
-    behind, ahead = world.servers["ns-a"], world.servers["ns-b"]
+    await served_zone(env, "www")
+    before = env.zone_condition("zone")
+    behind, ahead = env.servers["ns-a"], env.servers["ns-b"]
     behind.paused = True
     end, number = monotonic() + 2 * INTERVALS.outage_s, 1
     while monotonic() < end:
         behind, ahead, number = ahead, behind, number % 200 + 1
         behind.paused = True
-        await _edit_and_resume(world, ahead, number)
-        assert world.zone_condition("zone") == before
+        await _edit_and_resume(env, ahead, number)
+        assert env.zone_condition("zone") == before
 
 
-async def _edit_and_resume(world: Harness, server: FakeNameServer, number: int) -> None:
+async def _edit_and_resume(env: Harness, server: FakeNameServer, number: int) -> None:
     """Publish a change while the server is paused, then resume it and wait until it serves the change."""
     published, address = _generation(server), f"192.0.2.{number}"
-    await world.edit("zone", [item("www"), item("mail", address, generation=number)])
-    await world.wait_until(lambda: _generation(server) > published)
+    await env.edit("zone", [item("www"), item("mail", address, generation=number)])
+    await env.wait_until(lambda: _generation(server) > published)
     server.resume()
-    await world.wait_until(lambda: address in _mail(server))
+    await env.wait_until(lambda: address in _mail(server))
 
 
 def _generation(server: FakeNameServer) -> int:
@@ -122,142 +122,134 @@ def _mail(server: FakeNameServer) -> tuple[str, ...]:
     return found.a.addresses if found is not None and found.a is not None else ()
 
 
-async def test_unready_server_does_not_block_rollout(world: Harness) -> None:
-    await served_zone(world, "www")
-    world.servers["ns-b"].paused = True
-    await world.publish_endpoints(**{"ns-a": True, "ns-b": False})
-    await world.edit("zone", [item("www"), item("mail")])
-    await world.wait_until(lambda: world.is_programmed("zone", "mail"))
+async def test_unready_server_does_not_block_rollout(env: Harness) -> None:
+    await served_zone(env, "www")
+    env.servers["ns-b"].paused = True
+    await env.publish_endpoints(**{"ns-a": True, "ns-b": False})
+    await env.edit("zone", [item("www"), item("mail")])
+    await env.wait_until(lambda: env.is_programmed("zone", "mail"))
 
 
-async def test_zone_is_unavailable_without_live_servers(world: Harness) -> None:
-    await world.zone_class()
-    await world.unit("zone", [item("www")])
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "www"), "False", "ProviderUnavailable"))
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "False", "ProviderUnavailable"))
-    await world.start_servers("ns-a")
-    await world.wait_until(lambda: world.is_programmed("zone", "www"))
+async def test_zone_is_unavailable_without_live_servers(env: Harness) -> None:
+    await env.zone_class()
+    await env.unit("zone", [item("www")])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "www"), "False", "ProviderUnavailable"))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "False", "ProviderUnavailable"))
+    await env.start_servers("ns-a")
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
 
 
-async def test_sustained_outage_reports_unavailable(world: Harness) -> None:
-    await served_zone(world, "www")
-    await world.publish_endpoints(**{"ns-a": False, "ns-b": False})
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "False", "ProviderUnavailable"))
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "www"), "False", "ProviderUnavailable"))
-    await world.publish_endpoints(**{"ns-a": True, "ns-b": True})
-    await world.wait_until(lambda: world.is_programmed("zone", "www"))
+async def test_sustained_outage_reports_unavailable(env: Harness) -> None:
+    await served_zone(env, "www")
+    await env.publish_endpoints(**{"ns-a": False, "ns-b": False})
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "False", "ProviderUnavailable"))
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "www"), "False", "ProviderUnavailable"))
+    await env.publish_endpoints(**{"ns-a": True, "ns-b": True})
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
 
 
-async def test_programmed_waits_for_min_ready_servers(world: Harness) -> None:
-    await world.start_servers("ns-a")
-    await world.zone_class(parameters={"nameServers": [{"name": "ns1.dns.test"}], "minReadyServers": 2})
-    await world.unit("zone", [item("www")])
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "www"), "False", "ProviderChangePending"))
-    await world.start_servers("ns-b")
-    await world.wait_until(lambda: world.is_programmed("zone", "www"))
+async def test_programmed_waits_for_min_ready_servers(env: Harness) -> None:
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters={"nameServers": [{"name": "ns1.dns.test"}], "minReadyServers": 2})
+    await env.unit("zone", [item("www")])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "www"), "False", "ProviderChangePending"))
+    await env.start_servers("ns-b")
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
 
 
-async def test_server_rejection_message_appears_in_condition(world: Harness) -> None:
-    await served_zone(world, "www")
-    for server in world.servers.values():
+async def test_server_rejection_message_appears_in_condition(env: Harness) -> None:
+    await served_zone(env, "www")
+    for server in env.servers.values():
         server.rejection = "mail: no such thing"
-    await world.edit("zone", [item("www"), item("mail")])
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderInvalidRequest")
-    )
-    found = world.programmed("zone", "mail")
+    await env.edit("zone", [item("www"), item("mail")])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderInvalidRequest"))
+    found = env.programmed("zone", "mail")
     assert found is not None
     assert "mail: no such thing" in found.message
-    assert world.is_programmed("zone", "www")
+    assert env.is_programmed("zone", "www")
 
 
-async def test_deletion_completes_when_no_server_serves_record(world: Harness) -> None:
-    await served_zone(world, "www", "mail")
-    world.servers["ns-b"].paused = True
-    await world.edit("zone", [item("www"), item("mail", deletionRequested=True)])
-    await world.wait_until(lambda: keys(world.servers["ns-a"].records(ZONE)) == {"www"})
-    await world.wait_until(lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderChangePending"))
+async def test_deletion_completes_when_no_server_serves_record(env: Harness) -> None:
+    await served_zone(env, "www", "mail")
+    env.servers["ns-b"].paused = True
+    await env.edit("zone", [item("www"), item("mail", deletionRequested=True)])
+    await env.wait_until(lambda: keys(env.servers["ns-a"].records(ZONE)) == {"www"})
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderChangePending"))
 
-    world.servers["ns-b"].resume()
-    await world.wait_until(lambda: world.entry("zone", "mail") is None)
-    await world.wait_until(lambda: world.caught_up("zone"))
-    assert keys(world.servers["ns-b"].records(ZONE)) == {"www"}
+    env.servers["ns-b"].resume()
+    await env.wait_until(lambda: env.entry("zone", "mail") is None)
+    await env.wait_until(lambda: env.caught_up("zone"))
+    assert keys(env.servers["ns-b"].records(ZONE)) == {"www"}
 
 
-async def test_record_deleted_before_first_status_completes_deletion(world: Harness) -> None:
-    await served_zone(world, "www")
-    for server in world.servers.values():
+async def test_record_deleted_before_first_status_completes_deletion(env: Harness) -> None:
+    await served_zone(env, "www")
+    for server in env.servers.values():
         server.paused = True
-    await world.edit("zone", [item("www"), item("mail")])
-    await world.edit("zone", [item("www"), item("mail", deletionRequested=True)])
-    await world.wait_until(lambda: world.caught_up("zone"))
+    await env.edit("zone", [item("www"), item("mail")])
+    await env.edit("zone", [item("www"), item("mail", deletionRequested=True)])
+    await env.wait_until(lambda: env.caught_up("zone"))
     # A server may have loaded the snapshot with the record, so deletion needs new reports.
-    for server in world.servers.values():
+    for server in env.servers.values():
         server.resume()
-    await world.wait_until(lambda: world.entry("zone", "mail") is None and world.caught_up("zone"))
+    await env.wait_until(lambda: env.entry("zone", "mail") is None and env.caught_up("zone"))
 
 
-async def test_disallowed_record_keeps_last_published_value(world: Harness) -> None:
-    await served_zone(world, "www", "mail")
-    await world.edit("zone", [item("www"), item("mail", "192.0.2.9", generation=2, allowed=False)])
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderChangeDeferred")
-    )
-    await world.edit(
+async def test_disallowed_record_keeps_last_published_value(env: Harness) -> None:
+    await served_zone(env, "www", "mail")
+    await env.edit("zone", [item("www"), item("mail", "192.0.2.9", generation=2, allowed=False)])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderChangeDeferred"))
+    await env.edit(
         "zone", [item("www", "192.0.2.7", generation=2), item("mail", "192.0.2.9", generation=2, allowed=False)]
     )
-    await world.wait_until(lambda: world.is_programmed("zone", "www", generation=2))
-    assert world.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.1",)
+    await env.wait_until(lambda: env.is_programmed("zone", "www", generation=2))
+    assert env.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.1",)
 
     # After a restart, the old value is recovered from the published snapshot.
-    await world.stop("manager")
-    await world.edit("zone", [item("www", generation=3), item("mail", "192.0.2.9", generation=2, allowed=False)])
-    await world.start_manager()
-    await world.wait_until(lambda: world.is_programmed("zone", "www", generation=3))
-    assert world.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.1",)
+    await env.stop("manager")
+    await env.edit("zone", [item("www", generation=3), item("mail", "192.0.2.9", generation=2, allowed=False)])
+    await env.start_manager()
+    await env.wait_until(lambda: env.is_programmed("zone", "www", generation=3))
+    assert env.servers["ns-a"].records(ZONE)["mail", "A"].a.addresses == ("192.0.2.1",)
 
-    await world.edit(
+    await env.edit(
         "zone", [item("www", generation=3), item("mail", generation=2, allowed=False, deletionRequested=True)]
     )
-    await world.wait_until(lambda: world.entry("zone", "mail") is None and world.caught_up("zone"))
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
+    await env.wait_until(lambda: env.entry("zone", "mail") is None and env.caught_up("zone"))
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www"}
 
 
-async def test_record_that_was_never_allowed_is_not_created(world: Harness) -> None:
-    await served_zone(world, "www")
-    await world.edit("zone", [item("www"), item("mail", allowed=False)])
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderChangeDeferred")
-    )
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www"}
+async def test_record_that_was_never_allowed_is_not_created(env: Harness) -> None:
+    await served_zone(env, "www")
+    await env.edit("zone", [item("www"), item("mail", allowed=False)])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderChangeDeferred"))
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www"}
 
 
-async def test_invalid_record_does_not_block_zone(world: Harness) -> None:
-    await served_zone(world, "www")
-    await world.edit("zone", [item("www"), item("mail", "not-an-address"), item("ftp")])
-    await world.wait_until(lambda: world.is_programmed("zone", "ftp"))
-    await world.wait_until(
-        lambda: world.has_reason(world.programmed("zone", "mail"), "False", "ProviderInvalidRequest")
-    )
-    assert keys(world.servers["ns-a"].records(ZONE)) == {"www", "ftp"}
+async def test_invalid_record_does_not_block_zone(env: Harness) -> None:
+    await served_zone(env, "www")
+    await env.edit("zone", [item("www"), item("mail", "not-an-address"), item("ftp")])
+    await env.wait_until(lambda: env.is_programmed("zone", "ftp"))
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "mail"), "False", "ProviderInvalidRequest"))
+    assert keys(env.servers["ns-a"].records(ZONE)) == {"www", "ftp"}
 
 
-async def test_deleted_snapshot_is_republished(world: Harness) -> None:
-    await served_zone(world, "www")
-    hosted = await world.hosted("zone")
+async def test_deleted_snapshot_is_republished(env: Harness) -> None:
+    await served_zone(env, "www")
+    hosted = await env.hosted("zone")
     assert hosted is not None
-    await world.client.delete(world.hosted_ref, namespace=TEAM, name="zone")
+    await env.client.delete(env.hosted_ref, namespace=TEAM, name="zone")
 
     async def is_back() -> bool:
-        found = await world.hosted("zone")
+        found = await env.hosted("zone")
         return found is not None and found["metadata"]["uid"] != hosted["metadata"]["uid"]
 
-    await world.wait_until_async(is_back)
-    found = await world.hosted("zone")
+    await env.wait_until_async(is_back)
+    found = await env.hosted("zone")
     assert found is not None
     assert found["spec"]["serial"] > hosted["spec"]["serial"]
-    await world.wait_until(lambda: world.has_reason(world.zone_condition("zone"), "True", "Programmed"))
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("zone"), "True", "Programmed"))
 
 
-async def _has_events(world: Harness, reasons: set[str]) -> bool:
-    return reasons <= await world.events("zone")
+async def _has_events(env: Harness, reasons: set[str]) -> bool:
+    return reasons <= await env.events("zone")

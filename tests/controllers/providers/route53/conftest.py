@@ -26,6 +26,6 @@ def runtime(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-async def world(tmp_path: Path, aws: FakeAws) -> AsyncIterator[Harness]:
-    async with run_harness(tmp_path, aws) as world:
-        yield world
+async def env(tmp_path: Path, aws: FakeAws) -> AsyncIterator[Harness]:
+    async with run_harness(tmp_path, aws) as env:
+        yield env

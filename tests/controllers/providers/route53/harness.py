@@ -201,13 +201,13 @@ async def run_harness(folder: Path, aws: FakeAws, *, start: bool = True) -> Asyn
         Client(ClientConfig(api.url), field_manager="test") as client,
     ):
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TEAM}})
-        world = Harness(api, client, aws)
+        env = Harness(api, client, aws)
         if start:
-            await world.start_manager()
+            await env.start_manager()
         try:
-            yield world
+            yield env
         finally:
-            await world.stop_manager()
+            await env.stop_manager()
 
 
 def runtime_credentials() -> dict[str, str]:

@@ -33,29 +33,29 @@ ROLE = f"arn:aws:iam::{OTHER_ACCOUNT}:role/dns-api-route53"
 HOP = f"arn:aws:iam::{ACCOUNT}:role/hop"
 
 
-async def ready(world: Harness, status: str, reason: str) -> dict[str, Any]:
-    await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", status, reason)
-    found = await world.get(ROUTE53_IDENTITIES, "identity")
+async def ready(env: Harness, status: str, reason: str) -> dict[str, Any]:
+    await env.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", status, reason)
+    found = await env.get(ROUTE53_IDENTITIES, "identity")
     status_of: dict[str, Any] = found["status"]
     return status_of
 
 
-async def test_valid_identity_reports_account_and_check_times(world: Harness) -> None:
-    await world.apply(identity())
-    status = await ready(world, "True", "Ready")
+async def test_valid_identity_reports_account_and_check_times(env: Harness) -> None:
+    await env.apply(identity())
+    status = await ready(env, "True", "Ready")
     assert status["accountID"] == ACCOUNT
     assert status["lastCredentialCheckTime"] < status["nextCredentialCheckTime"]
-    await world.wait_for_event("identity", "Accepted")
-    await world.wait_for_event("identity", "Ready")
-    calls = world.aws.count("GetCallerIdentity")
-    await world.apply(identity(region="eu-west-1"))
-    await ready(world, "True", "Ready")
-    assert world.aws.count("GetCallerIdentity") == calls + 1, "a spec change must cause exactly one check"
+    await env.wait_for_event("identity", "Accepted")
+    await env.wait_for_event("identity", "Ready")
+    calls = env.aws.count("GetCallerIdentity")
+    await env.apply(identity(region="eu-west-1"))
+    await ready(env, "True", "Ready")
+    assert env.aws.count("GetCallerIdentity") == calls + 1, "a spec change must cause exactly one check"
 
 
-async def test_account_mismatch_is_reported_and_not_retried(world: Harness) -> None:
-    await world.apply(identity(accountID=OTHER_ACCOUNT))
-    status = await ready(world, "False", "AccountMismatch")
+async def test_account_mismatch_is_reported_and_not_retried(env: Harness) -> None:
+    await env.apply(identity(accountID=OTHER_ACCOUNT))
+    status = await ready(env, "False", "AccountMismatch")
     assert status["accountID"] == ACCOUNT
     assert "nextCredentialCheckTime" not in status
     (message,) = [each["message"] for each in status["conditions"] if each["type"] == "Ready"]
@@ -63,24 +63,24 @@ async def test_account_mismatch_is_reported_and_not_retried(world: Harness) -> N
     assert OTHER_ACCOUNT not in message
 
 
-async def test_roles_are_assumed_in_order(world: Harness) -> None:
-    world.aws.identities.add_role(HOP)
-    world.aws.identities.add_role(ROLE, "external-7")
+async def test_roles_are_assumed_in_order(env: Harness) -> None:
+    env.aws.identities.add_role(HOP)
+    env.aws.identities.add_role(ROLE, "external-7")
     chain = [{"roleARN": HOP}, {"roleARN": ROLE, "externalID": "external-7", "sessionName": "dns-api-route53"}]
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
-    status = await ready(world, "True", "Ready")
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
+    status = await ready(env, "True", "Ready")
     assert status["accountID"] == OTHER_ACCOUNT
-    (first, second) = world.aws.identities.sessions
+    (first, second) = env.aws.identities.sessions
     assert second == (ROLE, "dns-api-route53")
     assert first == (HOP, session_name(ObjectKey("team", "identity"), 0, Role(role_arn=HOP)))
 
 
-async def test_assume_role_failure_names_chain_index(world: Harness) -> None:
-    world.aws.identities.add_role(HOP)
-    world.aws.identities.add_role(ROLE, "external-7")
+async def test_assume_role_failure_names_chain_index(env: Harness) -> None:
+    env.aws.identities.add_role(HOP)
+    env.aws.identities.add_role(ROLE, "external-7")
     chain = [{"roleARN": HOP}, {"roleARN": ROLE, "externalID": "wrong"}]
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
-    status = await ready(world, "False", "AssumeRoleFailed")
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
+    status = await ready(env, "False", "AssumeRoleFailed")
     (message,) = [each["message"] for each in status["conditions"] if each["type"] == "Ready"]
     assert "spec.assumeRoleChain[1]" in message
     assert "arn:" not in message
@@ -96,25 +96,25 @@ async def test_assume_role_failure_names_chain_index(world: Harness) -> None:
         (FaultKind.DENIED, "ProviderAccessDenied"),
     ],
 )
-async def test_sts_failure_is_reported_and_recovers(world: Harness, fault_kind: FaultKind, reason: str) -> None:
-    with world.aws.faults.persistent(fault_kind, "GetCallerIdentity"):
-        await world.apply(identity())
-        status = await ready(world, "False", reason)
+async def test_sts_failure_is_reported_and_recovers(env: Harness, fault_kind: FaultKind, reason: str) -> None:
+    with env.aws.faults.persistent(fault_kind, "GetCallerIdentity"):
+        await env.apply(identity())
+        status = await ready(env, "False", reason)
         assert "nextCredentialCheckTime" in status
-        await world.wait_for_event("identity", reason)
-    await ready(world, "True", "Ready")
+        await env.wait_for_event("identity", reason)
+    await ready(env, "True", "Ready")
 
 
 async def test_ready_identity_tolerates_two_failed_checks(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws, start=False) as world:
-        world.config = replace(world.config, intervals=replace(world.config.intervals, credential_check_s=0.2))
-        await world.start_manager()
-        await world.apply(identity())
-        await ready(world, "True", "Ready")
+    async with run_harness(tmp_path, aws, start=False) as env:
+        env.config = replace(env.config, intervals=replace(env.config.intervals, credential_check_s=0.2))
+        await env.start_manager()
+        await env.apply(identity())
+        await ready(env, "True", "Ready")
         with aws.faults.persistent(FaultKind.UNAVAILABLE, "GetCallerIdentity"):
-            await ready(world, "False", "ProviderUnavailable")
+            await ready(env, "False", "ProviderUnavailable")
         assert sum(call.code != "" or call.account == "" for call in aws.calls) >= 3
-        await ready(world, "True", "Ready")
+        await ready(env, "True", "Ready")
 
 
 def test_session_is_cached_and_renewed_before_expiry(aws: FakeAws) -> None:
@@ -136,76 +136,74 @@ def test_session_is_cached_and_renewed_before_expiry(aws: FakeAws) -> None:
     }
 
 
-async def test_hosted_zones_are_created_in_identity_account(world: Harness) -> None:
-    world.aws.identities.add_role(ROLE)
+async def test_hosted_zones_are_created_in_identity_account(env: Harness) -> None:
+    env.aws.identities.add_role(ROLE)
     elsewhere = identity("elsewhere", accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}])
-    await world.apply(identity(), elsewhere, zone_class(), zone_class("other", "elsewhere"))
-    await world.apply(zone(), zone("second", "second.test", zone_class="other"))
-    await world.wait_until_programmed(ZONES, "zone")
-    await world.wait_until_programmed(ZONES, "second")
-    assert {each.name: each.account for each in world.zones} == {
+    await env.apply(identity(), elsewhere, zone_class(), zone_class("other", "elsewhere"))
+    await env.apply(zone(), zone("second", "second.test", zone_class="other"))
+    await env.wait_until_programmed(ZONES, "zone")
+    await env.wait_until_programmed(ZONES, "second")
+    assert {each.name: each.account for each in env.zones} == {
         "example.test.": ACCOUNT,
         "second.test.": OTHER_ACCOUNT,
     }
 
 
-async def test_unexpected_sdk_exception_reports_reconcile_error(
-    world: Harness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await world.set_up()
+async def test_unexpected_sdk_exception_reports_reconcile_error(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    await env.set_up()
     with monkeypatch.context() as patch:
 
         def broken(*_: object, **__: object) -> None:
             raise OverflowError("planted")
 
         patch.setattr("botocore.client.BaseClient._make_api_call", broken)
-        await world.request_reconcile("broken")
-        await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ReconcileError")
-        await world.apply(identity(region="eu-west-1"))
-        await ready(world, "False", "ReconcileError")
-    await ready(world, "True", "Ready")
-    await world.wait_until_programmed(ZONES, "zone")
+        await env.request_reconcile("broken")
+        await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ReconcileError")
+        await env.apply(identity(region="eu-west-1"))
+        await ready(env, "False", "ReconcileError")
+    await ready(env, "True", "Ready")
+    await env.wait_until_programmed(ZONES, "zone")
 
 
-async def test_missing_profile_reports_credential_unavailable(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_missing_profile_reports_credential_unavailable(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AWS_PROFILE", "missing")
-    await world.apply(identity())
-    await ready(world, "False", "CredentialUnavailable")
+    await env.apply(identity())
+    await ready(env, "False", "CredentialUnavailable")
 
 
 async def test_missing_web_identity_token_reports_credential_unavailable(
-    world: Harness, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    env: Harness, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(tmp_path / "token"))
     monkeypatch.setenv("AWS_ROLE_ARN", ROLE)
-    await world.apply(identity())
-    await ready(world, "False", "CredentialUnavailable")
+    await env.apply(identity())
+    await ready(env, "False", "CredentialUnavailable")
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
-    await ready(world, "True", "Ready")
+    await ready(env, "True", "Ready")
 
 
-async def test_identity_becomes_ready_when_credentials_appear(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_identity_becomes_ready_when_credentials_appear(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
-    await world.apply(identity())
-    await ready(world, "False", "CredentialUnavailable")
+    await env.apply(identity())
+    await ready(env, "False", "CredentialUnavailable")
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
-    await ready(world, "True", "Ready")
+    await ready(env, "True", "Ready")
 
 
-async def test_unknown_region_is_rejected(world: Harness) -> None:
-    await world.apply(identity(region="mars-north-1"))
-    found = await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Accepted", "False", "InvalidRegion")
+async def test_unknown_region_is_rejected(env: Harness) -> None:
+    await env.apply(identity(region="mars-north-1"))
+    found = await env.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Accepted", "False", "InvalidRegion")
     assert '"mars-north-1"' in found["message"]
-    assert world.aws.calls == []
-    await world.apply(identity())
-    await ready(world, "True", "Ready")
+    assert env.aws.calls == []
+    await env.apply(identity())
+    await ready(env, "True", "Ready")
 
 
-async def test_admission_reports_all_identity_errors(world: Harness) -> None:
+async def test_admission_reports_all_identity_errors(env: Harness) -> None:
     chain = [{"roleARN": "admin", "sessionName": "a b", "externalID": "x"}]
     with pytest.raises(Invalid) as rejection:
-        await world.apply(identity(accountID="1", region="Frankfurt", credentials={}, assumeRoleChain=chain))
+        await env.apply(identity(accountID="1", region="Frankfurt", credentials={}, assumeRoleChain=chain))
     assert [cause.field for cause in rejection.value.causes] == [
         "spec.region",
         "spec.accountID",

@@ -87,83 +87,83 @@ async def claim_as_other(aws: FakeAws, address: str = "198.51.100.1") -> None:
         await Publisher(backend, OTHER).add([build_entry(OTHER, Fqdn(f"www.{DOMAIN}"), Member(MemberType.A, address))])
 
 
-def put(world: Harness, *wires: Object) -> None:
+def put(env: Harness, *wires: Object) -> None:
     """Create record sets out of band."""
-    with world.aws.lock:
-        world.zone.apply([("CREATE", dict(each)) for each in wires])
+    with env.aws.lock:
+        env.zone.apply([("CREATE", dict(each)) for each in wires])
 
 
-def user_records(world: Harness) -> dict[tuple[str, str], Object]:
+def user_records(env: Harness) -> dict[tuple[str, str], Object]:
     """Return the record sets other than ownership records."""
-    return {key: each for key, each in world.records().items() if not key[0].startswith("_d")}
+    return {key: each for key, each in env.records().items() if not key[0].startswith("_d")}
 
 
 @asynccontextmanager
 async def rebuilt(folder: Path, aws: FakeAws, zone_id: str, records: Iterable[Object]) -> AsyncIterator[Harness]:
     """Start a new cluster with the same objects but no status."""
-    async with run_harness(folder, aws) as world:
-        await world.apply(identity(), zone_class(**SNAPSHOT), zone(adopt=zone_id), *records)
-        await world.wait_until_programmed(ZONES, "zone")
-        yield world
+    async with run_harness(folder, aws) as env:
+        await env.apply(identity(), zone_class(**SNAPSHOT), zone(adopt=zone_id), *records)
+        await env.wait_until_programmed(ZONES, "zone")
+        yield env
 
 
-async def test_no_ownership_records_are_written_when_disabled(world: Harness) -> None:
-    await world.set_up(*RECORDS[:2])
-    await world.delete(RECORD_SETS, "text")
-    await world.wait_for_deletion(RECORD_SETS, "text")
-    assert list(world.records()) == [(WWW, "A")]
+async def test_no_ownership_records_are_written_when_disabled(env: Harness) -> None:
+    await env.set_up(*RECORDS[:2])
+    await env.delete(RECORD_SETS, "text")
+    await env.wait_for_deletion(RECORD_SETS, "text")
+    assert list(env.records()) == [(WWW, "A")]
 
 
 async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path / "one", aws) as world:
-        await world.set_up(*RECORDS, parameters=SNAPSHOT)
+    async with run_harness(tmp_path / "one", aws) as env:
+        await env.set_up(*RECORDS, parameters=SNAPSHOT)
         put(
-            world,
+            env,
             api_record_set(f"theirs.{DOMAIN}.", "A", "198.51.100.1"),
             api_record_set(f"unowned.{DOMAIN}.", "A", "198.51.100.2"),
         )
         async with backend_of(aws) as backend:
             theirs = build_entry(OTHER, Fqdn(f"theirs.{DOMAIN}"), Member(MemberType.A, "198.51.100.1"))
             await Publisher(backend, OTHER).add([theirs])
-        zone_id, before = world.zone.id, world.records()
-    async with rebuilt(tmp_path / "two", aws, zone_id, (*RECORDS, a("theirs"), a("unowned"))) as world:
+        zone_id, before = env.zone.id, env.records()
+    async with rebuilt(tmp_path / "two", aws, zone_id, (*RECORDS, a("theirs"), a("unowned"))) as env:
         for each in RECORDS:
-            await world.wait_until_programmed(RECORD_SETS, each["metadata"]["name"])
-        conflict = await world.wait_for_condition(RECORD_SETS, "theirs", "Programmed", "False", "ProviderConflict")
+            await env.wait_until_programmed(RECORD_SETS, each["metadata"]["name"])
+        conflict = await env.wait_for_condition(RECORD_SETS, "theirs", "Programmed", "False", "ProviderConflict")
         assert "belongs to 'elsewhere'" in conflict["message"]
-        conflict = await world.wait_for_condition(RECORD_SETS, "unowned", "Programmed", "False", "ProviderConflict")
+        conflict = await env.wait_for_condition(RECORD_SETS, "unowned", "Programmed", "False", "ProviderConflict")
         assert "unmanaged record set" in conflict["message"]
-        assert world.records() == before
+        assert env.records() == before
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):
-            await world.delete(RECORD_SETS, name)
+            await env.delete(RECORD_SETS, name)
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):
-            await world.wait_for_deletion(RECORD_SETS, name)
-        assert list(user_records(world)) == [(f"unowned.{DOMAIN}.", "A"), (f"theirs.{DOMAIN}.", "A")]
+            await env.wait_for_deletion(RECORD_SETS, name)
+        assert list(user_records(env)) == [(f"unowned.{DOMAIN}.", "A"), (f"theirs.{DOMAIN}.", "A")]
     assert await owned_names(aws) == set()
 
 
-async def test_ownership_entries_track_create_update_and_delete(world: Harness, aws: FakeAws) -> None:
-    await world.set_up(parameters=SNAPSHOT)
-    await world.apply(a("www", "192.0.2.1"))
-    await world.wait_until_programmed(RECORD_SETS, "www")
+async def test_ownership_entries_track_create_update_and_delete(env: Harness, aws: FakeAws) -> None:
+    await env.set_up(parameters=SNAPSHOT)
+    await env.apply(a("www", "192.0.2.1"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
     assert await owned_names(aws) == {f"A www.{DOMAIN}"}
-    await world.apply(a("www", "192.0.2.2"))
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    await world.wait_until_idle()
+    await env.apply(a("www", "192.0.2.2"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    await env.wait_until_idle()
     members = (await ownership_of(aws)).lookup(Fqdn(f"www.{DOMAIN}"), MemberType.A).members
     assert {each.target for each in members} == {"192.0.2.2"}
     changes = aws.count(CHANGE)
-    await world.wait_until_idle()
+    await env.wait_until_idle()
     assert aws.count(CHANGE) == changes
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert user_records(world) == {}
+    await env.delete(RECORD_SETS, "www")
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    assert user_records(env) == {}
     assert await owned_names(aws) == set()
 
 
 @pytest.mark.slow
-async def test_record_set_is_never_written_before_its_ownership_entry(world: Harness, aws: FakeAws) -> None:
-    await world.set_up(parameters=SNAPSHOT)
+async def test_record_set_is_never_written_before_its_ownership_entry(env: Harness, aws: FakeAws) -> None:
+    await env.set_up(parameters=SNAPSHOT)
     fault_kinds = (
         FaultKind.CUT_AFTER,
         FaultKind.THROTTLING,
@@ -172,78 +172,78 @@ async def test_record_set_is_never_written_before_its_ownership_entry(world: Har
         FaultKind.CUT_AFTER,
     )
     aws.faults.inject(*(Fault(fault_kind, CHANGE) for fault_kind in fault_kinds))
-    await world.apply(a("www", "192.0.2.1"))
+    await env.apply(a("www", "192.0.2.1"))
 
     async def check() -> bool | None:
-        found = await world.get(RECORD_SETS, "www")
-        assert (WWW, "A") not in user_records(world) or await owned_names(aws) == {f"A www.{DOMAIN}"}
+        found = await env.get(RECORD_SETS, "www")
+        assert (WWW, "A") not in user_records(env) or await owned_names(aws) == {f"A www.{DOMAIN}"}
         conditions = {each["type"]: each["status"] for each in found.get("status", {}).get("conditions", ())}
         return True if conditions.get("Programmed") == "True" else None
 
-    await world.wait_until(check, lambda: f"www is not Programmed: {aws.calls[-12:]}")
+    await env.wait_until(check, lambda: f"www is not Programmed: {aws.calls[-12:]}")
     assert await owned_names(aws) == {f"A www.{DOMAIN}"}
 
 
-async def test_denied_ownership_write_blocks_record_set(world: Harness, aws: FakeAws) -> None:
-    await world.set_up(parameters=SNAPSHOT)
+async def test_denied_ownership_write_blocks_record_set(env: Harness, aws: FakeAws) -> None:
+    await env.set_up(parameters=SNAPSHOT)
     aws.faults.inject(Fault(FaultKind.DENIED, CHANGE))
-    await world.apply(a("www", "192.0.2.1"))
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderAccessDenied")
-    assert user_records(world) == {}
-    await world.request_reconcile("allowed")
-    await world.wait_until_programmed(RECORD_SETS, "www")
+    await env.apply(a("www", "192.0.2.1"))
+    await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderAccessDenied")
+    assert user_records(env) == {}
+    await env.request_reconcile("allowed")
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(world: Harness, aws: FakeAws) -> None:
-    await world.set_up(*RECORDS[:2])
-    await world.apply(zone_class(**SNAPSHOT))
+async def test_ownership_can_be_enabled_later_and_adds_no_idle_requests(env: Harness, aws: FakeAws) -> None:
+    await env.set_up(*RECORDS[:2])
+    await env.apply(zone_class(**SNAPSHOT))
 
     async def check() -> bool | None:
         return True if len(await owned_names(aws)) == 2 else None
 
-    await world.wait_until(check, lambda: "ownership entries were not published")
-    await world.wait_until_idle()
+    await env.wait_until(check, lambda: "ownership entries were not published")
+    await env.wait_until_idle()
     before = len(aws.calls)
-    await world.wait_until_idle(1)
+    await env.wait_until_idle(1)
     assert [call.operation for call in aws.calls[before:]].count("ListResourceRecordSets") == 1
 
 
-async def test_shared_ownership_blocks_deletion(world: Harness, aws: FakeAws) -> None:
-    await world.set_up(a("www", "198.51.100.1", "192.0.2.1"), parameters=SNAPSHOT)
+async def test_shared_ownership_blocks_deletion(env: Harness, aws: FakeAws) -> None:
+    await env.set_up(a("www", "198.51.100.1", "192.0.2.1"), parameters=SNAPSHOT)
     await claim_as_other(aws)
-    await world.apply(a("www", "192.0.2.1"))
-    conflict = await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
+    await env.apply(a("www", "192.0.2.1"))
+    conflict = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
     assert "elsewhere" in conflict["message"]
-    await world.apply(a("www", "198.51.100.1"))
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
-    assert [each["Value"] for each in user_records(world)[WWW, "A"]["ResourceRecords"]] == ["198.51.100.1"]
+    await env.apply(a("www", "198.51.100.1"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    await env.delete(RECORD_SETS, "www")
+    await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
+    assert [each["Value"] for each in user_records(env)[WWW, "A"]["ResourceRecords"]] == ["198.51.100.1"]
 
 
-async def test_corrupt_ownership_manifest_blocks_only_deletions(world: Harness) -> None:
-    await world.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
+async def test_corrupt_ownership_manifest_blocks_only_deletions(env: Harness) -> None:
+    await env.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
     garbage = api_record_set(f"{owner_state_name(Fqdn(DOMAIN), OTHER)}.", "TXT", '"dnsweaver-state=v1:garbage"')
-    put(world, garbage)
-    await world.apply(a("more", "192.0.2.9"))
-    await world.wait_until_programmed(RECORD_SETS, "more")
-    await world.delete(RECORD_SETS, "www")
-    frozen = await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
+    put(env, garbage)
+    await env.apply(a("more", "192.0.2.9"))
+    await env.wait_until_programmed(RECORD_SETS, "more")
+    await env.delete(RECORD_SETS, "www")
+    frozen = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
     assert "nothing is deleted" in frozen["message"]
-    assert (WWW, "A") in user_records(world)
-    with world.aws.lock:
-        world.zone.apply([("DELETE", garbage)])
-    await world.request_reconcile("clear")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    assert list(user_records(world)) == [(f"more.{DOMAIN}.", "A")]
+    assert (WWW, "A") in user_records(env)
+    with env.aws.lock:
+        env.zone.apply([("DELETE", garbage)])
+    await env.request_reconcile("clear")
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    assert list(user_records(env)) == [(f"more.{DOMAIN}.", "A")]
 
 
 async def test_ownership_show_command_reads_hosted_zone(
-    world: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
+    env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await world.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
+    await env.set_up(a("www", "192.0.2.1"), parameters=SNAPSHOT)
     monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
-    args = ("ownership", "show", "--route53", world.zone.id, "--claims")
+    args = ("ownership", "show", "--route53", env.zone.id, "--claims")
     output = await asyncio.to_thread(Cli({}).ok, *args)
     assert output.splitlines()[-1].split() == [f"www.{DOMAIN}", "A", "team", "192.0.2.1"]
     assert "is example.test" in await asyncio.to_thread(partial(Cli({}).fails, *args, "--zone", "a.test", code=2))

@@ -19,56 +19,56 @@ CONCURRENCY = 32
 LIMIT_S = 500.0
 
 
-async def create(world: Harness, manifests: Iterable[Object]) -> None:
+async def create(env: Harness, manifests: Iterable[Object]) -> None:
     semaphore = asyncio.Semaphore(CONCURRENCY)
 
     async def one(manifest: Object) -> None:
         async with semaphore:
             own = {**manifest, "metadata": {"namespace": TEAM, **manifest["metadata"]}}
-            await world.client.create(RECORD_SETS, own)
+            await env.client.create(RECORD_SETS, own)
 
     async with asyncio.TaskGroup() as tasks:
         for manifest in manifests:
             tasks.create_task(one(manifest))
 
 
-async def all_programmed(world: Harness, count: int) -> None:
+async def all_programmed(env: Harness, count: int) -> None:
     async with asyncio.timeout(LIMIT_S):
         while True:
-            listing = await world.client.list(RECORD_SETS, namespace=TEAM)
+            listing = await env.client.list(RECORD_SETS, namespace=TEAM)
             found = [current_condition(obj, "Programmed") for obj in listing.items]
             if sum(each is not None and each["status"] == "True" for each in found) == count:
                 return
             await asyncio.sleep(0.5)
 
 
-async def converges(world: Harness, count: int) -> None:
-    await world.set_up()
-    await world.stop_manager()
-    await create(world, (a(f"host-{number}", f"192.0.{number % 250}.1") for number in range(count)))
-    before = world.aws.count()
-    await world.start_manager()
-    await all_programmed(world, count)
-    assert len(world.records()) == count
-    calls = world.aws.count(CHANGE)
+async def converges(env: Harness, count: int) -> None:
+    await env.set_up()
+    await env.stop_manager()
+    await create(env, (a(f"host-{number}", f"192.0.{number % 250}.1") for number in range(count)))
+    before = env.aws.count()
+    await env.start_manager()
+    await all_programmed(env, count)
+    assert len(env.records()) == count
+    calls = env.aws.count(CHANGE)
     assert calls <= -(-count // MAX_BATCH_VALUES) + 2
-    assert world.aws.count() - before == calls
-    await world.restart_manager()
-    await world.wait_until_programmed(ZONES, "zone")
-    await world.wait_until_idle(2)
-    assert world.aws.count(CHANGE) == calls, "a repeated reconcile must not write"
+    assert env.aws.count() - before == calls
+    await env.restart_manager()
+    await env.wait_until_programmed(ZONES, "zone")
+    await env.wait_until_idle(2)
+    assert env.aws.count(CHANGE) == calls, "a repeated reconcile must not write"
 
 
 async def test_many_record_sets_converge_in_one_batch(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws) as world:
-        await converges(world, effort(40, full=300))
-        assert world.aws.count(CHANGE) == 1
+    async with run_harness(tmp_path, aws) as env:
+        await converges(env, effort(40, full=300))
+        assert env.aws.count(CHANGE) == 1
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 async def test_large_zone_converges_in_few_batches(tmp_path: Path, aws: FakeAws) -> None:
-    async with run_harness(tmp_path, aws) as world:
-        await converges(world, effort(1_200, full=5_000))
-        units = await world.client.list(ZONE_UNITS, namespace=TEAM)
+    async with run_harness(tmp_path, aws) as env:
+        await converges(env, effort(1_200, full=5_000))
+        units = await env.client.list(ZONE_UNITS, namespace=TEAM)
         assert len(units.items) > 1, "expected several ZoneUnit parts"

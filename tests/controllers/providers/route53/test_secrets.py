@@ -50,11 +50,11 @@ def log() -> Iterator[list[str]]:
     structlog.configure(**before)
 
 
-async def objects_and_messages(world: Harness) -> tuple[list[Object], list[str]]:
+async def objects_and_messages(env: Harness) -> tuple[list[Object], list[str]]:
     """Return all objects, and all condition and Event messages."""
-    objects = [each for ref in KINDS for each in (await world.client.list(ref, namespace=TEAM)).items]
+    objects = [each for ref in KINDS for each in (await env.client.list(ref, namespace=TEAM)).items]
     messages = [condition["message"] for each in objects for condition in _conditions(each)]
-    messages += [event["message"] for event in await world.events()]
+    messages += [event["message"] for event in await env.events()]
     return objects, messages
 
 
@@ -66,19 +66,17 @@ def _conditions(obj: Object) -> Iterator[Object]:
         yield from entry.get("conditions", ())
 
 
-async def test_secrets_do_not_leak_to_objects_events_or_logs(world: Harness, log: list[str]) -> None:
-    identities = world.aws.identities
+async def test_secrets_do_not_leak_to_objects_events_or_logs(env: Harness, log: list[str]) -> None:
+    identities = env.aws.identities
     identities.add_role(ROLE, EXTERNAL_ID)
     chain = [{"roleARN": ROLE, "externalID": EXTERNAL_ID}]
-    await world.restart_manager()
-    await world.apply(
-        identity(accountID=ACCOUNT, assumeRoleChain=chain), zone_class(zoneDeletionPolicy="Delete"), zone()
-    )
-    await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AccountMismatch")
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{**chain[0], "externalID": "wrong"}]))
-    await world.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AssumeRoleFailed")
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
-    await world.wait_until_programmed(ZONES, "zone")
+    await env.restart_manager()
+    await env.apply(identity(accountID=ACCOUNT, assumeRoleChain=chain), zone_class(zoneDeletionPolicy="Delete"), zone())
+    await env.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AccountMismatch")
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{**chain[0], "externalID": "wrong"}]))
+    await env.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Ready", "False", "AssumeRoleFailed")
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=chain))
+    await env.wait_until_programmed(ZONES, "zone")
 
     marker = secrets.token_hex(8)
     for fault_kind, operation in (
@@ -88,12 +86,12 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(world: Harness, log
         (FaultKind.HALF_ANSWER, "ListResourceRecordSets"),
         (FaultKind.NO_XML, "GetHostedZone"),
     ):
-        world.aws.faults.inject(Fault(fault_kind, operation))
-        await world.request_reconcile(f"{fault_kind}-{operation}-{marker}")
-        await world.apply(a(f"r-{secrets.token_hex(3)}"))
-    await world.apply(cname("deep", "x.example.net"), a("www"))
-    with world.aws.lock:
-        world.zone.apply(
+        env.aws.faults.inject(Fault(fault_kind, operation))
+        await env.request_reconcile(f"{fault_kind}-{operation}-{marker}")
+        await env.apply(a(f"r-{secrets.token_hex(3)}"))
+    await env.apply(cname("deep", "x.example.net"), a("www"))
+    with env.aws.lock:
+        env.zone.apply(
             [
                 (
                     "CREATE",
@@ -106,11 +104,11 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(world: Harness, log
                 )
             ]
         )
-    await world.apply(cname("bad", "x.example.net"))
-    await world.wait_for_condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
-    await world.wait_until_programmed(RECORD_SETS, "www")
+    await env.apply(cname("bad", "x.example.net"))
+    await env.wait_for_condition(RECORD_SETS, "bad", "Programmed", "False", "ProviderConflict")
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
-    objects, messages = await objects_and_messages(world)
+    objects, messages = await objects_and_messages(env)
     logged = "\n".join(log)
     assert messages
     assert "Route 53 request failed" in logged, "logs must be captured"
@@ -123,15 +121,15 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(world: Harness, log
             assert secret not in text, f"{secret[:4]}… leaked in: {text[:200]}"
 
 
-async def test_caller_reference_appears_only_in_provider_state(world: Harness) -> None:
-    await world.set_up(a("www"))
-    reference = world.zone.reference
+async def test_caller_reference_appears_only_in_provider_state(env: Harness) -> None:
+    await env.set_up(a("www"))
+    reference = env.zone.reference
     for ref in (ZONE_CLASSES, ZONES, RECORD_SETS, ROUTE53_IDENTITIES, PROVIDERS):
-        listing = await world.client.list(ref, namespace=TEAM if ref.namespaced else "")
+        listing = await env.client.list(ref, namespace=TEAM if ref.namespaced else "")
         assert reference not in json.dumps(listing.items)
-    (unit,) = (await world.client.list(ZONE_UNITS, namespace=TEAM)).items
+    (unit,) = (await env.client.list(ZONE_UNITS, namespace=TEAM)).items
     assert unit["status"]["provider"]["state"].pop("callerReference") == reference
     assert reference not in json.dumps(unit["spec"])
     unit["metadata"].pop("managedFields", None)
     assert reference not in json.dumps(unit)
-    assert all(reference not in event["message"] for event in await world.events())
+    assert all(reference not in event["message"] for event in await env.events())

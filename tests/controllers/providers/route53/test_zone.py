@@ -35,9 +35,9 @@ def foreign_zone(aws: FakeAws, domain: str = DOMAIN, *, private: bool = False) -
     return list(aws.route53.zones.values())[-1]
 
 
-async def test_created_zone_has_owner_and_class_tags(world: Harness) -> None:
-    await world.set_up(parameters={"tags": {"appthrust.io/test-scope": "kest", "team": "a"}})
-    assert world.zone.tags == {
+async def test_created_zone_has_owner_and_class_tags(env: Harness) -> None:
+    await env.set_up(parameters={"tags": {"appthrust.io/test-scope": "kest", "team": "a"}})
+    assert env.zone.tags == {
         "appthrust.io/managed-by": "dns-api",
         "appthrust.io/zone-namespace": TEAM,
         "appthrust.io/zone-name": "zone",
@@ -46,103 +46,103 @@ async def test_created_zone_has_owner_and_class_tags(world: Harness) -> None:
         "appthrust.io/test-scope": "kest",
         "team": "a",
     }
-    world.zone.tags.pop("appthrust.io/managed-by")
-    await world.wait_until_idle(1)
-    assert world.zone.tags["appthrust.io/managed-by"] == "dns-api"
+    env.zone.tags.pop("appthrust.io/managed-by")
+    await env.wait_until_idle(1)
+    assert env.zone.tags["appthrust.io/managed-by"] == "dns-api"
 
 
 @pytest.mark.parametrize(
     "key", ["appthrust.io/managed-by", pytest.param("appthrust.io/zone-name", marks=pytest.mark.slow)]
 )
-async def test_reserved_tags_are_denied_by_policy(world: Harness, key: str) -> None:
-    await world.apply(identity(), zone_class(tags={key: "mine"}), zone())
-    found = await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "DeniedByPolicy")
+async def test_reserved_tags_are_denied_by_policy(env: Harness, key: str) -> None:
+    await env.apply(identity(), zone_class(tags={key: "mine"}), zone())
+    found = await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "DeniedByPolicy")
     assert key in found["message"]
-    await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
-    assert world.aws.calls == [] or world.aws.count() == 0
+    await env.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
+    assert env.aws.calls == [] or env.aws.count() == 0
 
 
-async def test_zone_class_makes_no_route53_calls(world: Harness) -> None:
-    await world.apply(identity(), zone_class())
-    await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
-    assert {call.operation for call in world.aws.calls} == {"GetCallerIdentity"}
+async def test_zone_class_makes_no_route53_calls(env: Harness) -> None:
+    await env.apply(identity(), zone_class())
+    await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
+    assert {call.operation for call in env.aws.calls} == {"GetCallerIdentity"}
 
 
-async def test_deny_policy_prevents_zone_creation(world: Harness) -> None:
-    await world.apply(identity(), zone_class(zoneCreationPolicy="Deny"), zone(), a("www"))
-    await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "DeniedByPolicy")
-    await world.wait_for_condition(RECORD_SETS, "www", "Accepted", "False", "ZoneNotAccepted")
-    assert world.zones == []
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
+async def test_deny_policy_prevents_zone_creation(env: Harness) -> None:
+    await env.apply(identity(), zone_class(zoneCreationPolicy="Deny"), zone(), a("www"))
+    await env.wait_for_condition(ZONES, "zone", "Accepted", "False", "DeniedByPolicy")
+    await env.wait_for_condition(RECORD_SETS, "www", "Accepted", "False", "ZoneNotAccepted")
+    assert env.zones == []
+    await env.delete(RECORD_SETS, "www")
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    await env.delete(ZONES, "zone")
+    await env.wait_for_deletion(ZONES, "zone")
 
 
-async def test_allow_policy_permits_duplicate_zone_name(world: Harness) -> None:
-    foreign_zone(world.aws)
-    await world.set_up(parameters={"sameNameZonePolicy": "Allow"})
-    assert len(world.zones) == 2
+async def test_allow_policy_permits_duplicate_zone_name(env: Harness) -> None:
+    foreign_zone(env.aws)
+    await env.set_up(parameters={"sameNameZonePolicy": "Allow"})
+    assert len(env.zones) == 2
 
 
-async def test_private_and_similarly_named_zones_do_not_conflict(world: Harness) -> None:
-    foreign_zone(world.aws, private=True)
-    foreign_zone(world.aws, f"sub.{DOMAIN}")
-    foreign_zone(world.aws, f"x{DOMAIN}")
-    await world.set_up()
-    assert len(world.zones) == 4
+async def test_private_and_similarly_named_zones_do_not_conflict(env: Harness) -> None:
+    foreign_zone(env.aws, private=True)
+    foreign_zone(env.aws, f"sub.{DOMAIN}")
+    foreign_zone(env.aws, f"x{DOMAIN}")
+    await env.set_up()
+    assert len(env.zones) == 4
 
 
-async def test_adoption_requires_public_zone_and_adds_no_tags(world: Harness) -> None:
-    private, public = foreign_zone(world.aws, private=True), foreign_zone(world.aws)
-    await world.apply(identity(), zone_class(), zone(adopt=private.id))
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
-    await world.apply(zone(adopt=public.id))
-    await world.wait_until_programmed(ZONES, "zone")
+async def test_adoption_requires_public_zone_and_adds_no_tags(env: Harness) -> None:
+    private, public = foreign_zone(env.aws, private=True), foreign_zone(env.aws)
+    await env.apply(identity(), zone_class(), zone(adopt=private.id))
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
+    await env.apply(zone(adopt=public.id))
+    await env.wait_until_programmed(ZONES, "zone")
     assert public.tags == {}
-    assert world.aws.count() == 0
+    assert env.aws.count() == 0
 
 
-async def test_unowned_records_block_hosted_zone_deletion(world: Harness) -> None:
-    await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    created = world.zone
+async def test_unowned_records_block_hosted_zone_deletion(env: Harness) -> None:
+    await env.set_up(parameters={"zoneDeletionPolicy": "Delete"})
+    created = env.zone
     created.apply([("CREATE", api_record_set(f"mine.{DOMAIN}.", "A", "198.51.100.1"))])
-    await world.delete(ZONES, "zone")
+    await env.delete(ZONES, "zone")
 
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
-    assert world.zones == [created]
-    created.apply([("DELETE", world.records()[f"mine.{DOMAIN}.", "A"])])
-    await world.request_reconcile("again")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == []
-
-
-async def test_status_loss_requires_explicit_adoption(world: Harness) -> None:
-    await world.set_up(a("www"))
-    created = world.zone
-    await world.stop_manager()
-    await world.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
-    before = world.aws.count()
-    await world.start_manager()
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
-    assert world.aws.count() == before
-    await world.apply(zone(adopt=created.id))
-    await world.wait_until_programmed(ZONES, "zone")
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
-    await world.apply(a("www", adoption={"enabled": True}))
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    assert world.aws.count() == before, "adoption must not write"
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
+    assert env.zones == [created]
+    created.apply([("DELETE", env.records()[f"mine.{DOMAIN}.", "A"])])
+    await env.request_reconcile("again")
+    await env.wait_for_deletion(ZONES, "zone")
+    assert env.zones == []
 
 
-async def test_status_loss_does_not_create_duplicate_zone(world: Harness) -> None:
-    await world.set_up(parameters={"sameNameZonePolicy": "Allow"})
-    created = world.zone
-    await world.stop_manager()
-    await world.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
-    await world.start_manager()
-    found = await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
+async def test_status_loss_requires_explicit_adoption(env: Harness) -> None:
+    await env.set_up(a("www"))
+    created = env.zone
+    await env.stop_manager()
+    await env.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
+    before = env.aws.count()
+    await env.start_manager()
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
+    assert env.aws.count() == before
+    await env.apply(zone(adopt=created.id))
+    await env.wait_until_programmed(ZONES, "zone")
+    await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderConflict")
+    await env.apply(a("www", adoption={"enabled": True}))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    assert env.aws.count() == before, "adoption must not write"
+
+
+async def test_status_loss_does_not_create_duplicate_zone(env: Harness) -> None:
+    await env.set_up(parameters={"sameNameZonePolicy": "Allow"})
+    created = env.zone
+    await env.stop_manager()
+    await env.client.patch_merge(ZONE_UNITS, {"status": None}, name="zone", namespace=TEAM, subresource="status")
+    await env.start_manager()
+    found = await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderConflict")
     assert created.id in found["message"]
-    assert world.zones == [created]
+    assert env.zones == [created]
 
 
 @pytest.mark.parametrize(
@@ -153,75 +153,75 @@ async def test_status_loss_does_not_create_duplicate_zone(world: Harness) -> Non
         pytest.param(FaultKind.CUT_BEFORE, marks=pytest.mark.slow),
     ],
 )
-async def test_created_zone_is_recovered_after_lost_response(world: Harness, fault_kind: FaultKind) -> None:
-    world.aws.faults.inject(Fault(fault_kind, "CreateHostedZone"))
-    await world.set_up(a("www"))
-    assert len(world.zones) == 1
-    unit = await world.get(ZONE_UNITS, "zone")
-    assert unit["status"]["provider"]["state"]["callerReference"] == world.zone.reference
-    zone_status = (await world.get(ZONES, "zone"))["status"]
-    assert world.zone.reference not in repr(zone_status)
+async def test_created_zone_is_recovered_after_lost_response(env: Harness, fault_kind: FaultKind) -> None:
+    env.aws.faults.inject(Fault(fault_kind, "CreateHostedZone"))
+    await env.set_up(a("www"))
+    assert len(env.zones) == 1
+    unit = await env.get(ZONE_UNITS, "zone")
+    assert unit["status"]["provider"]["state"]["callerReference"] == env.zone.reference
+    zone_status = (await env.get(ZONES, "zone"))["status"]
+    assert env.zone.reference not in repr(zone_status)
 
 
-async def test_externally_deleted_hosted_zone_is_recreated(world: Harness) -> None:
-    await world.set_up(a("www"))
-    first = world.zone
-    with world.aws.lock:
-        del world.aws.route53.zones[first.id]
-    await world.request_reconcile("lost")
+async def test_externally_deleted_hosted_zone_is_recreated(env: Harness) -> None:
+    await env.set_up(a("www"))
+    first = env.zone
+    with env.aws.lock:
+        del env.aws.route53.zones[first.id]
+    await env.request_reconcile("lost")
 
     async def is_recreated() -> bool | None:
-        zones = world.zones
-        return True if len(zones) == 1 and zones[0].id != first.id and world.records() else None
+        zones = env.zones
+        return True if len(zones) == 1 and zones[0].id != first.id and env.records() else None
 
-    await world.wait_until(is_recreated, lambda: "the hosted zone was not recreated")
-    await world.wait_until_programmed(RECORD_SETS, "www")
-
-
-async def test_deletion_completes_when_adopted_zone_is_missing(world: Harness) -> None:
-    other = foreign_zone(world.aws)
-    await world.apply(identity(), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id), a("www"))
-    await world.wait_until_programmed(RECORD_SETS, "www")
-    with world.aws.lock:
-        del world.aws.route53.zones[other.id]
-    await world.request_reconcile("gone")
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceNotFound")
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderChangeDeferred")
-    await world.delete(RECORD_SETS, "www")
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == []
+    await env.wait_until(is_recreated, lambda: "the hosted zone was not recreated")
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_zone_deletion_waits_when_identity_is_for_another_account(world: Harness) -> None:
-    await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    created = world.zone
-    world.aws.identities.add_role(ROLE)
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]))
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
-    await world.delete(ZONES, "zone")
+async def test_deletion_completes_when_adopted_zone_is_missing(env: Harness) -> None:
+    other = foreign_zone(env.aws)
+    await env.apply(identity(), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id), a("www"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    with env.aws.lock:
+        del env.aws.route53.zones[other.id]
+    await env.request_reconcile("gone")
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceNotFound")
+    await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderChangeDeferred")
+    await env.delete(RECORD_SETS, "www")
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    await env.delete(ZONES, "zone")
+    await env.wait_for_deletion(ZONES, "zone")
+    assert env.zones == []
+
+
+async def test_zone_deletion_waits_when_identity_is_for_another_account(env: Harness) -> None:
+    await env.set_up(parameters={"zoneDeletionPolicy": "Delete"})
+    created = env.zone
+    env.aws.identities.add_role(ROLE)
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]))
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
+    await env.delete(ZONES, "zone")
 
     async def is_reported() -> bool | None:
-        unit = await world.get(ZONE_UNITS, "zone")
+        unit = await env.get(ZONE_UNITS, "zone")
         reasons = {each["reason"] for each in unit["status"]["zone"]["conditions"]}
         return True if unit["metadata"].get("deletionTimestamp") and "ExternalResourceMismatch" in reasons else None
 
-    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report the account mismatch")
-    assert world.zones == [created]
-    await world.client.apply(
+    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report the account mismatch")
+    assert env.zones == [created]
+    await env.client.apply(
         ROUTE53_IDENTITIES,
         {**identity(), "metadata": {"namespace": TEAM, "name": "identity"}},
         manager="test",
         force=True,
     )
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == []
+    await env.wait_for_deletion(ZONES, "zone")
+    assert env.zones == []
 
 
-async def test_created_zone_is_recovered_when_listing_lags(world: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_created_zone_is_recovered_when_listing_lags(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     """Hide the new zone from listings until a second CreateHostedZone returns HostedZoneAlreadyExists."""
-    listed = world.aws.route53.list_hosted_zones_by_name
+    listed = env.aws.route53.list_hosted_zones_by_name
     list_calls = 0
 
     def late(account: str, query: dict[str, str]) -> dict[str, object]:
@@ -230,123 +230,123 @@ async def test_created_zone_is_recovered_when_listing_lags(world: Harness, monke
         answer = listed(account, query)
         return {**answer, "HostedZones": []} if list_calls <= 2 else answer
 
-    monkeypatch.setattr(world.aws.route53, "list_hosted_zones_by_name", late)
-    world.aws.faults.inject(Fault(FaultKind.CUT_AFTER, "CreateHostedZone"))
-    await world.set_up(a("www"))
-    assert len(world.zones) == 1
+    monkeypatch.setattr(env.aws.route53, "list_hosted_zones_by_name", late)
+    env.aws.faults.inject(Fault(FaultKind.CUT_AFTER, "CreateHostedZone"))
+    await env.set_up(a("www"))
+    assert len(env.zones) == 1
 
 
-async def test_retain_policy_finalizes_without_identity(world: Harness) -> None:
-    await world.set_up()
-    await world.stop_manager()
-    await world.delete(ROUTE53_IDENTITIES, "identity")
-    await world.start_manager()
-    await world.delete(ZONES, "zone")
-    await world.wait_for_deletion(ZONES, "zone")
-    await world.wait_for_event("zone", "ExternalResourceRetained")
-    assert len(world.zones) == 1
+async def test_retain_policy_finalizes_without_identity(env: Harness) -> None:
+    await env.set_up()
+    await env.stop_manager()
+    await env.delete(ROUTE53_IDENTITIES, "identity")
+    await env.start_manager()
+    await env.delete(ZONES, "zone")
+    await env.wait_for_deletion(ZONES, "zone")
+    await env.wait_for_event("zone", "ExternalResourceRetained")
+    assert len(env.zones) == 1
 
 
-async def test_record_set_condition_hides_identity_details(world: Harness) -> None:
-    world.aws.identities.add_role(ROLE)
-    await world.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]), zone_class(), zone())
-    await world.wait_until_programmed(ZONES, "zone")
-    with world.aws.faults.persistent(FaultKind.DENIED):
-        await world.apply(a("www"))
-        found = await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
+async def test_record_set_condition_hides_identity_details(env: Harness) -> None:
+    env.aws.identities.add_role(ROLE)
+    await env.apply(identity(accountID=OTHER_ACCOUNT, assumeRoleChain=[{"roleARN": ROLE}]), zone_class(), zone())
+    await env.wait_until_programmed(ZONES, "zone")
+    with env.aws.faults.persistent(FaultKind.DENIED):
+        await env.apply(a("www"))
+        found = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
         assert "assumeRoleChain" not in found["message"]
         assert "Step" not in found["role"]
-    await world.wait_until_programmed(RECORD_SETS, "www")
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_hosted_zone_is_kept_when_adoption_never_completed(world: Harness) -> None:
-    other = foreign_zone(world.aws)
-    await world.apply(identity(accountID="222222222222"), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id))
-    await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
-    await world.delete(ZONES, "zone")
-    await world.apply(identity())
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.zones == [other]
+async def test_hosted_zone_is_kept_when_adoption_never_completed(env: Harness) -> None:
+    other = foreign_zone(env.aws)
+    await env.apply(identity(accountID="222222222222"), zone_class(zoneDeletionPolicy="Delete"), zone(adopt=other.id))
+    await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
+    await env.delete(ZONES, "zone")
+    await env.apply(identity())
+    await env.wait_for_deletion(ZONES, "zone")
+    assert env.zones == [other]
 
 
-async def test_zone_waits_for_ready_identity(world: Harness) -> None:
-    await world.apply(zone_class(), zone(), a("www"))
-    await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
-    await world.apply(identity(accountID="222222222222"))
-    await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
-    found = await world.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
+async def test_zone_waits_for_ready_identity(env: Harness) -> None:
+    await env.apply(zone_class(), zone(), a("www"))
+    await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
+    await env.apply(identity(accountID="222222222222"))
+    await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
+    found = await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ProviderIdentityNotReady")
     assert "222222222222" not in found["message"]
-    await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
-    await world.apply(identity())
-    await world.wait_until_programmed(RECORD_SETS, "www")
+    await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
+    await env.apply(identity())
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
 
 @pytest.mark.parametrize("policy", ["Delete", "Retain"])
-async def test_zone_is_finalized_when_deleted_with_class_and_identity(world: Harness, policy: str) -> None:
-    await world.set_up(a("www"), parameters={"zoneDeletionPolicy": policy})
-    created = world.zone
+async def test_zone_is_finalized_when_deleted_with_class_and_identity(env: Harness, policy: str) -> None:
+    await env.set_up(a("www"), parameters={"zoneDeletionPolicy": policy})
+    created = env.zone
     for ref, name in ((ZONE_CLASSES, "class"), (ROUTE53_IDENTITIES, "identity"), (ZONES, "zone"), (RECORD_SETS, "www")):
-        await world.delete(ref, name)
-    await world.wait_for_deletion(RECORD_SETS, "www")
-    await world.wait_for_deletion(ZONES, "zone")
-    assert world.records(created) == {}
-    assert world.zones == ([] if policy == "Delete" else [created])
+        await env.delete(ref, name)
+    await env.wait_for_deletion(RECORD_SETS, "www")
+    await env.wait_for_deletion(ZONES, "zone")
+    assert env.records(created) == {}
+    assert env.zones == ([] if policy == "Delete" else [created])
 
 
-async def test_hosted_zone_is_retained_after_restart_without_zone_class(world: Harness) -> None:
-    await world.set_up(parameters={"zoneDeletionPolicy": "Delete"})
-    await world.stop_manager()
-    await world.delete(ZONE_CLASSES, "class")
-    await world.delete(ZONES, "zone")
-    await world.start_manager()
-    await world.wait_for_deletion(ZONES, "zone")
-    await world.wait_for_event("zone", "ExternalResourceRetained")
-    assert len(world.zones) == 1
+async def test_hosted_zone_is_retained_after_restart_without_zone_class(env: Harness) -> None:
+    await env.set_up(parameters={"zoneDeletionPolicy": "Delete"})
+    await env.stop_manager()
+    await env.delete(ZONE_CLASSES, "class")
+    await env.delete(ZONES, "zone")
+    await env.start_manager()
+    await env.wait_for_deletion(ZONES, "zone")
+    await env.wait_for_event("zone", "ExternalResourceRetained")
+    assert len(env.zones) == 1
 
 
-async def test_invalid_identity_pauses_zone(world: Harness) -> None:
-    await world.set_up(a("www"))
-    writes = world.aws.count()
-    await world.apply(identity(region="mars-north-1"))
-    await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "InvalidIdentityRef")
+async def test_invalid_identity_pauses_zone(env: Harness) -> None:
+    await env.set_up(a("www"))
+    writes = env.aws.count()
+    await env.apply(identity(region="mars-north-1"))
+    await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "False", "InvalidIdentityRef")
 
     async def is_reported() -> bool | None:
-        unit = await world.get(ZONE_UNITS, "zone")
+        unit = await env.get(ZONE_UNITS, "zone")
         results = [unit["status"]["zone"], *unit["status"]["recordSets"]]
         found = {each["reason"] for result in results for each in result["conditions"] if each["type"] == "Accepted"}
         return True if found == {"InvalidIdentityRef"} else None
 
-    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report InvalidIdentityRef")
-    await world.apply(a("www", "192.0.2.99"))
-    await world.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
-    assert world.aws.count() == writes
-    await world.apply(identity())
-    await world.wait_until_programmed(ZONES, "zone")
-    await world.wait_until_programmed(RECORD_SETS, "www")
+    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report InvalidIdentityRef")
+    await env.apply(a("www", "192.0.2.99"))
+    await env.wait_for_condition(ZONES, "zone", "Accepted", "False", "ZoneClassNotAccepted")
+    assert env.aws.count() == writes
+    await env.apply(identity())
+    await env.wait_until_programmed(ZONES, "zone")
+    await env.wait_until_programmed(RECORD_SETS, "www")
 
 
-async def test_deleted_identity_leaves_hosted_zone_unchanged(world: Harness) -> None:
-    await world.set_up(a("www"))
-    calls = len(world.aws.calls)
-    await world.delete(ROUTE53_IDENTITIES, "identity")
-    await world.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
+async def test_deleted_identity_leaves_hosted_zone_unchanged(env: Harness) -> None:
+    await env.set_up(a("www"))
+    calls = len(env.aws.calls)
+    await env.delete(ROUTE53_IDENTITIES, "identity")
+    await env.wait_for_condition(ZONE_CLASSES, "class", "Accepted", "Unknown", "IdentityNotResolved")
 
     async def is_reported() -> bool | None:
-        unit = await world.get(ZONE_UNITS, "zone")
+        unit = await env.get(ZONE_UNITS, "zone")
         conditions = {each["type"]: each for each in unit["status"]["zone"]["conditions"]}
         return True if conditions["Accepted"]["reason"] == "IdentityNotResolved" else None
 
-    await world.wait_until(is_reported, lambda: "the ZoneUnit does not report IdentityNotResolved")
-    assert len(world.aws.calls) == calls
-    assert world.records()
-    await world.apply(identity())
-    await world.wait_until_programmed(ZONES, "zone")
+    await env.wait_until(is_reported, lambda: "the ZoneUnit does not report IdentityNotResolved")
+    assert len(env.aws.calls) == calls
+    assert env.records()
+    await env.apply(identity())
+    await env.wait_until_programmed(ZONES, "zone")
 
 
-async def test_denied_write_affects_only_record_set_condition(world: Harness) -> None:
-    await world.set_up()
-    with world.aws.faults.persistent(FaultKind.DENIED, "ChangeResourceRecordSets"):
-        await world.apply(a("www"))
-        await world.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderAccessDenied")
-        await world.wait_until_programmed(ZONES, "zone")
-    await world.wait_until_programmed(RECORD_SETS, "www")
+async def test_denied_write_affects_only_record_set_condition(env: Harness) -> None:
+    await env.set_up()
+    with env.aws.faults.persistent(FaultKind.DENIED, "ChangeResourceRecordSets"):
+        await env.apply(a("www"))
+        await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderAccessDenied")
+        await env.wait_until_programmed(ZONES, "zone")
+    await env.wait_until_programmed(RECORD_SETS, "www")

@@ -136,6 +136,6 @@ async def _stop(task: asyncio.Task[None]) -> None:
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[Harness]:
+async def env(tmp_path: Path) -> AsyncIterator[Harness]:
     async with Harness(tmp_path) as found:
         yield found

@@ -6,84 +6,84 @@ from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from tests.controllers.providers.shared.conftest import NAMESPACE, Harness
 
 
-async def test_provider_data_is_copied_to_zone_and_record_sets(world: Harness) -> None:
-    await world.pen()
-    await world.zone("a", "b")
+async def test_provider_data_is_copied_to_zone_and_record_sets(env: Harness) -> None:
+    await env.pen()
+    await env.zone("a", "b")
     for name in ("a", "b"):
-        await world.wait_for_reason(RECORD_SETS, name, "Programmed")
-    await world.wait_for_reason(ZONES, "zone", "Programmed")
-    record_set, zone = await world.get(RECORD_SETS, "b"), await world.get(ZONES, "zone")
+        await env.wait_for_reason(RECORD_SETS, name, "Programmed")
+    await env.wait_for_reason(ZONES, "zone", "Programmed")
+    record_set, zone = await env.get(RECORD_SETS, "b"), await env.get(ZONES, "zone")
 
     async def has_provider_data() -> bool:
-        return bool((await world.get(RECORD_SETS, "b"))["status"].get("provider") == {"data": {"line": 1}})
+        return bool((await env.get(RECORD_SETS, "b"))["status"].get("provider") == {"data": {"line": 1}})
 
-    await world.wait_until(has_provider_data)
+    await env.wait_until(has_provider_data)
     assert zone["status"]["provider"] == {"data": {"page": 1}}
     assert zone["status"]["nameServers"] == ["shelf.example"]
     assert "state" not in str(record_set["status"]) + str(zone["status"])
-    assert set(world.book.lines["example.test"]) == {("a", "A"), ("b", "A")}
+    assert set(env.book.lines["example.test"]) == {("a", "A"), ("b", "A")}
 
 
-async def test_provider_state_is_stored_in_zone_unit(world: Harness) -> None:
-    await world.pen()
-    await world.zone("a")
-    await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
-    status = (await world.get(ZONE_UNITS, "zone"))["status"]
+async def test_provider_state_is_stored_in_zone_unit(env: Harness) -> None:
+    await env.pen()
+    await env.zone("a")
+    await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
+    status = (await env.get(ZONE_UNITS, "zone"))["status"]
     assert status["provider"] == {"state": {"page": 1}}
     assert status["zone"]["provider"]["state"] == {"ink": "wet"}
     assert status["recordSets"][0]["provider"] == {"data": {"line": 0}, "state": {"secret": True}}
 
 
-async def test_provider_data_survives_outage(world: Harness) -> None:
-    await world.pen()
-    await world.zone("a")
-    await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
-    world.book.torn = True
-    await world.record_set("b")
-    await world.wait_for_reason(RECORD_SETS, "b", "ProviderUnavailable")
-    await world.wait_for_reason(RECORD_SETS, "a", "ProviderUnavailable")
-    unit = (await world.get(ZONE_UNITS, "zone"))["status"]
+async def test_provider_data_survives_outage(env: Harness) -> None:
+    await env.pen()
+    await env.zone("a")
+    await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
+    env.book.torn = True
+    await env.record_set("b")
+    await env.wait_for_reason(RECORD_SETS, "b", "ProviderUnavailable")
+    await env.wait_for_reason(RECORD_SETS, "a", "ProviderUnavailable")
+    unit = (await env.get(ZONE_UNITS, "zone"))["status"]
     assert unit["recordSets"][0]["provider"] == {"data": {"line": 0}, "state": {"secret": True}}
     assert unit["provider"] == {"state": {"page": 1}}
-    assert (await world.get(RECORD_SETS, "a"))["status"]["provider"] == {"data": {"line": 0}}
+    assert (await env.get(RECORD_SETS, "a"))["status"]["provider"] == {"data": {"line": 0}}
 
 
-async def test_class_and_its_zones_wait_for_the_identity(world: Harness) -> None:
-    await world.zone("a")
-    await world.wait_for_reason(ZONE_CLASSES, "books", "IdentityNotResolved", "Accepted")
-    await world.wait_for_reason(ZONES, "zone", "IdentityNotResolved", "Accepted")
-    await world.pen()
-    await world.wait_for_reason(ZONE_CLASSES, "books", "Accepted", "Accepted")
-    await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
+async def test_class_and_its_zones_wait_for_the_identity(env: Harness) -> None:
+    await env.zone("a")
+    await env.wait_for_reason(ZONE_CLASSES, "books", "IdentityNotResolved", "Accepted")
+    await env.wait_for_reason(ZONES, "zone", "IdentityNotResolved", "Accepted")
+    await env.pen()
+    await env.wait_for_reason(ZONE_CLASSES, "books", "Accepted", "Accepted")
+    await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
 
 
-async def test_deletion_removes_provider_resources(world: Harness) -> None:
-    await world.pen()
-    await world.zone("a", "b")
-    await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
-    await world.client.delete(RECORD_SETS, name="a", namespace=NAMESPACE)
-    await world.wait_for_deletion(RECORD_SETS, "a")
-    assert ("a", "A") not in world.book.lines["example.test"]
-    await world.client.delete(RECORD_SETS, name="b", namespace=NAMESPACE)
-    await world.client.delete(ZONES, name="zone", namespace=NAMESPACE)
-    await world.wait_for_deletion(ZONES, "zone")
-    await world.wait_for_deletion(ZONE_UNITS, "zone")
-    assert world.book.lines == {}
+async def test_deletion_removes_provider_resources(env: Harness) -> None:
+    await env.pen()
+    await env.zone("a", "b")
+    await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
+    await env.client.delete(RECORD_SETS, name="a", namespace=NAMESPACE)
+    await env.wait_for_deletion(RECORD_SETS, "a")
+    assert ("a", "A") not in env.book.lines["example.test"]
+    await env.client.delete(RECORD_SETS, name="b", namespace=NAMESPACE)
+    await env.client.delete(ZONES, name="zone", namespace=NAMESPACE)
+    await env.wait_for_deletion(ZONES, "zone")
+    await env.wait_for_deletion(ZONE_UNITS, "zone")
+    assert env.book.lines == {}
 
 
-async def test_other_controllers_zone_class_is_ignored(world: Harness) -> None:
-    await world.pen()
-    await world.zone("a")
-    await world.wait_for_reason(RECORD_SETS, "a", "Programmed")
-    before = await world.get(ZONE_CLASSES, "books")
+async def test_other_controllers_zone_class_is_ignored(env: Harness) -> None:
+    await env.pen()
+    await env.zone("a")
+    await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
+    before = await env.get(ZONE_CLASSES, "books")
     spec = {key: value for key, value in before["spec"].items() if key != "allowedZones"}
-    await world.create(ZONE_CLASSES, "foreign", {**spec, "controllerName": "other.example/controller"})
-    await world.record_set("b")
-    await world.wait_for_reason(RECORD_SETS, "b", "Programmed")
-    assert "status" not in await world.get(ZONE_CLASSES, "foreign")
+    await env.create(ZONE_CLASSES, "foreign", {**spec, "controllerName": "other.example/controller"})
+    await env.record_set("b")
+    await env.wait_for_reason(RECORD_SETS, "b", "Programmed")
+    assert "status" not in await env.get(ZONE_CLASSES, "foreign")
 
 
-async def test_provider_kind_is_validated_at_admission(world: Harness) -> None:
-    message = await world.admission_error(world.pen("pink"))
+async def test_provider_kind_is_validated_at_admission(env: Harness) -> None:
+    message = await env.admission_error(env.pen("pink"))
     assert "spec.colour" in message
     assert 'found "pink", expected blue or black' in message
