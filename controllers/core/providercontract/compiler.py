@@ -122,7 +122,7 @@ class CelConversion:
 
 def _violation_error(label: str, rule: CompiledRule) -> FieldError:
     found = f"values that violate rule {describe_value(rule.expression.text)}"
-    expected = f"valid for {label}"
+    expected = f"values valid for {label}"
     return FieldError("spec", found, f"{expected} ({rule.message})" if rule.message else expected)
 
 
@@ -405,9 +405,7 @@ def _compile_rule_set(
     steps = sum(rule.expression.steps for rule in rule_set.rules)
     steps += sum(toggle.expression.steps for toggle in rule_set.toggles)
     if steps > MAX_CLAIM_COST:
-        allowed = (
-            f"within the total CEL cost limit of {MAX_CLAIM_COST} steps (add maxLength or maxItems to the schemas)"
-        )
+        allowed = f"a total CEL cost of at most {MAX_CLAIM_COST} steps (add maxLength or maxItems to the schemas)"
         errors.append(FieldError(contract.path, f"an estimated {steps} steps", allowed, FieldErrorType.TOO_MANY))
     return rule_set
 

@@ -141,7 +141,7 @@ class Contract:
             if payload.present or required:
                 yield from schema.validate(payload if payload.present else Field(payload.path, {}))
         elif payload.present and payload.value != {}:
-            yield payload.error(f"omitted ({self.label} has no schema for it)", FieldErrorType.INVALID_PROVIDER)
+            yield payload.error(f"no value ({self.label} has no schema for it)", FieldErrorType.INVALID_PROVIDER)
 
 
 @lru_cache(maxsize=16)

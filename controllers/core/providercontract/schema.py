@@ -331,7 +331,7 @@ def _describe_unknown_field(violation: SchemaViolation) -> str:
     close = get_close_matches(name, properties, n=1)
     if close:
         return f"a known field (did you mean {close[0]}?)"
-    return f"a known field ({_format_choices(properties)})" if properties else "omitted (the schema has no fields)"
+    return f"a known field ({_format_choices(properties)})" if properties else "no value (the schema has no fields)"
 
 
 def _describe_unknown_keyword(violation: SchemaViolation) -> str:
@@ -410,7 +410,9 @@ class CompiledSchema:
             check_size(payload.value)
             violations = find_violations(self._validator, payload.value, MAX_PAYLOAD_ERRORS)
         except SizeError as error:
-            yield FieldError(payload.path, str(error), "within the payload size limits", FieldErrorType.TOO_LONG)
+            yield FieldError(
+                payload.path, str(error), "a value within the payload size limits", FieldErrorType.TOO_LONG
+            )
         except WorkLimitError:
             yield FieldError(
                 payload.path, "a value that takes too long to validate", "a smaller value", FieldErrorType.TOO_LONG

@@ -184,7 +184,7 @@ def _validate_requirements(expressions: Field) -> Iterator[FieldError]:
 def _validate_values(values: Field, operator: str | None) -> Iterator[FieldError]:
     if operator in {SelectorOperator.EXISTS, SelectorOperator.DOES_NOT_EXIST}:
         if values.size:
-            yield values.error(f"omitted when operator is {operator}", FieldErrorType.FORBIDDEN)
+            yield values.error(f"no value when operator is {operator}", FieldErrorType.FORBIDDEN)
         return
     errors = list(require_list(values, "a non-empty list of label values", MAX_REQUIREMENTS))
     yield from errors
@@ -254,7 +254,7 @@ def _validate_identity(identity_ref: Field, contract: Contract) -> Iterator[Fiel
     identity = contract.version.identity
     if identity is None:
         if identity_ref.present:
-            yield identity_ref.error(f"omitted ({contract.label} does not use an identity)", FieldErrorType.FORBIDDEN)
+            yield identity_ref.error(f"no value ({contract.label} does not use an identity)", FieldErrorType.FORBIDDEN)
         return
     kind = f"{identity.resource.kind}.{identity.resource.group}"
     if not identity_ref.present:
@@ -263,7 +263,7 @@ def _validate_identity(identity_ref: Field, contract: Contract) -> Iterator[Fiel
     yield from require_object_name(identity_ref.child("name"))
     for key in identity_ref.names():
         if key != "name":
-            allowed = f"omitted (the {kind} is looked up by name in the ZoneClass's namespace)"
+            allowed = f"no value (the {kind} is looked up by name in the ZoneClass's namespace)"
             yield identity_ref.child(key).error(allowed, FieldErrorType.FORBIDDEN)
 
 
@@ -273,7 +273,7 @@ def _validate_allowed_zones(namespaces: Field) -> Iterator[FieldError]:
     if source.value == NamespacesFrom.SELECTOR:
         yield from require_selector(selector)
     elif selector.present:
-        yield selector.error("omitted unless from is Selector", FieldErrorType.FORBIDDEN)
+        yield selector.error("no value unless from is Selector", FieldErrorType.FORBIDDEN)
 
 
 def _validate_domains(domains: Field) -> Iterator[FieldError]:
@@ -526,7 +526,7 @@ def _forbid_owners_and_finalizers(metadata: Field) -> Iterator[FieldError]:
     for name in ("ownerReferences", "finalizers"):
         if metadata.child(name).size:
             yield metadata.child(name).error(
-                "omitted (this object is an audit record and is deleted manually)", FieldErrorType.FORBIDDEN
+                "no value (this object is an audit record and is deleted manually)", FieldErrorType.FORBIDDEN
             )
 
 

@@ -130,7 +130,7 @@ def _validate_reason(item: Field, target: ClaimKind) -> Iterator[FieldError]:
     core = target.reasons or {}
     if any((kind.text, status.text) == pair and reason.text in core_reasons for pair, core_reasons in core.items()):
         yield reason.error(
-            f"different from the built-in reasons for {kind.text}={status.text}", FieldErrorType.DUPLICATE
+            f"a reason that is not already built in for {kind.text}={status.text}", FieldErrorType.DUPLICATE
         )
 
 
@@ -167,7 +167,7 @@ def _validate_conversions(version: Field) -> Iterator[FieldError]:
         contract = version.child(target.value)
         conversion = contract.child("conversion")
         if storage is True and conversion.present:
-            yield conversion.error("omitted on the storage version", FieldErrorType.FORBIDDEN)
+            yield conversion.error("no value on the storage version", FieldErrorType.FORBIDDEN)
         payloads = [name for name in target.payloads if contract.child("schemas").child(name).present]
         if storage is False and served is True and payloads and not conversion.present:
             allowed = f"a toStorage conversion for {' and '.join(payloads)}"

@@ -139,7 +139,7 @@ def validate_provider_data(data: Field, storage: StorageResolution, target: Clai
     elif data.present and data.value != {}:
         message = f" ({storage.message})" if storage else ""
         yield data.error(
-            f"omitted while the Provider's storage version is unresolved{message}", FieldErrorType.INVALID_PROVIDER
+            f"no value while the Provider's storage version is unresolved{message}", FieldErrorType.INVALID_PROVIDER
         )
 
 
@@ -182,13 +182,13 @@ def _validate_zone(zone: Field, manifest: Manifest) -> Iterator[FieldError]:
     }
     for name in zone.names():
         if name != "ref":
-            yield zone.child(name).error("omitted (only ref is allowed)", FieldErrorType.FORBIDDEN)
+            yield zone.child(name).error("no value (only ref is allowed)", FieldErrorType.FORBIDDEN)
     ref = zone.child("ref")
     if not ref.present:
         return
     for name in ref.names():
         if name not in expected:
-            yield ref.child(name).error("omitted (only namespace and name are allowed)", FieldErrorType.FORBIDDEN)
+            yield ref.child(name).error("no value (only namespace and name are allowed)", FieldErrorType.FORBIDDEN)
     for name, value in expected.items():
         if ref.child(name).value != value:
             yield ref.child(name).error(f'"{value}" to match spec.zoneRef')
@@ -199,7 +199,7 @@ def _forbid_state(status: Field) -> Iterator[FieldError]:
     for name in provider.names():
         if name != "data":
             yield provider.child(name).error(
-                "omitted (only data is allowed; internal state belongs in the ZoneUnit)", FieldErrorType.FORBIDDEN
+                "no value (only data is allowed; internal state belongs in the ZoneUnit)", FieldErrorType.FORBIDDEN
             )
 
 
@@ -240,4 +240,4 @@ def validate_evidence(data: Field, storage: StorageResolution) -> Iterator[Field
     if isinstance(storage, Contract):
         yield from storage.validate_withdrawal_data(data)
     elif data.present and data.value != {}:
-        yield data.error("omitted while the Provider's storage version is unresolved", FieldErrorType.INVALID_PROVIDER)
+        yield data.error("no value while the Provider's storage version is unresolved", FieldErrorType.INVALID_PROVIDER)

@@ -68,7 +68,7 @@ def validate_withdrawals(spec: Field, before: Field) -> Iterator[FieldError]:
     if items.value in (None, []):
         return
     if spec.child("part").integer:
-        yield items.error("omitted except on part 0", FieldErrorType.FORBIDDEN)
+        yield items.error("no value except on part 0", FieldErrorType.FORBIDDEN)
     errors = list(require_list(items, "a list of withdrawals", MAX_WITHDRAWALS))
     yield from errors
     if errors:
@@ -155,7 +155,7 @@ def _validate_waiver(item: Field, *, allowed: bool) -> Iterator[FieldError]:
     if not waiver.present:
         return
     if not allowed:
-        yield waiver.error("omitted when allowed is false", FieldErrorType.FORBIDDEN)
+        yield waiver.error("no value when allowed is false", FieldErrorType.FORBIDDEN)
         return
     yield from require_object_name(waiver.child("name"))
     yield from _require_uid(waiver.child("uid"))
@@ -285,7 +285,7 @@ def _validate_part(spec: Field) -> Iterator[FieldError]:
     if part.present:
         yield from require_integer(part, 0, MAX_PART_NUMBER)
     if parts.size and part.integer:
-        yield parts.error("omitted except on part 0", FieldErrorType.FORBIDDEN)
+        yield parts.error("no value except on part 0", FieldErrorType.FORBIDDEN)
     items = list(parts.items())
     for item in items:
         yield from require_integer(item, 1, MAX_PART_NUMBER)

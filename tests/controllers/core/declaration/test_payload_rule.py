@@ -161,12 +161,12 @@ def test_invalid_record_set_is_rejected_without_blocking_others(spec: dict[str, 
     [
         (
             {"type": "A", "a": {"addresses": []}},
-            "spec.a.addresses: found [], expected a value of which holds: list should",
+            "spec.a.addresses: found [], expected a valid value (list should",
         ),
-        ({"type": "A", "a": {}}, "spec.a.addresses: found {}, expected a value of which holds: field required"),
+        ({"type": "A", "a": {}}, "spec.a.addresses: found {}, expected a valid value (field required"),
         (
             {"type": "A", "a": {"addresses": ["192.0.2.1"]}, "ttl": 0},
-            "spec.ttl: found 0, expected a value of which holds",
+            "spec.ttl: found 0, expected a valid value (",
         ),
         (
             {"type": "MX", "mx": {"records": [{"preference": 70000, "exchange": "a.test"}]}},

@@ -312,7 +312,7 @@ def test_rule_evaluation_error_names_the_rule() -> None:
     (error,) = validate_record_set(record_set(), None, careless, None)
 
     assert error.field == "spec"
-    assert "recordSet.validationRules[0]" in error.found
+    assert "recordSet.validationRules[0]" in error.allowed
     assert "self.spec.options.alias" in error.found
 
 
