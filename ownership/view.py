@@ -19,9 +19,9 @@ from zonemodel.name import Fqdn
 class OwnerKind(StrEnum):
     """A record set's ownership, relative to the current owner."""
 
-    SELF = "Me"
+    SELF = "Self"
     OTHER = "Other"
-    UNOWNED = "Nobody"
+    UNOWNED = "Unowned"
     AMBIGUOUS = "Ambiguous"
 
 

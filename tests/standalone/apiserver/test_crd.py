@@ -201,7 +201,7 @@ def _duplicate_version(definition: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("spoil", "field", "text"),
+    ("invalidate", "field", "text"),
     [
         (_renamed, "metadata.name", 'must be spec.names.plural+"."+spec.group'),
         (_without_storage, "spec.versions", "must have exactly one version marked as storage version"),
