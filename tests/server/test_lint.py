@@ -44,8 +44,8 @@ def test_valid_zone_has_no_findings(tmp_path: Path) -> None:
 
 
 ERRORS = {
-    "invalid RDATA": ("www IN A 192.0.2.300\n", 0, "IPv4 address"),
-    "unknown type": ("www IN NONSENSE x\n", 0, "'NONSENSE'"),
+    "invalid RDATA": ("www IN A 192.0.2.300\n", 0, "one IPv4 address"),
+    "unknown type": ("www IN NONSENSE x\n", 0, "record type 'NONSENSE'"),
     "SOA below apex": ("sub IN SOA ns1 admin 1 2 3 4 5\n", 0, "SOA record at sub.shop.test. must be at the apex"),
     "two SOAs": ("@ IN SOA ns1 admin 8 7200 900 1209600 60\n", 0, "has a second SOA record"),
     "CNAME after other data": ("www IN A 192.0.2.1\nwww IN CNAME ns1\n", 1, "cannot have both CNAME and A"),
