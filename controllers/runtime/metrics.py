@@ -82,7 +82,7 @@ RECONCILE_SECONDS: Final = Histogram(
     buckets=(0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0),
 )
 RECONCILE_ERRORS: Final = Counter(
-    "Total number of failed reconciles, by error type.", "Reconciles that failed.", ("controller", "kind")
+    "dns_api_reconcile_errors", "Total number of failed reconciles, by error type.", ("controller", "kind")
 )
 EVENTS_DROPPED: Final = Counter(
     "dns_api_events_dropped", "Total number of Kubernetes Events dropped, by cause.", ("cause",)

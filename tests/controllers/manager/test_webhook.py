@@ -37,7 +37,7 @@ async def test_leader_and_followers_all_serve_admission(harness: Harness) -> Non
     assert lease["spec"]["holderIdentity"] == f"manager-{ports[0]}"
     assert {status for status, _ in responses} == {200}
     assert len({body for _, body in responses}) == 1
-    assert b"spec.ttl: found 0" in responses[0][1]
+    assert b'"field":"spec.ttl"' in responses[0][1]
 
 
 @pytest.mark.slow
